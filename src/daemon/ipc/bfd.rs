@@ -11,18 +11,18 @@ use crate::dump::Dump;
 
 /// The configuration of the BFD process.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(in crate::daemon) struct Config {
+pub(crate) struct Config {
     /// The BFD sessions, in configuration order.
-    pub(in crate::daemon) sessions: Vec<BfdInstance>,
+    pub(crate) sessions: Vec<BfdInstance>,
     /// The interface or VRF of each BFD session with `neighbor_ip ADDRESS%INTERFACE`, by session name.
-    pub(in crate::daemon) interfaces: BTreeMap<String, IfName>,
+    pub(crate) interfaces: BTreeMap<String, IfName>,
     /// The global settings, for scheduling options and the dump.
-    pub(in crate::daemon) global: GlobalDefs,
+    pub(crate) global: GlobalDefs,
 }
 
 impl Config {
     /// Extracts the BFD configuration from `model`. Returns `None` if it has no sessions.
-    pub(in crate::daemon) fn of(model: &Model) -> Option<Self> {
+    pub(crate) fn of(model: &Model) -> Option<Self> {
         let Model { bfd_instances: sessions, bfd_interfaces: interfaces, global, .. } = model;
         (!sessions.is_empty()).then(|| Self {
             sessions: sessions.clone(),
@@ -34,7 +34,7 @@ impl Config {
 
 /// A message from the supervisor to the BFD process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum ToBfd {
+pub(crate) enum ToBfd {
     /// Apply this configuration. This is also the first message.
     Run(Box<Config>),
     /// Command to write a dump file.
@@ -44,10 +44,10 @@ pub(in crate::daemon) enum ToBfd {
 }
 
 /// The message from the BFD process to the supervisor: the current problems of all sessions.
-pub(in crate::daemon) type Problems = Vec<BfdProblem>;
+pub(crate) type Problems = Vec<BfdProblem>;
 
 /// The special heartbeat timestamp with which a standby BFD process signals that it is ready to take over.
-pub(in crate::daemon) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);
+pub(crate) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);
 
 /// Number of file descriptors that the supervisor passes to the BFD process.
-pub(in crate::daemon) const DESCRIPTOR_COUNT: usize = 5;
+pub(crate) const DESCRIPTOR_COUNT: usize = 5;

@@ -11,22 +11,22 @@ use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_sys::os;
 
 /// Maximum number of sessions in one message.
-pub(in crate::daemon) const MAX_SESSIONS_PER_MESSAGE: usize = 500;
+pub(crate) const MAX_SESSIONS_PER_MESSAGE: usize = 500;
 /// Upper estimate of the bytes that one session takes in a message.
 const BYTES_PER_SESSION: usize = 64;
 
 /// The subscriber's end of the socket on which the BFD process publishes session states.
-pub(in crate::daemon) struct Listener(Option<UnixDatagram>);
+pub(crate) struct Listener(Option<UnixDatagram>);
 
 impl Listener {
     /// Creates a listener from the socket that the supervisor passed on standard input. See [`Self::new`].
-    pub(in crate::daemon) fn from_stdin() -> io::Result<Self> {
+    pub(crate) fn from_stdin() -> io::Result<Self> {
         Self::new(os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
     }
 
     /// Wraps `socket` and requests the current state of all sessions. Must be called within the tokio
     /// runtime.
-    pub(in crate::daemon) fn new(socket: OwnedFd) -> io::Result<Self> {
+    pub(crate) fn new(socket: OwnedFd) -> io::Result<Self> {
         let socket = StdUnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
         // Discard stale updates that the previous subscriber did not read.
@@ -37,17 +37,17 @@ impl Listener {
     }
 
     /// Waits for the next batch of session states. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> Vec<SessionUpdate> {
+    pub(crate) async fn next(&mut self) -> Vec<SessionUpdate> {
         loop {
             let Some(socket) = &self.0 else { return pending().await };
             let read = async {
                 socket.readable().await?;
-                let mut text = Vec::with_capacity(MAX_SESSIONS_PER_MESSAGE * BYTES_PER_SESSION);
-                socket.try_recv_buf(&mut text)?;
-                postcard::from_bytes(&text).map_err(io::Error::other)
+                let mut bytes = Vec::with_capacity(MAX_SESSIONS_PER_MESSAGE * BYTES_PER_SESSION);
+                socket.try_recv_buf(&mut bytes)?;
+                postcard::from_bytes(&bytes).map_err(io::Error::other)
             };
             match read.await {
-                Ok(news) => return news,
+                Ok(updates) => return updates,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => {
                     warn!("nothing more is heard of BFD sessions: {error}");

@@ -12,6 +12,7 @@ use postcard::serialize_with_flavor;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::net::UnixStream;
+use tracing::warn;
 
 /// Maximum message length: far above any configuration, and far below what would exhaust memory.
 const MAX_MESSAGE_LEN: usize = 1 << 30;
@@ -19,36 +20,40 @@ const MAX_MESSAGE_LEN: usize = 1 << 30;
 const PREFIX_LEN: usize = 4;
 
 /// Writes one message to a blocking socket.
-pub(in crate::daemon) fn write<T: Serialize>(stream: &mut StdUnixStream, message: &T) -> io::Result<()> {
+pub(crate) fn write<T: Serialize>(stream: &mut StdUnixStream, message: &T) -> io::Result<()> {
     stream.write_all(&framed(message)?)
 }
 
 /// Reads one message from a blocking socket.
-pub(in crate::daemon) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -> io::Result<T> {
-    let mut head = [0; PREFIX_LEN];
-    stream.read_exact(&mut head)?;
-    let len = u32::from_be_bytes(head) as usize;
-    let mut body =
-        vec![0; Some(len).filter(|len| *len <= MAX_MESSAGE_LEN).ok_or(io::ErrorKind::InvalidData)?];
+pub(crate) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -> io::Result<T> {
+    let mut prefix = [0; PREFIX_LEN];
+    stream.read_exact(&mut prefix)?;
+    let mut body = vec![0; body_len(prefix)?];
     stream.read_exact(&mut body)?;
     postcard::from_bytes(&body).map_err(io::Error::other)
 }
 
+/// Decodes and validates a length prefix.
+fn body_len(prefix: [u8; PREFIX_LEN]) -> io::Result<usize> {
+    let len = u32::from_be_bytes(prefix) as usize;
+    if len <= MAX_MESSAGE_LEN { Ok(len) } else { Err(io::ErrorKind::InvalidData.into()) }
+}
+
 /// Encodes one message with its length prefix.
-pub(in crate::daemon) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
+pub(crate) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
     // `postcard::to_extend` would copy byte by byte.
     let mut output = AllocVec::new();
     let framed = output.try_extend(&[0; PREFIX_LEN]).and_then(|()| serialize_with_flavor(message, output));
     let mut bytes = framed.map_err(io::Error::other)?;
     let len = bytes.len() - PREFIX_LEN;
-    let head =
+    let prefix =
         u32::try_from(len).ok().filter(|_| len <= MAX_MESSAGE_LEN).ok_or(io::ErrorKind::InvalidData)?;
-    bytes[..PREFIX_LEN].copy_from_slice(&head.to_be_bytes());
+    bytes[..PREFIX_LEN].copy_from_slice(&prefix.to_be_bytes());
     Ok(bytes)
 }
 
 /// The receiving half of an asynchronous channel.
-pub(in crate::daemon) struct Receiver<In> {
+pub(crate) struct Receiver<In> {
     stream: Arc<UnixStream>,
     buffer: Vec<u8>,
     kind: PhantomData<In>,
@@ -56,7 +61,7 @@ pub(in crate::daemon) struct Receiver<In> {
 
 /// The sending half of an asynchronous channel. It never blocks: bytes that do not fit into the socket are
 /// buffered.
-pub(in crate::daemon) struct Sender<Out> {
+pub(crate) struct Sender<Out> {
     stream: Arc<UnixStream>,
     /// Bytes that have not been written to the socket yet.
     waiting: VecDeque<u8>,
@@ -65,7 +70,7 @@ pub(in crate::daemon) struct Sender<Out> {
 
 /// Wraps one end of a socket pair, which is closed when both halves are dropped. Must be called within the
 /// tokio runtime.
-pub(in crate::daemon) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Receiver<In>, Sender<Out>)> {
+pub(crate) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Receiver<In>, Sender<Out>)> {
     stream.set_nonblocking(true)?;
     let stream = Arc::new(UnixStream::from_std(stream)?);
     let receiver = Receiver { stream: stream.clone(), buffer: Vec::new(), kind: PhantomData };
@@ -74,7 +79,7 @@ pub(in crate::daemon) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Rec
 
 impl<In: DeserializeOwned> Receiver<In> {
     /// Waits for the next message. Returns `None` when the peer has closed the socket. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> io::Result<Option<In>> {
+    pub(crate) async fn next(&mut self) -> io::Result<Option<In>> {
         loop {
             if let Some(message) = self.take()? {
                 return Ok(Some(message));
@@ -92,11 +97,8 @@ impl<In: DeserializeOwned> Receiver<In> {
 
     /// Decodes the first message in the buffer, if it is complete.
     fn take(&mut self) -> io::Result<Option<In>> {
-        let Some((head, rest)) = self.buffer.split_first_chunk::<PREFIX_LEN>() else { return Ok(None) };
-        let len = u32::from_be_bytes(*head) as usize;
-        if len > MAX_MESSAGE_LEN {
-            return Err(io::ErrorKind::InvalidData.into());
-        }
+        let Some((prefix, rest)) = self.buffer.split_first_chunk::<PREFIX_LEN>() else { return Ok(None) };
+        let len = body_len(*prefix)?;
         let Some(body) = rest.get(..len) else { return Ok(None) };
         let message = postcard::from_bytes(body).map_err(io::Error::other)?;
         self.buffer.drain(..PREFIX_LEN + len);
@@ -119,7 +121,7 @@ impl<Out: Serialize> Sender<Out> {
     ///
     /// # Errors
     /// The peer has closed the socket, or the message is too long.
-    pub(in crate::daemon) fn send(&mut self, message: &Out) -> io::Result<()> {
+    pub(crate) fn send(&mut self, message: &Out) -> io::Result<()> {
         let framed = framed(message)?;
         if self.waiting.is_empty() {
             self.waiting = framed.into();
@@ -129,18 +131,25 @@ impl<Out: Serialize> Sender<Out> {
         self.write()
     }
 
+    /// Sends a worker's message to the supervisor like [`Self::send`], and logs a failure.
+    pub(crate) fn report(&mut self, message: &Out) {
+        if let Err(error) = self.send(message) {
+            warn!("the supervisor does not hear us: {error}");
+        }
+    }
+
     /// Whether buffered bytes are waiting for space in the socket.
-    pub(in crate::daemon) fn is_waiting(&self) -> bool {
+    pub(crate) fn is_waiting(&self) -> bool {
         !self.waiting.is_empty()
     }
 
     /// Number of bytes that are queued because the socket buffer is full.
-    pub(in crate::daemon) fn backlog(&self) -> usize {
+    pub(crate) fn backlog(&self) -> usize {
         self.waiting.len()
     }
 
     /// Waits until all buffered bytes are written. Cancel-safe.
-    pub(in crate::daemon) async fn flush(&mut self) -> io::Result<()> {
+    pub(crate) async fn flush(&mut self) -> io::Result<()> {
         while self.is_waiting() {
             self.stream.writable().await?;
             self.write()?;

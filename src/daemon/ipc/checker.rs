@@ -13,44 +13,44 @@ use crate::dump::Dump;
 
 /// The initial state of a checker process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct Start {
-    pub(in crate::daemon) config: Packed<WorkerConfig>,
+pub(crate) struct Start {
+    pub(crate) config: Packed<WorkerConfig>,
     /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
     /// IPVS table instead.
-    pub(in crate::daemon) is_first: bool,
+    pub(crate) is_first: bool,
     /// No earlier checker process has sent [`FromChecker::QuorumReported`], so this process reports the
     /// initial quorum state of every virtual server.
-    pub(in crate::daemon) quorum_pending: bool,
+    pub(crate) quorum_pending: bool,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
-    pub(in crate::daemon) orphan: Option<i32>,
+    pub(crate) orphan: Option<i32>,
     /// Whether the instance named in `lvs_sync_daemon` is MASTER.
-    pub(in crate::daemon) is_master: bool,
+    pub(crate) is_master: bool,
     /// Kernel settings that previous checker processes may have changed.
-    pub(in crate::daemon) undo_log: UndoLog,
+    pub(crate) undo_log: UndoLog,
     /// Operator overrides for real servers.
-    pub(in crate::daemon) overrides: Vec<RealServerOverride>,
+    pub(crate) overrides: Vec<RealServerOverride>,
     /// The `MISC_CHECK` commands that earlier checker processes have reported in [`FromChecker::Proven`].
-    pub(in crate::daemon) proven: Vec<Command>,
+    pub(crate) proven: Vec<Command>,
 }
 
 /// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
 /// The undo file and the upgrade handover store this as JSON.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::daemon) struct UndoLog {
+pub(crate) struct UndoLog {
     /// The IPVS connection timeouts before they were changed.
-    pub(in crate::daemon) timeouts: Option<Timeouts>,
+    pub(crate) timeouts: Option<Timeouts>,
     /// `lvs_sync_daemon` was configured, so sync daemons may be running.
     #[serde(rename = "synchronised")]
-    pub(in crate::daemon) had_sync_daemon: bool,
+    pub(crate) had_sync_daemon: bool,
     /// Name of the last `nftables_ipvs` table.
     #[serde(rename = "marks")]
-    pub(in crate::daemon) marks_table: Option<String>,
+    pub(crate) marks_table: Option<String>,
 }
 
 /// A message from the supervisor to the checker process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum ToChecker {
+pub(crate) enum ToChecker {
     /// The first message to a new checker process, with its initial state.
     Run(Start),
     /// Apply this configuration.
@@ -77,7 +77,7 @@ pub(in crate::daemon) enum ToChecker {
 
 /// A message from the checker process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum FromChecker {
+pub(crate) enum FromChecker {
     /// The configuration has been applied, except for the virtual servers that the kernel rejected.
     Applied(Option<Unserved>),
     /// The set of virtual servers that the kernel rejects has changed.

@@ -11,23 +11,23 @@ use vrrpd_proto::vrrp::Rejection;
 
 /// The initial state of a control process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct Start {
+pub(crate) struct Start {
     /// Whether the first socket passed to the control process is the Unix control socket. All others are TCP
     /// listeners.
-    pub(in crate::daemon) is_local: bool,
+    pub(crate) is_local: bool,
     /// A description of the running configuration that contains no secrets.
-    pub(in crate::daemon) description: Description,
+    pub(crate) description: Description,
     /// The recent state changes.
-    pub(in crate::daemon) history: History,
+    pub(crate) history: History,
     /// The status of the daemon itself.
-    pub(in crate::daemon) daemon: DaemonStatus,
+    pub(crate) daemon: DaemonStatus,
     /// The current problems of all BFD sessions.
-    pub(in crate::daemon) bfd_problems: Vec<BfdProblem>,
+    pub(crate) bfd_problems: Vec<BfdProblem>,
 }
 
-/// A service that only root may connect to, so the supervisor opens the connection for the control process.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::daemon) enum Peer {
+/// A system service that only root may connect to, so the supervisor opens the connection for the control process.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum Peer {
     /// The SNMP master agent (AgentX).
     MasterAgent,
     /// The D-Bus message bus.
@@ -37,7 +37,7 @@ pub(in crate::daemon) enum Peer {
 /// The text of the I/O error with which the supervisor failed to connect to a [`Peer`].
 #[derive(Debug, Serialize, Deserialize, thiserror::Error)]
 #[error("{0}")]
-pub(in crate::daemon) struct ConnectError(String);
+pub(crate) struct ConnectError(String);
 
 impl From<io::Error> for ConnectError {
     fn from(error: io::Error) -> Self {
@@ -47,7 +47,7 @@ impl From<io::Error> for ConnectError {
 
 /// A message from the supervisor to the control process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum ToControl {
+pub(crate) enum ToControl {
     /// The first message to a new control process, with its initial state.
     Start(Start),
     /// A reload has applied this configuration.
@@ -63,6 +63,7 @@ pub(in crate::daemon) enum ToControl {
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
     Servers(StatusPage),
     /// Up and down transitions of real servers, and of the quorums of virtual servers.
+    //=> ServerChanges
     Turns(Vec<ServerTransition>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
@@ -79,7 +80,7 @@ pub(in crate::daemon) enum ToControl {
 
 /// A message from the control process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum FromControl {
+pub(crate) enum FromControl {
     /// Requests the status of a batch of VRRP instances, starting at this index in configuration order.
     Instances(usize),
     /// Requests a page of virtual server status, starting at this cursor.
@@ -87,5 +88,6 @@ pub(in crate::daemon) enum FromControl {
     /// Requests a connection to the SNMP master agent or D-Bus, at startup or after the connection was lost.
     Connect(Peer),
     /// A command received over D-Bus.
+    //=> BusCommand
     Order(BusCommand),
 }

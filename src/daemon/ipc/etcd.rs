@@ -8,28 +8,30 @@ use vrrpd_proto::engine::EtcdQuery;
 use vrrpd_proto::takeover::lease::QueryReply;
 
 /// Maximum number of IP addresses used for one etcd host name.
-pub(in crate::daemon) const MAX_ADDRESSES: usize = 16;
+pub(crate) const MAX_ADDRESSES: usize = 16;
 
 /// The last known addresses of each host name.
-pub(in crate::daemon) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
+pub(crate) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
 
 /// An etcd query, with the addresses and the password cached from earlier client processes. It does not
 /// implement `Debug`, because of the password.
 #[derive(Serialize, Deserialize)]
-pub(in crate::daemon) struct Request {
-    pub(in crate::daemon) query: EtcdQuery,
+pub(crate) struct Request {
+    pub(crate) query: EtcdQuery,
     /// Cached addresses of etcd hosts, used until a DNS lookup succeeds, so that a resolver outage does not
     /// make the lease expire.
-    pub(in crate::daemon) addresses: HostAddresses,
+    pub(crate) addresses: HostAddresses,
     /// The password that etcd accepted last. It is the fallback while etcd rejects the password file's
     /// content, so that the file can be changed before etcd is.
-    pub(in crate::daemon) previous_password: Option<String>,
+    pub(crate) previous_password: Option<String>,
 }
 
 /// A message from an etcd client process to the VRRP process.
 #[derive(Serialize, Deserialize)]
-pub(in crate::daemon) enum Report {
+//=> FromClient
+pub(crate) enum Report {
     /// The response to a query, with the fencing token if this node holds the lease.
+    //=> Reply
     Answer(QueryReply, Option<u64>),
     /// An etcd host name has been resolved to these addresses.
     Resolved(String, Vec<IpAddr>),

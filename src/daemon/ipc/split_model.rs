@@ -74,7 +74,7 @@ impl Instances {
 
     /// Deserializes all instances.
     pub(super) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
-        self.unpack_unknown(std::iter::repeat(None))
+        self.unpack_or_reuse(std::iter::repeat(None))
     }
 
     /// Returns a hash of each VRRP instance, by which the next reload recognizes unchanged instances. The
@@ -83,39 +83,39 @@ impl Instances {
         self.0.iter().map(|bytes| build_hash(&bytes)).collect()
     }
 
-    /// Returns all VRRP instances and their hashes. An instance whose hash is in `known` is reused instead of
+    /// Returns all VRRP instances and their hashes. An instance whose hash is in `running` is reused instead of
     /// being deserialized again.
     pub(super) fn unpack_after(
         &self,
-        known: &FxHashMap<u64, Arc<VrrpInstance>>,
+        running: &FxHashMap<u64, Arc<VrrpInstance>>,
     ) -> (Vec<Arc<VrrpInstance>>, Vec<u64>) {
         let fingerprints = self.fingerprints();
-        (self.unpack_unknown(fingerprints.iter().map(|one| known.get(one).cloned())), fingerprints)
+        (self.unpack_or_reuse(fingerprints.iter().map(|one| running.get(one).cloned())), fingerprints)
     }
 
-    fn unpack_unknown(
+    fn unpack_or_reuse(
         &self,
-        known: impl Iterator<Item = Option<Arc<VrrpInstance>>>,
+        running: impl Iterator<Item = Option<Arc<VrrpInstance>>>,
     ) -> Vec<Arc<VrrpInstance>> {
-        let mut hooks = Arc::<NotifyScripts>::default();
+        let mut scripts = Arc::<NotifyScripts>::default();
         let mut new = |bytes| {
             let mut instance: VrrpInstance = unpack(bytes);
             // Adjacent instances usually have identical notify scripts, or none, so they share them.
-            if instance.notify == hooks {
-                instance.notify = hooks.clone();
+            if instance.notify == scripts {
+                instance.notify = scripts.clone();
             }
-            hooks = instance.notify.clone();
+            scripts = instance.notify.clone();
             Arc::new(instance)
         };
-        self.0.iter().zip(known).map(|(bytes, known)| known.unwrap_or_else(|| new(bytes))).collect()
+        self.0.iter().zip(running).map(|(bytes, running)| running.unwrap_or_else(|| new(bytes))).collect()
     }
 
     /// Deserializes only the instances that are not in `before`.
     pub(super) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
-        let mut known = FxHashSet::default();
-        known.reserve(before.0.iter().count());
-        known.extend(before.0.iter());
-        self.0.iter().filter(|bytes| !known.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
+        let mut running = FxHashSet::default();
+        running.reserve(before.0.iter().count());
+        running.extend(before.0.iter());
+        self.0.iter().filter(|bytes| !running.contains(bytes)).map(|bytes| Arc::new(unpack(bytes))).collect()
     }
 }
 
@@ -140,13 +140,13 @@ mod tests {
         let old = [instance(1, false), instance(2, false), instance(3, true)];
         let new = [instance(3, true), instance(2, true), instance(4, false), instance(1, false)];
         let (before, after) = (packed(&old), packed(&new));
-        let known = before.unpack();
-        assert_eq!(known, old);
+        let running = before.unpack();
+        assert_eq!(running, old);
         let (unpacked, _) =
-            after.unpack_after(&before.fingerprints().into_iter().zip(known.clone()).collect());
+            after.unpack_after(&before.fingerprints().into_iter().zip(running.clone()).collect());
         assert_eq!(unpacked, new);
-        let places = unpacked.iter().map(|one| known.iter().position(|known| Arc::ptr_eq(known, one)));
-        assert_eq!(places.collect::<Vec<_>>(), [Some(2), None, None, Some(0)]);
+        let indexes = unpacked.iter().map(|one| running.iter().position(|running| Arc::ptr_eq(running, one)));
+        assert_eq!(indexes.collect::<Vec<_>>(), [Some(2), None, None, Some(0)]);
         assert_eq!(after.new_after(&before), new[1..3]);
         assert!(packed(&[]).is_empty() && !before.is_empty());
     }

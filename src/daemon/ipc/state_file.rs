@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use rustc_hash::FxHashMap;
@@ -27,13 +27,13 @@ use super::state_records::{
     SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, condition, condition_word, name_hash, read_whole,
     session_word, word,
 };
-pub(in crate::daemon) use super::state_records::{MAGIC, Record, Records, build_hash, host_id};
+pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash, host_id};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::run_files::RunFile;
 
 /// The supervisor's handle to the state file.
 #[derive(Debug)]
-pub(in crate::daemon) struct StateFile {
+pub(crate) struct StateFile {
     file: File,
     /// The path at which the next daemon finds the state file; `None` for an anonymous file.
     path: Option<RunFile>,
@@ -43,82 +43,81 @@ pub(in crate::daemon) struct StateFile {
 impl StateFile {
     /// Creates a state file that contains `records`. If `path` is `None` or cannot be written, the file is
     /// anonymous (a memfd).
-    pub(in crate::daemon) fn create(path: Option<RunFile>, records: &Records) -> io::Result<Self> {
-        let here = host_id();
-        let text = records.to_bytes(here);
-        let named = path.and_then(|path| match path.replace(&text) {
-            Ok(file) => Some((file, Some(path))),
-            Err(error) => {
-                warn!("cannot write {path}: states will be lost if all processes are killed: {error}");
-                None
+    pub(crate) fn create(path: Option<RunFile>, records: &Records) -> io::Result<Self> {
+        let host_id = host_id();
+        let bytes = records.to_bytes(host_id);
+        if let Some(path) = path {
+            match path.replace(&bytes) {
+                Ok(file) => return Ok(Self { file, path: Some(path), host_id }),
+                Err(error) => {
+                    warn!("cannot write {path}: states will be lost if all processes are killed: {error}")
+                }
             }
-        });
-        let (file, path) = match named {
-            Some(named) => named,
-            None => {
-                let file = File::from(memfd_create(c"vrrpd states", MFdFlags::MFD_CLOEXEC)?);
-                file.write_all_at(&text, 0)?;
-                (file, None)
-            }
-        };
-        Ok(Self { file, path, host_id: here })
+        }
+        let file = File::from(memfd_create(c"vrrpd states", MFdFlags::MFD_CLOEXEC)?);
+        file.write_all_at(&bytes, 0)?;
+        Ok(Self { file, path: None, host_id })
     }
 
     /// Duplicates the file descriptor, for passing it to a worker.
-    pub(in crate::daemon) fn share(&self) -> io::Result<OwnedFd> {
+    pub(crate) fn share(&self) -> io::Result<OwnedFd> {
         Ok(self.file.try_clone()?.into())
     }
 
     /// Replaces the contents with `records`, for the next worker. No worker may be running.
-    pub(in crate::daemon) fn fill(&self, records: &Records) -> io::Result<()> {
+    pub(crate) fn fill(&self, records: &Records) -> io::Result<()> {
         self.file.write_all_at(&records.to_bytes(self.host_id), 0)
     }
 
     /// Clears the heartbeat before a worker is started.
-    pub(in crate::daemon) fn reset_heartbeat(&self) -> io::Result<()> {
+    pub(crate) fn reset_heartbeat(&self) -> io::Result<()> {
         self.file.write_all_at(&[0; 8], HEARTBEAT as u64 * 8)
     }
 
     /// The time of the worker's last heartbeat; `None` before its first one.
-    pub(in crate::daemon) fn last_heartbeat(&self) -> Option<Instant> {
+    pub(crate) fn last_heartbeat(&self) -> Option<Instant> {
         last_heartbeat(&self.file)
     }
 
     /// Reads the current records from the file.
-    pub(in crate::daemon) fn records(&self) -> Records {
-        let text = read_whole(&self.file).ok();
-        text.and_then(|text| Records::read(&text, self.host_id)).unwrap_or_default()
+    pub(crate) fn records(&self) -> Records {
+        read_records(&self.file, self.host_id).unwrap_or_default()
     }
 
     /// Clears the instance states after the VIPs were removed. Keeps the etcd leases and the services that
     /// could not be stopped.
-    pub(in crate::daemon) fn clear_instances(&self) {
+    pub(crate) fn clear_instances(&self) {
         if let Err(error) = self.fill(&self.records().resumed(&[])) {
             warn!("cannot write the file of states: {error}");
         }
     }
 
     /// Returns the path of the file in which the VRRP process saves the state of its `vrrp_takeover` blocks.
-    pub(in crate::daemon) fn takeover_file(&self) -> Option<RunFile> {
+    pub(crate) fn takeover_file(&self) -> Option<RunFile> {
         self.path.as_ref().map(|path| path.sibling("takeovers"))
     }
 
     /// Removes the state file and the file with the `vrrp_takeover` state after a clean shutdown.
-    pub(in crate::daemon) fn remove(&self) {
+    pub(crate) fn remove(&self) {
         self.path.iter().chain(&self.takeover_file()).for_each(RunFile::remove);
     }
 }
 
+/// Reads the records of a state file. A truncated file, or one with another host ID, has none.
+fn read_records(file: &File, host_id: u64) -> io::Result<Records> {
+    Ok(Records::read(&read_whole(file)?, host_id).unwrap_or_default())
+}
+
 /// Returns the last heartbeat time that a worker has written to this state file, or `None` before the first.
-pub(in crate::daemon) fn last_heartbeat(file: &File) -> Option<Instant> {
+pub(crate) fn last_heartbeat(file: &File) -> Option<Instant> {
     let mut bytes = [0; 8];
     file.read_exact_at(&mut bytes, HEARTBEAT as u64 * 8).ok()?;
-    Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|sign| *sign != Instant::ZERO)
+    Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|time| *time != Instant::ZERO)
 }
 
 /// A worker's memory mapping of the state file.
 #[derive(Debug)]
-pub(in crate::daemon) struct StateWriter {
+pub(crate) struct StateWriter {
     file: File,
     words: SharedWords,
     instances: FxHashMap<InstanceId, usize>,
@@ -135,7 +134,7 @@ pub(in crate::daemon) struct StateWriter {
 
 impl StateWriter {
     /// Maps the state file that `descriptor` refers to.
-    pub(in crate::daemon) fn map(descriptor: impl AsFd) -> io::Result<Self> {
+    pub(crate) fn map(descriptor: impl AsFd) -> io::Result<Self> {
         let file = File::from(descriptor.as_fd().try_clone_to_owned()?);
         let words = SharedWords::map(&file, HEADER_WORDS)?;
         Ok(Self {
@@ -151,8 +150,8 @@ impl StateWriter {
     }
 
     /// Makes every heartbeat postpone the supervisor's hang timer.
-    pub(in crate::daemon) fn with_hang_timer(self, alarm: HangTimer) -> Self {
-        Self { hang_timer: Some(alarm), ..self }
+    pub(crate) fn with_hang_timer(self, timer: HangTimer) -> Self {
+        Self { hang_timer: Some(timer), ..self }
     }
 
     /// Lays out one record for each instance, BFD session, service and lease, and keeps the values that the
@@ -162,7 +161,7 @@ impl StateWriter {
     /// # Errors
     ///
     /// The file system is full. A replacement process then finds no records.
-    pub(in crate::daemon) fn arrange(
+    pub(crate) fn arrange(
         &mut self,
         instances: &[(InstanceId, InstanceKey)],
         sessions: &[String],
@@ -170,7 +169,7 @@ impl StateWriter {
         leases: &[String],
         left: &[(String, u64)],
     ) -> io::Result<()> {
-        let known = Records::read(&read_whole(&self.file)?, host_id()).unwrap_or_default();
+        let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
         self.sessions.clear();
@@ -181,180 +180,169 @@ impl StateWriter {
         let count = count + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
-        for (nth, (id, key)) in instances.iter().enumerate() {
-            let place = HEADER_WORDS + nth * RECORD_WORDS;
-            self.instances.insert(*id, place);
-            if before.get(id) == Some(&place) {
-                // An instance never changes its key, and most keep their offset in a reload.
-                continue;
+        let mut offset = HEADER_WORDS;
+        for (id, key) in instances {
+            self.instances.insert(*id, offset);
+            // An instance never changes its key, and most keep their offset in a reload.
+            if before.get(id) != Some(&offset) {
+                let record = previous.instance(key);
+                let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
+                // A reader of the half-written record sees an instance in INIT.
+                self.write(offset + 2, &[0]);
+                self.write(offset, &[build_hash(key), last_advert, record.map_or(0, word)]);
             }
-            let record = known.instance(key).copied();
-            // A reader of the half-written record sees an instance in INIT.
-            self.words[place + 2].store(0, Ordering::Release);
-            self.words[place].store(build_hash(key), Ordering::Release);
-            let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
-            self.words[place + 1].store(last_advert, Ordering::Release);
-            self.words[place + 2].store(record.as_ref().map_or(0, word), Ordering::Release);
+            offset += RECORD_WORDS;
         }
-        for (nth, name) in sessions.iter().enumerate() {
-            let place = HEADER_WORDS + (instances.len() + nth) * RECORD_WORDS;
-            let up = known.sessions.get(&name_hash(name)).copied();
-            self.words[place + 2].store(SESSION_UNKNOWN, Ordering::Release);
-            self.words[place].store(name_hash(name), Ordering::Release);
-            self.words[place + 2].store(up.map_or(SESSION_UNKNOWN, session_word), Ordering::Release);
-            self.sessions.insert(name.clone(), place);
+        for name in sessions {
+            let up = previous.sessions.get(&name_hash(name)).copied();
+            self.sessions.insert(name.clone(), offset);
+            self.write(offset + 2, &[SESSION_UNKNOWN]);
+            offset = self.write(offset, &[name_hash(name), 0, up.map_or(SESSION_UNKNOWN, session_word)]);
         }
-        for (nth, name) in services.iter().enumerate() {
-            let place = HEADER_WORDS + (instances.len() + sessions.len() + nth) * RECORD_WORDS;
-            let condition = known.services.get(&name_hash(name)).copied().unwrap_or_default();
-            self.words[place + 2].store(condition_word(Condition::Unknown), Ordering::Release);
-            self.words[place].store(name_hash(name), Ordering::Release);
-            self.words[place + 2].store(condition_word(condition), Ordering::Release);
-            self.services.insert(name.clone(), place);
+        for name in services {
+            let condition = previous.services.get(&name_hash(name)).copied().unwrap_or_default();
+            self.services.insert(name.clone(), offset);
+            self.write(offset + 2, &[condition_word(Condition::Unknown)]);
+            offset = self.write(offset, &[name_hash(name), 0, condition_word(condition)]);
         }
-        for (nth, (takeover, service)) in left.iter().enumerate() {
-            let place =
-                HEADER_WORDS + (instances.len() + sessions.len() + services.len() + nth) * RECORD_WORDS;
-            for (offset, word) in [name_hash(takeover), *service, LEFT_RUNNING].into_iter().enumerate() {
-                self.words[place + offset].store(word, Ordering::Release);
-            }
+        for (takeover, service) in left {
+            offset = self.write(offset, &[name_hash(takeover), *service, LEFT_RUNNING]);
         }
         self.left_running = left.to_vec();
         if has_takeovers {
-            let place = HEADER_WORDS + (count - 2 * leases.len() - 1) * RECORD_WORDS;
-            for (offset, word) in TAKEOVER_FILE.into_iter().enumerate() {
-                self.words[place + offset].store(word, Ordering::Release);
-            }
+            offset = self.write(offset, &TAKEOVER_FILE);
         }
-        for (nth, name) in leases.iter().enumerate() {
-            let place = HEADER_WORDS + (count - 2 * (leases.len() - nth)) * RECORD_WORDS;
+        for name in leases {
             let key = name_hash(name);
-            let left = known.leases.iter().find(|(known, _)| *known == key);
-            let [id, until] = left.map(|(_, lease)| *lease).unwrap_or_default();
-            for (offset, word) in [key, id, LEASE, key, until, LEASE_UNTIL].into_iter().enumerate() {
-                self.words[place + offset].store(word, Ordering::Release);
-            }
-            self.leases.insert(name.clone(), place);
+            let [id, until] =
+                previous.leases.iter().find(|lease| lease.0 == key).map_or([0, 0], |lease| lease.1);
+            self.leases.insert(name.clone(), offset);
+            offset = self.write(offset, &[key, id, LEASE, key, until, LEASE_UNTIL]);
         }
-        self.words[COUNT].store(count as u64, Ordering::Release);
+        self.write(COUNT, &[count as u64]);
         Ok(())
     }
 
-    /// The BFD sessions whose state is known, and whether each is up.
-    pub(in crate::daemon) fn sessions(&self) -> impl Iterator<Item = (&str, bool)> {
-        self.sessions.iter().filter_map(|(name, place)| match self.words[place + 2].load(Ordering::Acquire) {
-            SESSION_DOWN => Some((name.as_str(), false)),
-            SESSION_UP => Some((name.as_str(), true)),
-            _ => None,
+    /// Stores `values` in the mapped state file in order, starting at word `offset`. Returns the offset after them.
+    fn write(&self, offset: usize, values: &[u64]) -> usize {
+        for (word, value) in self.words[offset..].iter().zip(values) {
+            word.store(*value, Ordering::Release);
+        }
+        offset + values.len()
+    }
+
+    /// Returns the BFD sessions whose state has been recorded, and whether each is up.
+    pub(crate) fn sessions(&self) -> impl Iterator<Item = (&str, bool)> {
+        self.sessions.iter().filter_map(|(name, offset)| {
+            match self.words[offset + 2].load(Ordering::Acquire) {
+                SESSION_DOWN => Some((name.as_str(), false)),
+                SESSION_UP => Some((name.as_str(), true)),
+                _ => None,
+            }
         })
     }
 
     /// Records whether a BFD session is up.
-    pub(in crate::daemon) fn record_session(&self, name: &str, up: bool) {
-        let word = self.sessions.get(name).and_then(|place| self.words.get(place + 2));
-        if let Some(word) = word {
-            word.store(session_word(up), Ordering::Release);
-        }
+    pub(crate) fn record_session(&self, name: &str, up: bool) {
+        self.store(self.sessions.get(name), 2, session_word(up));
     }
 
     /// Returns the recorded state of each `vrrp_service`.
-    pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = (&str, Condition)> {
-        self.services.iter().filter_map(|(name, place)| {
-            Some((name.as_str(), condition(self.words[place + 2].load(Ordering::Acquire))?))
+    pub(crate) fn services(&self) -> impl Iterator<Item = (&str, Condition)> {
+        self.services.iter().filter_map(|(name, offset)| {
+            Some((name.as_str(), condition(self.words[offset + 2].load(Ordering::Acquire))?))
         })
     }
 
     /// Records the state that a `vrrp_service` is in, or may soon be in.
-    pub(in crate::daemon) fn record_service(&self, name: &str, condition: Condition) {
-        let word = self.services.get(name).and_then(|place| self.words.get(place + 2));
-        if let Some(word) = word {
-            word.store(condition_word(condition), Ordering::Release);
-        }
+    pub(crate) fn record_service(&self, name: &str, condition: Condition) {
+        self.store(self.services.get(name), 2, condition_word(condition));
     }
 
     /// Returns the services that were removed from these `vrrp_takeover` blocks and that the previous process
     /// could not stop. Must be called before the first [`Self::arrange`], which drops the records that it is
     /// not given.
-    pub(in crate::daemon) fn left_by_predecessor<'a>(
+    pub(crate) fn left_by_predecessor<'a>(
         &self,
         takeovers: impl Iterator<Item = &'a str>,
     ) -> Vec<(String, u64)> {
-        let known =
-            read_whole(&self.file).ok().and_then(|text| Records::read(&text, host_id())).unwrap_or_default();
-        let of = |name: &'a str| {
-            let theirs = known.left_running.iter().filter(move |(takeover, _)| *takeover == name_hash(name));
-            theirs.map(|(_, service)| (name.to_owned(), *service))
+        let previous = read_records(&self.file, host_id()).unwrap_or_default();
+        let left_in = |name: &'a str| {
+            let services_left =
+                previous.left_running.iter().filter(move |(takeover, _)| *takeover == name_hash(name));
+            services_left.map(|(_, service)| (name.to_owned(), *service))
         };
-        takeovers.flat_map(of).collect()
+        takeovers.flat_map(left_in).collect()
     }
 
     /// Whether the previous VRRP process kept the file with the `vrrp_takeover` state up to date. Valid until
     /// the first [`Self::arrange`].
-    pub(in crate::daemon) fn predecessor_saved_takeovers(&self) -> bool {
-        let known = read_whole(&self.file).ok().and_then(|text| Records::read(&text, host_id()));
-        known.is_some_and(|known| known.has_takeover_file)
+    pub(crate) fn predecessor_saved_takeovers(&self) -> bool {
+        read_records(&self.file, host_id()).is_ok_and(|records| records.has_takeover_file)
     }
 
     /// Returns the services that were removed from the configuration but may still run, as passed to the last
     /// [`Self::arrange`].
-    pub(in crate::daemon) fn left_running(&self) -> &[(String, u64)] {
+    pub(crate) fn left_running(&self) -> &[(String, u64)] {
         &self.left_running
     }
 
     /// The recorded leases, which may still exist in etcd.
-    pub(in crate::daemon) fn leases(&self) -> impl Iterator<Item = SavedLease> {
-        self.leases.iter().filter_map(|(name, place)| {
-            let [id, until] = [1, 4].map(|offset| self.words[place + offset].load(Ordering::Acquire));
+    pub(crate) fn leases(&self) -> impl Iterator<Item = SavedLease> {
+        self.leases.iter().filter_map(|(name, offset)| {
+            let [id, until] = [1, 4].map(|index| self.words[offset + index].load(Ordering::Acquire));
             let until = (until != 0).then(|| Instant::from_nanos(until));
             (id != 0).then(|| (name.clone(), LeaseId(id), until))
         })
     }
 
     /// Records a lease that may exist in etcd and, if this node holds it, when it expires.
-    pub(in crate::daemon) fn record_lease(&self, name: &str, id: LeaseId, until: Option<Instant>) {
-        let Some(place) = self.leases.get(name) else { return };
-        let [known_id, known_until] = [1, 4].map(|offset| &self.words[place + offset]);
-        let until = until.map_or(0, Instant::as_nanos);
-        if known_id.load(Ordering::Acquire) != id.0 {
+    pub(crate) fn record_lease(&self, name: &str, id: LeaseId, until: Option<Instant>) {
+        let Some(offset) = self.leases.get(name) else { return };
+        if self.words[offset + 1].load(Ordering::Acquire) != id.0 {
             // A reader of the half-written record sees a lease that is not held.
-            known_until.store(0, Ordering::Release);
-            known_id.store(id.0, Ordering::Release);
+            self.write(offset + 4, &[0]);
+            self.write(offset + 1, &[id.0]);
         }
-        known_until.store(until, Ordering::Release);
+        self.write(offset + 4, &[until.map_or(0, Instant::as_nanos)]);
     }
 
     /// Records the time of an instance's latest advert.
     #[inline]
-    pub(in crate::daemon) fn record_advert(&self, id: InstanceId, now: Instant) {
-        self.store(id, 1, now.as_nanos());
+    pub(crate) fn record_advert(&self, id: InstanceId, now: Instant) {
+        self.store(self.instances.get(&id), 1, now.as_nanos());
     }
 
     /// Records the state of an instance, and whether the notify scripts for that state have yet to start.
-    pub(in crate::daemon) fn record_state(&self, id: InstanceId, state: State, hooks_wait: bool) {
-        self.store(id, 2, word(&Record { state, last_advert: Instant::ZERO, hooks_wait }));
+    pub(crate) fn record_state(&self, id: InstanceId, state: State, hooks_wait: bool) {
+        self.store(
+            self.instances.get(&id),
+            2,
+            word(&Record { state, last_advert: Instant::ZERO, hooks_wait }),
+        );
     }
 
     /// Records that the notify scripts for an instance's current state have started.
-    pub(in crate::daemon) fn record_hooks_started(&self, id: InstanceId) {
-        if let Some(word) = self.instances.get(&id).and_then(|place| self.words.get(place + 2)) {
+    //=> record_notify_started
+    pub(crate) fn record_hooks_started(&self, id: InstanceId) {
+        if let Some(word) = self.instances.get(&id).and_then(|offset| self.words.get(offset + 2)) {
             word.fetch_and(!HOOKS_WAIT, Ordering::Release);
         }
     }
 
     /// Writes the heartbeat. A time in the future announces a long operation that lasts until then.
     #[inline]
-    pub(in crate::daemon) fn heartbeat(&self, now: Instant) {
+    pub(crate) fn heartbeat(&self, now: Instant) {
         self.words[HEARTBEAT].store(now.as_nanos(), Ordering::Release);
-        if let Some(alarm) = &self.hang_timer {
-            alarm.postpone(now + heartbeat::TIMEOUT);
+        if let Some(timer) = &self.hang_timer {
+            timer.postpone(now + heartbeat::TIMEOUT);
         }
     }
 
+    /// Stores `value` in word `index` of the state file record at offset `record`, if that record exists.
     #[inline]
-    fn store(&self, id: InstanceId, offset: usize, value: u64) {
-        let word: Option<&AtomicU64> =
-            self.instances.get(&id).and_then(|place| self.words.get(place + offset));
-        if let Some(word) = word {
+    fn store(&self, record: Option<&usize>, index: usize, value: u64) {
+        if let Some(word) = record.and_then(|offset| self.words.get(offset + index)) {
             word.store(value, Ordering::Release);
         }
     }

@@ -1,5 +1,6 @@
 //! Messages between the supervisor and the VRRP process.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,31 +28,25 @@ use crate::dump::Dump;
 
 /// Maximum number of interface names remembered from [`FromVrrp::Interfaces`]. A container host creates new
 /// interfaces without end.
-pub(in crate::daemon) const MAX_SEEN_INTERFACES: usize = 4096;
+pub(crate) const MAX_SEEN_INTERFACES: usize = 4096;
 
 /// The serialized virtual servers of a configuration, in file order. There may be tens of thousands of real servers, and the
 /// checker process deserializes only the virtual servers that changed.
-pub(in crate::daemon) type PackedServers = Vec<PackedServer>;
+pub(crate) type PackedServers = Vec<PackedServer>;
 
 /// A serialized virtual server.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct PackedServer {
+pub(crate) struct PackedServer {
     service: Service,
-    pub(in crate::daemon) server: Packed<VirtualServer>,
+    pub(crate) server: Packed<VirtualServer>,
     /// Lets the next reload skip the virtual server's block if its text is unchanged.
-    pub(in crate::daemon) fingerprint: Option<Fingerprint>,
+    pub(crate) fingerprint: Option<Fingerprint>,
 }
 
 impl PackedServer {
-    pub(in crate::daemon) fn new(server: &VirtualServer, text: Option<Fingerprint>) -> Self {
-        Self { service: server.service.clone(), server: Packed::of(server), fingerprint: text }
+    pub(crate) fn new(server: &VirtualServer, fingerprint: Option<Fingerprint>) -> Self {
+        Self { service: server.service.clone(), server: Packed::of(server), fingerprint }
     }
-}
-
-/// Separates the virtual servers from `model` and serializes them. They get no fingerprints.
-pub(in crate::daemon) fn split_virtual_servers(model: Model) -> (BaseModel, PackedServers) {
-    let servers = model.virtual_servers.iter().map(|server| PackedServer::new(server, None)).collect();
-    (BaseModel::new(model), servers)
 }
 
 /// A configuration with its host lookups (users, paths, permissions) resolved.
@@ -59,44 +54,44 @@ pub(in crate::daemon) fn split_virtual_servers(model: Model) -> (BaseModel, Pack
 /// `S` is the form of the virtual servers: serialized for the supervisor and the checker process, and only their [`Service`] for
 /// the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct WorkerConfig<S = PackedServer> {
-    pub(in crate::daemon) model: BaseModel,
-    pub(in crate::daemon) virtual_servers: Vec<S>,
-    pub(in crate::daemon) permissions: ScriptPermissions,
+pub(crate) struct WorkerConfig<S = PackedServer> {
+    pub(crate) model: BaseModel,
+    pub(crate) virtual_servers: Vec<S>,
+    pub(crate) permissions: ScriptPermissions,
     /// Paths of the notify FIFOs that exist and can be written, in configuration order.
-    pub(in crate::daemon) fifos: Vec<String>,
+    pub(crate) fifos: Vec<String>,
 }
 
 impl<S> WorkerConfig<S> {
     /// The capabilities that the VRRP process needs for this configuration.
-    pub(in crate::daemon) fn capabilities(&self) -> CapsHashSet {
+    pub(crate) fn capabilities(&self) -> CapsHashSet {
         let (model, permissions, fifos) = (self.model.without_servers(), &self.permissions, &self.fifos);
         let (process, dumps) = (&model.global.process, &model.global.dumps);
-        let names_a_dump = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
-        let calls_agents = model.takeovers.iter().any(|one| !one.above.is_empty() || !one.below.is_empty());
-        let named = [
+        let has_dump_path = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
+        let runs_agents = model.takeovers.iter().any(|one| !one.above.is_empty() || !one.below.is_empty());
+        let capabilities = [
             // Addresses, routes and the firewall; adverts and ARP.
             (Capability::CAP_NET_ADMIN, true),
             (Capability::CAP_NET_RAW, true),
             // To kill scripts of other users on a timeout.
-            (Capability::CAP_KILL, permissions.run_as_others() || calls_agents),
+            (Capability::CAP_KILL, permissions.run_as_others() || runs_agents),
             // FIFOs, dump files and dump directories may belong to other users.
-            (Capability::CAP_DAC_OVERRIDE, !fifos.is_empty() || names_a_dump),
+            (Capability::CAP_DAC_OVERRIDE, !fifos.is_empty() || has_dump_path),
             (Capability::CAP_DAC_READ_SEARCH, !model.track_files.is_empty()),
             // To see other users' processes when /proc is mounted with `hidepid`, and to read the environment of
             // orphaned agents.
-            (Capability::CAP_SYS_PTRACE, !model.track_processes.is_empty() || calls_agents),
+            (Capability::CAP_SYS_PTRACE, !model.track_processes.is_empty() || runs_agents),
             // `max_auto_priority` raises the priority at run time, and `vrrp_no_swap` locks future allocations.
             (Capability::CAP_SYS_NICE, process.max_auto_priority.is_some()),
             (Capability::CAP_IPC_LOCK, process.no_swap),
         ];
-        named.into_iter().filter_map(|(capability, needed)| needed.then_some(capability)).collect()
+        capabilities.into_iter().filter_map(|(capability, needed)| needed.then_some(capability)).collect()
     }
 }
 
 impl WorkerConfig {
     /// Chooses the names of the VMAC interfaces in `model`, and creates its notify FIFOs.
-    pub(in crate::daemon) fn new(
+    pub(crate) fn new(
         mut model: BaseModel,
         pools: PackedServers,
         permissions: ScriptPermissions,
@@ -126,45 +121,46 @@ impl WorkerConfig {
         Self { model, virtual_servers: pools, permissions, fifos }
     }
 
+    /// Serializes the virtual servers of a complete `model`. They get no fingerprints.
+    pub(crate) fn from_model(model: Model, permissions: ScriptPermissions, fifos: Vec<String>) -> Self {
+        let virtual_servers = model.virtual_servers.iter().map(|one| PackedServer::new(one, None)).collect();
+        Self { model: BaseModel::new(model), virtual_servers, permissions, fifos }
+    }
+
     /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
-    pub(in crate::daemon) fn services(&self) -> impl Iterator<Item = &Service> {
-        self.virtual_servers.iter().map(|pool| &pool.service)
+    pub(crate) fn services(&self) -> impl Iterator<Item = &Service> {
+        self.virtual_servers.iter().map(|one| &one.service)
     }
 
     /// Describes the configuration for the control process. Only SNMP needs the virtual servers to be deserialized.
-    pub(in crate::daemon) fn description(&self, node: &str) -> Description {
-        if self.model.global().snmp.checkers {
-            Description::of(&self.clone().into_model(), node)
-        } else {
-            Description::of(self.model.without_servers(), node)
-                .with_balancing(!self.virtual_servers.is_empty())
+    pub(crate) fn description(&self, node: &str) -> Description {
+        let model = self.model.without_servers();
+        if model.global.snmp.checkers {
+            return Description::of(&self.clone().into_model(), node);
         }
+        Description::of(model, node).with_balancing(!self.virtual_servers.is_empty())
     }
 
     /// Deserializes all virtual servers and returns the complete model.
-    pub(in crate::daemon) fn into_model(self) -> Model {
-        self.model.with_servers(self.virtual_servers.iter().map(|pool| pool.server.unpack()).collect())
+    pub(crate) fn into_model(self) -> Model {
+        self.model.with_servers(self.virtual_servers.iter().map(|one| one.server.unpack()).collect())
     }
 
     /// Returns the virtual servers that differ from those of `before`, each with its index. Returns `None` if
     /// anything else differs, including the list of IPVS services.
-    pub(in crate::daemon) fn changed_servers(&self, before: &Self) -> Option<Vec<(usize, VirtualServer)>> {
+    pub(crate) fn changed_servers(&self, before: &Self) -> Option<Vec<(usize, VirtualServer)>> {
         if self.model != before.model || !self.services().eq(before.services()) {
             return None;
         }
         let pairs = self.virtual_servers.iter().zip(&before.virtual_servers).enumerate();
-        let changed = pairs.filter(|(_, (new, old))| !new.server.has_same_bytes(&old.server)).map(
-            |(index, (new, old))| {
-                let server = new.server.unpack();
-                server.is_same_service(&old.server.unpack()).then_some((index, server))
-            },
-        );
-        changed.collect()
+        let changed = pairs.filter(|(_, (new, old))| !new.server.has_same_bytes(&old.server));
+        let changed = changed.map(|(index, (new, old))| (index, new.server.unpack(), old.server.unpack()));
+        changed.map(|(index, new, old)| new.is_same_service(&old).then_some((index, new))).collect()
     }
 }
 
 /// Selects the paths in `created` whose FIFO settings match `filter`.
-pub(in crate::daemon) fn select_fifos(
+pub(crate) fn select_fifos(
     global: &GlobalDefs,
     created: &[String],
     filter: impl Fn(&Fifo) -> bool,
@@ -176,54 +172,52 @@ pub(in crate::daemon) fn select_fifos(
 /// The running configuration as the supervisor keeps it. It stays serialized, because it is needed only to
 /// start a worker or to reload.
 #[derive(Debug)]
-pub(in crate::daemon) struct StoredConfig {
-    pub(in crate::daemon) global: GlobalDefs,
+pub(crate) struct StoredConfig {
+    pub(crate) global: GlobalDefs,
     /// The longest time that the services of all `vrrp_takeover` blocks may take to stop.
-    pub(in crate::daemon) longest_stop: Duration,
+    pub(crate) longest_stop: Duration,
     /// The part of the configuration that the VRRP process needs.
-    pub(in crate::daemon) config: PackedConfig,
+    pub(crate) config: PackedConfig,
     pools: PackedServers,
 }
 
 /// The serialized configuration of the VRRP worker.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct PackedConfig {
+pub(crate) struct PackedConfig {
     /// The serialized configuration without its VRRP instances.
     rest: Packed<WorkerConfig<Service>>,
     instances: Instances,
 }
 
 impl PackedConfig {
-    /// Deserializes the configuration, sharing the instances found in `known`. Also returns the instances' fingerprints.
-    pub(in crate::daemon) fn unpack_after(
+    /// Deserializes the configuration, sharing the instances found in `running`. Also returns the instances' fingerprints.
+    pub(crate) fn unpack_after(
         &self,
-        known: &FxHashMap<u64, Arc<VrrpInstance>>,
+        running: &FxHashMap<u64, Arc<VrrpInstance>>,
     ) -> (WorkerConfig<Service>, Vec<u64>) {
         let mut config = self.rest.unpack();
-        let (instances, fingerprints) = self.instances.unpack_after(known);
+        let (instances, fingerprints) = self.instances.unpack_after(running);
         config.model.without_servers_mut().instances = instances;
         (config, fingerprints)
     }
 
     /// Deserializes the model with only the VRRP instances that are new or changed since `before`.
-    pub(in crate::daemon) fn differences(&self, before: &Self) -> Model {
-        Model {
-            instances: self.instances.new_after(&before.instances),
-            ..self.rest.unpack().model.into_without_servers()
-        }
+    pub(crate) fn differences(&self, before: &Self) -> Model {
+        let instances = self.instances.new_after(&before.instances);
+        Model { instances, ..self.rest.unpack().model.into_without_servers() }
     }
 
     /// The capabilities that the VRRP process needs for this configuration.
-    pub(in crate::daemon) fn capabilities(&self) -> CapsHashSet {
+    pub(crate) fn capabilities(&self) -> CapsHashSet {
         self.rest.unpack().capabilities()
     }
 
     /// Deserializes the instances and everything else that the VRRP process configures, which excludes virtual servers.
-    pub(in crate::daemon) fn vrrp_model(&self) -> Model {
+    pub(crate) fn vrrp_model(&self) -> Model {
         self.unpack().model.into_without_servers()
     }
 
-    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig<Service> {
+    pub(crate) fn unpack(&self) -> WorkerConfig<Service> {
         let mut config = self.rest.unpack();
         config.model.without_servers_mut().instances = self.instances.unpack();
         config
@@ -231,13 +225,13 @@ impl PackedConfig {
 }
 
 impl StoredConfig {
-    pub(in crate::daemon) fn new(mut config: WorkerConfig) -> Self {
+    pub(crate) fn new(mut config: WorkerConfig) -> Self {
         let instances = Instances::take(config.model.without_servers_mut());
         Self::with_instances(config, instances)
     }
 
     /// Prepares a reloaded configuration like [`WorkerConfig::new`]. The instances are decoded only to choose VMAC names.
-    pub(in crate::daemon) fn for_reload(
+    pub(crate) fn for_reload(
         model: SplitModel,
         pools: PackedServers,
         permissions: ScriptPermissions,
@@ -262,12 +256,12 @@ impl StoredConfig {
     }
 
     /// The serialized virtual servers.
-    pub(in crate::daemon) fn pools(&self) -> &PackedServers {
+    pub(crate) fn pools(&self) -> &PackedServers {
         &self.pools
     }
 
     /// Deserializes the configuration, except for the virtual servers.
-    pub(in crate::daemon) fn unpack(&self) -> WorkerConfig {
+    pub(crate) fn unpack(&self) -> WorkerConfig {
         let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
         WorkerConfig { model, virtual_servers: self.pools.clone(), permissions, fifos }
     }
@@ -275,34 +269,36 @@ impl StoredConfig {
 
 /// The initial state of a VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) struct Start {
-    pub(in crate::daemon) config: PackedConfig,
+pub(crate) struct Start {
+    pub(crate) config: PackedConfig,
     /// The instance states to resume from a previous VRRP process.
-    pub(in crate::daemon) past: Vec<ResumeState>,
+    //=> resume_states
+    pub(crate) past: Vec<ResumeState>,
     /// Kernel settings that a previous VRRP process changed and did not restore.
-    pub(in crate::daemon) settings: Vec<ChangedSetting>,
+    pub(crate) settings: Vec<ChangedSetting>,
     /// The track scripts whose first success an earlier VRRP process has reported in [`FromVrrp::Proven`].
-    pub(in crate::daemon) proven: Vec<Test>,
+    pub(crate) proven: Vec<Test>,
     /// The administrative states that an operator has set for instances, as last reported in
     /// [`FromVrrp::Duties`].
-    pub(in crate::daemon) duties: Vec<(InstanceKey, AdminOverride)>,
+    //=> admin_states
+    pub(crate) duties: Vec<(InstanceKey, AdminOverride)>,
     /// The services that an operator has set to unmanaged, as last reported in [`FromVrrp::Unmanaged`].
-    pub(in crate::daemon) unmanaged: Unmanaged,
+    pub(crate) unmanaged: Unmanaged,
     /// Which virtual servers are in the IPVS table, as last sent in [`ToVrrp::Balanced`].
-    pub(in crate::daemon) balanced: IpvsStatus,
+    pub(crate) balanced: IpvsStatus,
     /// The file in which the state of `vrrp_takeover` blocks is saved for the next VRRP process.
-    pub(in crate::daemon) takeover_file: Option<RunFile>,
+    pub(crate) takeover_file: Option<RunFile>,
     /// The previous VRRP process died during a shutdown, and [`ToVrrp::Stop`] follows.
-    pub(in crate::daemon) is_stopping: bool,
+    pub(crate) is_stopping: bool,
 }
 
 /// The message that makes the rollback process of an upgrade exit. That process may run another version, so
 /// this value must not change.
-pub(in crate::daemon) const DISMISS_ROLLBACK: [u8; 1] = [1];
+pub(crate) const DISMISS_ROLLBACK: [u8; 1] = [1];
 
 /// A message from the supervisor to the VRRP process.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum ToVrrp {
+pub(crate) enum ToVrrp {
     /// The first message to a new VRRP process, with its initial state.
     Run(Start),
     /// Confirms an upgrade. If the supervisor dies from now on, the VRRP process shuts down cleanly instead
@@ -324,7 +320,7 @@ pub(in crate::daemon) enum ToVrrp {
 
 /// A message from the VRRP process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
-pub(in crate::daemon) enum FromVrrp {
+pub(crate) enum FromVrrp {
     /// Startup has failed, for this reason.
     StartFailed(String),
     /// Startup is complete.
@@ -335,7 +331,7 @@ pub(in crate::daemon) enum FromVrrp {
     ReloadFailed(String),
     /// Replay protection state of these instances, for a replacement process. Their VRRP states are in the
     /// state file.
-    ReplayStates(Vec<(InstanceKey, ReplayState)>),
+    ReplayStates(HashMap<InstanceKey, ReplayState>),
     /// All kernel settings that are currently changed.
     Settings(Vec<ChangedSetting>),
     /// These track scripts, which were ignored until their first success, have succeeded.
@@ -348,6 +344,7 @@ pub(in crate::daemon) enum FromVrrp {
     Rejections(Vec<Rejection>),
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
+    //=> AdminStates
     Duties(Vec<(InstanceKey, AdminOverride)>),
     /// All services that an operator has set to unmanaged; sent before the response to the command that
     /// changed the list.

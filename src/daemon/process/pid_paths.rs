@@ -24,7 +24,7 @@ const CONTROL_DIRECTORY: &str = "/run/vrrpd";
 
 /// The paths of all pid files, and the directories that are created for them. Part of the upgrade handover
 /// format.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct PidPaths {
     pub(crate) daemon: PathBuf,
     pub(crate) worker: PathBuf,

@@ -32,7 +32,7 @@ use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::daemon::process::supervised::ChildExit;
-use crate::daemon::workers::config_reader::LoadedConfig;
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult};
 use crate::daemon::{dumps, systemd};
 use crate::dump::{Dump, DumpFile, DumpWriter};
 use crate::exit::Exit;
@@ -94,17 +94,7 @@ pub(crate) struct Supervisor<'a> {
 impl<'a> Supervisor<'a> {
     /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
     pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
-        let Startup {
-            logs,
-            log,
-            directory,
-            mut config,
-            envelope,
-            mut fifos,
-            mut pid_files,
-            caller,
-            mut inherited,
-        } = startup;
+        let Startup { logs, mut config, mut fifos, mut pid_files, mut inherited, .. } = startup;
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
         let handover = previous.map(InheritedState::handover);
@@ -116,13 +106,8 @@ impl<'a> Supervisor<'a> {
 
         let mut recovery = Recovery::new(&pid_files.paths().worker, !options.without_vrrp, model, handover)?;
         let rollback = previous.map_or(Ok(None), InheritedState::rollback_socket)?;
-        let vrrp = VrrpProcess::start(
-            logs.vrrp,
-            recovery.states().clone(),
-            sessions.vrrp,
-            rollback,
-            pid_files.vrrp(),
-        )?;
+        let states = recovery.states().clone();
+        let vrrp = VrrpProcess::start(logs.vrrp, states, sessions.vrrp, rollback, pid_files.vrrp())?;
         if handover.is_none() {
             recovery.clean_up_predecessor(model);
             kernel::write_initial_contents(&model.track_files);
@@ -148,19 +133,19 @@ impl<'a> Supervisor<'a> {
             service: ServiceStatus::new()?,
             children: Children::new(vrrp, checker, bfd, control, is_table_filled),
             reload: Reload::new(model, handover),
-            mailer: Mailer::start(envelope),
+            mailer: Mailer::start(startup.envelope),
             alerts: Alerts::new(model.global.mail.faults),
             config: StoredConfig::new(config),
-            upgrade: Upgrade::new(inherited, directory),
+            upgrade: Upgrade::new(inherited, startup.directory),
             commands,
             recovery,
             signals,
             fifos,
             dumps: DumpWriter::default(),
             pid_files,
-            caller,
-            log_thread: log.as_ref().map(LogHandle::spawn_file_thread),
-            log,
+            caller: startup.caller,
+            log_thread: startup.log.as_ref().map(LogHandle::spawn_file_thread),
+            log: startup.log,
         })
     }
 
@@ -241,7 +226,7 @@ impl<'a> Supervisor<'a> {
     /// Handles an event of a child process. An error is the exit status with which the daemon gives up.
     async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), Exit> {
         match event {
-            ChildrenEvent::Report(report) => self.handle_report(report),
+            ChildrenEvent::Report(message) => self.handle_vrrp_message(message),
             ChildrenEvent::StatesChanged => self.service.states_changed(),
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
@@ -250,19 +235,15 @@ impl<'a> Supervisor<'a> {
                 os::trim_heap();
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
-            ChildrenEvent::ServerReply(ids, reply) => {
-                for id in ids {
-                    self.commands.reply(id, Outcome::Done(reply.clone()));
-                }
-            }
+            ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
             ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
         }
         Ok(())
     }
 
-    fn handle_report(&mut self, report: FromVrrp) {
-        let changes_settings = matches!(report, FromVrrp::Settings(_));
-        match record(report, &mut self.recovery, &mut self.alerts, &mut self.mailer) {
+    fn handle_vrrp_message(&mut self, message: FromVrrp) {
+        let changes_settings = matches!(message, FromVrrp::Settings(_));
+        match record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer) {
             None if changes_settings => self.write_inventory(),
             Some(FromVrrp::Ready) => self.vrrp_ready(),
             Some(FromVrrp::StartFailed(reason)) => {
@@ -280,8 +261,8 @@ impl<'a> Supervisor<'a> {
                 self.reject_reload(Some(reason));
             }
             Some(FromVrrp::ReloadRequested) => self.request_reload(),
-            Some(FromVrrp::Duties(states)) => self.commands.set_instance_states(states),
-            Some(FromVrrp::Unmanaged(services)) => self.commands.set_unmanaged(services),
+            Some(FromVrrp::Duties(states)) => self.commands.admin_state().set_instances(states),
+            Some(FromVrrp::Unmanaged(services)) => self.commands.admin_state().set_unmanaged(services),
             Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
             Some(FromVrrp::Interfaces(names)) => self.reload.record_interfaces(names),
             // `record` and `Children` have handled these.
@@ -393,7 +374,7 @@ impl<'a> Supervisor<'a> {
         if !self.children.vrrp().has_been_ready() && !self.upgrade.has_rollback_process() {
             systemd::extend_timeout(heartbeat::START_TIMEOUT);
         }
-        let (duties, unmanaged) = self.commands.admin_state();
+        let (duties, unmanaged) = self.commands.admin_state().state();
         let start = Start {
             config: self.config.config.clone(),
             past,
@@ -466,6 +447,7 @@ impl<'a> Supervisor<'a> {
         Ok(())
     }
 
+    /// Returns the recorded instance states, which a replacement VRRP process resumes.
     fn resume_states(&self) -> Vec<ResumeState> {
         self.recovery.resume_states(&self.config.config.vrrp_model())
     }
@@ -521,9 +503,8 @@ impl<'a> Supervisor<'a> {
         match event {
             ReloadEvent::Due => self.request_reload(),
             ReloadEvent::Read(result) => {
-                self.commands.set_reload_problems(
-                    (*result).as_ref().map(|findings| findings.lines()).unwrap_or_default(),
-                );
+                let problems = (*result).as_ref().map(ReadResult::lines);
+                self.commands.set_reload_problems(problems.unwrap_or_default());
                 match self.reload.validate(*result, &self.config) {
                     Ok(()) => self.fifos.end_readers(),
                     Err(error) => self.reject_reload(error.reason()),
@@ -766,12 +747,13 @@ impl<'a> Supervisor<'a> {
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
         let scripts = Hooks::longest_stop(self.config.global.child_wait_time);
-        let on_report = |report| drop(record(report, &mut self.recovery, &mut self.alerts, &mut self.mailer));
+        let on_message =
+            |message| drop(record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer));
         let vrrp = self.children.vrrp_mut();
         if has_services {
-            vrrp.stop_unless_hung(scripts + self.config.longest_stop, on_report).await
+            vrrp.stop_unless_hung(scripts + self.config.longest_stop, on_message).await
         } else {
-            vrrp.stop(scripts, on_report).await
+            vrrp.stop(scripts, on_message).await
         }
     }
 }
@@ -779,13 +761,13 @@ impl<'a> Supervisor<'a> {
 /// Handles the reports of the VRRP process that matter even during a shutdown: recovery state, and events that may cause an
 /// email. Returns any other report.
 fn record(
-    report: FromVrrp,
+    message: FromVrrp,
     recovery: &mut Recovery,
     alerts: &mut Alerts,
     mailer: &mut Mailer,
 ) -> Option<FromVrrp> {
-    let report = recovery.record(report)?;
-    let FromVrrp::Notices(notices) = &report else { return Some(report) };
+    let message = recovery.record(message)?;
+    let FromVrrp::Notices(notices) = &message else { return Some(message) };
     for alert in notices.iter().filter_map(|(id, notice)| alerts.alert(*id, notice)) {
         mailer.alert(&alert);
     }

@@ -12,12 +12,12 @@ use vrrpd_model::units::IfName;
 
 /// Reduces `model` to its instances, static entries and firewall table, without passwords or notify scripts.
 pub(super) fn kernel_part(mut model: Model) -> Model {
-    let no_hooks = Arc::default();
+    let no_scripts = Arc::default();
     // Modified in place: there may be thousands, and most are not shared.
     for instance in &mut model.instances {
         let bare = Arc::make_mut(instance);
         bare.authentication = Authentication::None;
-        bare.notify = Arc::clone(&no_hooks);
+        bare.notify = Arc::clone(&no_scripts);
     }
     Model {
         global: GlobalDefs { firewall: model.global.firewall, ..GlobalDefs::default() },

@@ -122,10 +122,8 @@ impl BfdProcess {
     }
 
     fn needs_standby(&self) -> bool {
-        self.config.is_some()
-            && self.process.is_running()
-            && !self.process.has_standby()
-            && !self.process.is_restart_pending()
+        let Self { process, config, .. } = self;
+        config.is_some() && process.is_running() && !process.has_standby() && !process.is_restart_pending()
     }
 
     /// Keeps the processes running until the active one reports the problems of its sessions. Cancel-safe.
@@ -168,11 +166,8 @@ impl BfdProcess {
     /// notice nothing. If there is no new process, closing the socket makes the old one shut its sessions down.
     fn replace_previous(&mut self) {
         let is_running = self.process.is_running();
-        let Some((pid, socket)) =
-            self.previous.take_if(|_| !is_running || self.process.last_heartbeat().is_some())
-        else {
-            return;
-        };
+        let is_due = !is_running || self.process.last_heartbeat().is_some();
+        let Some((pid, socket)) = self.previous.take_if(|_| is_due) else { return };
         // If the old process has exited, its pid may have been reused.
         if is_running && !has_hung_up(&socket, Duration::ZERO) {
             let _ = kill(pid, Signal::SIGKILL);

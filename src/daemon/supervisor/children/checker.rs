@@ -8,10 +8,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tracing::info;
-use vrrpd_config::BaseModel;
 use vrrpd_control::{RealServerAction, RealServerCommand};
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
-use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, ServerTransition, StatusCursor, StatusPage};
+use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, StatusCursor, StatusPage};
 use vrrpd_proto::engine::{IpvsStatus, Unserved};
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel;
@@ -21,8 +20,9 @@ use vrrpd_sys::notify::Alert;
 use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
+use crate::daemon::ipc::control::ToControl;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos, split_virtual_servers};
+use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos};
 use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
@@ -112,12 +112,10 @@ pub(super) enum CheckerEvent {
     Balanced(IpvsStatus),
     /// The process has crashed, hung or failed to start. This matters only if the IPVS table has never been filled.
     Failed(Unserved),
-    /// The status of virtual servers that the control process has requested.
-    Status(StatusPage),
-    /// Up and down transitions of real servers, and of the quorums of virtual servers.
-    Changes(Vec<ServerTransition>),
-    /// The reply to the `vrrpd server` commands with these ids.
-    Reply(Vec<u32>, String),
+    /// A message to forward to the control process.
+    Forward(Box<ToControl>),
+    /// The reply to the `vrrpd server` command with this ID.
+    Reply(u32, String),
 }
 
 impl CheckerProcess {
@@ -159,21 +157,18 @@ impl CheckerProcess {
             // A process that starts with an empty configuration and then stops restores the kernel settings.
             let place = config.model.global().place.clone();
             let model = Model { global: GlobalDefs { place, ..GlobalDefs::default() }, ..Model::default() };
-            let (model, pools) = split_virtual_servers(model);
-            let (permissions, fifos) = Default::default();
-            checker.applied =
-                Some(Packed::of(&WorkerConfig { model, virtual_servers: pools, permissions, fifos }));
+            let config = WorkerConfig::from_model(model, Default::default(), Vec::new());
+            checker.applied = Some(Packed::of(&config));
         }
         checker
     }
 
     /// Stores a new configuration. Returns whether server overrides were dropped because their servers are gone.
     fn set_config(&mut self, config: &WorkerConfig) -> bool {
-        let Balancing { sync_daemon, marks, .. } = &config.model.global().balancing;
+        let Model { global, instances, .. } = config.model.without_servers();
+        let Balancing { sync_daemon, marks, .. } = &global.balancing;
         let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
-        let instance =
-            config.model.without_servers().instances.iter().find(|instance| Some(&instance.name) == name);
-        self.sync_instance = instance.map(|instance| instance.key());
+        self.sync_instance = instances.iter().find(|one| Some(&one.name) == name).map(|one| one.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
         self.marks.keep(&old_marks);
         self.undo.had_sync_daemon |= sync_daemon.is_some();
@@ -189,11 +184,7 @@ impl CheckerProcess {
                 model.virtual_servers.iter().flat_map(|server| server.commands()).collect();
             self.proven.retain(|command| configured.contains(command));
         }
-        if self.overrides.all().is_empty() {
-            return false;
-        }
-        let model = self.model();
-        self.overrides.retain_configured(&model)
+        !self.overrides.all().is_empty() && self.overrides.retain_configured(&self.model())
     }
 
     /// Writes the IPVS undo log. It names the configured `nftables_ipvs` table, which will exist by the time
@@ -310,27 +301,24 @@ impl CheckerProcess {
             overrides: self.overrides.all().to_vec(),
             proven: self.proven.iter().cloned().collect(),
         }));
-        match (&self.config, &applied) {
-            (None, _) => self.process.send(&ToChecker::RemoveAll),
-            (Some(config), Some(applied)) if !config.has_same_bytes(applied) => {
-                self.process.send(&ToChecker::Reload(config.clone()))
-            }
-            (Some(_), _) => {}
+        let Some(config) = &self.config else { return self.process.send(&ToChecker::RemoveAll) };
+        if applied.is_some_and(|applied| !config.has_same_bytes(&applied)) {
+            self.process.send(&ToChecker::Reload(config.clone()));
         }
     }
 
     /// Keeps the checker process running, and returns its next event. Cancel-safe.
     pub(super) async fn next(&mut self) -> CheckerEvent {
         loop {
-            if !self.lost_commands.is_empty() {
-                return CheckerEvent::Reply(std::mem::take(&mut self.lost_commands), DEFERRED.to_owned());
+            if let Some(id) = self.lost_commands.pop() {
+                return CheckerEvent::Reply(id, DEFERRED.to_owned());
             }
             if std::mem::take(&mut self.has_failed) {
                 return CheckerEvent::Failed(Unserved { reason: NOT_RUNNING.into(), addresses: None });
             }
             match self.process.next().await {
-                Event::Message(report) => {
-                    if let Some(event) = self.handle_report(report) {
+                Event::Message(message) => {
+                    if let Some(event) = self.handle_message(message) {
                         return event;
                     }
                 }
@@ -341,8 +329,8 @@ impl CheckerProcess {
         }
     }
 
-    fn handle_report(&mut self, report: FromChecker) -> Option<CheckerEvent> {
-        match report {
+    fn handle_message(&mut self, message: FromChecker) -> Option<CheckerEvent> {
+        match message {
             FromChecker::Applied(unserved) => {
                 self.has_filled_table = true;
                 self.applied = self.config.clone().or(self.applied.take());
@@ -356,11 +344,15 @@ impl CheckerProcess {
                 return Some(CheckerEvent::Balanced(IpvsStatus::Except(unserved)));
             }
             FromChecker::Mail(alert) => return Some(CheckerEvent::Mail(alert)),
-            FromChecker::Servers(status) => return Some(CheckerEvent::Status(status)),
-            FromChecker::Transitions(changes) => return Some(CheckerEvent::Changes(changes)),
+            FromChecker::Servers(status) => {
+                return Some(CheckerEvent::Forward(ToControl::Servers(status).into()));
+            }
+            FromChecker::Transitions(changes) => {
+                return Some(CheckerEvent::Forward(ToControl::Turns(changes).into()));
+            }
             FromChecker::RealServer(id, reply) => {
                 self.pending_commands.retain(|pending| *pending != id);
-                return Some(CheckerEvent::Reply(vec![id], reply.unwrap_or_else(|| DEFERRED.to_owned())));
+                return Some(CheckerEvent::Reply(id, reply.unwrap_or_else(|| DEFERRED.to_owned())));
             }
             FromChecker::Timeouts(timeouts) => {
                 // Only the first report has the original values; a restarted process finds the configured ones.
@@ -396,10 +388,10 @@ impl CheckerProcess {
         }
     }
 
-    /// Requests the status of the virtual servers from position `from` on, which arrives as [`CheckerEvent::Status`].
+    /// Requests the status of the virtual servers from position `from` on, which arrives as [`CheckerEvent::Forward`].
     /// Returns an empty status instead if no process can provide one.
     pub(super) fn request_status(&mut self, from: StatusCursor) -> Option<StatusPage> {
-        let fault = match (self.process.is_running(), &self.error) {
+        let error = match (self.process.is_running(), &self.error) {
             _ if self.is_idle => None,
             (true, None) => {
                 self.process.send(&ToChecker::QueryServers(from));
@@ -408,7 +400,7 @@ impl CheckerProcess {
             (true, Some(error)) => Some(error.clone()),
             (false, _) => self.config.is_some().then(|| NOT_RUNNING.to_owned()),
         };
-        Some(StatusPage { requested: from, is_first: true, error: fault, ..StatusPage::default() })
+        Some(StatusPage { requested: from, is_first: true, error, ..StatusPage::default() })
     }
 
     pub(super) fn dump(&mut self, dump: Dump) {
@@ -445,7 +437,7 @@ impl CheckerProcess {
         if !self.process.is_running() {
             return true;
         }
-        let mut on_report = |report| match report {
+        let mut on_message = |message| match message {
             FromChecker::Mail(alert) => send_mail(alert),
             FromChecker::LastStatus(status) => self.last_status = Some(status),
             _ => {}
@@ -454,11 +446,11 @@ impl CheckerProcess {
         let is_clean = loop {
             let since = kernel::now();
             systemd::extend_timeout(STOP_TIMEOUT);
-            if let Some(status) = self.process.wait_for_exit(STOP_TIMEOUT, &mut on_report).await {
+            if let Some(status) = self.process.wait_for_exit(STOP_TIMEOUT, &mut on_message).await {
                 break status.success();
             }
             if self.process.last_heartbeat().is_none_or(|last| last < since + heartbeat::INTERVAL) {
-                self.process.force_stop(on_report).await;
+                self.process.force_stop(on_message).await;
                 break false;
             }
         };
@@ -511,39 +503,33 @@ impl CheckerProcess {
             // The new process starts with the old virtual servers and then removes those that are no longer configured.
             let global =
                 GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global().clone() };
-            let (model, pools) = split_virtual_servers(Model { global, ..old.clone() });
-            let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
-            self.applied = Some(checker_part(
-                &WorkerConfig { model, virtual_servers: pools, permissions, fifos },
-                &old_marks,
-            ));
+            let model = Model { global, ..old.clone() };
+            let old_config =
+                WorkerConfig::from_model(model, config.permissions.clone(), config.fifos.clone());
+            self.applied = Some(checker_part(&old_config, &old_marks));
         }
     }
 }
 
 /// Whether this configuration needs a checker process.
-fn is_needed(WorkerConfig { model, virtual_servers: pools, .. }: &WorkerConfig) -> bool {
-    let follows_instance =
-        model.global().balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
-    model.global().process.runs_checker || !pools.is_empty() || follows_instance
+fn is_needed(config: &WorkerConfig) -> bool {
+    let GlobalDefs { balancing, process, .. } = config.model.global();
+    let follows_instance = balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
+    process.runs_checker || !config.virtual_servers.is_empty() || follows_instance
 }
 
 /// Extracts the part of the configuration that the checker process uses.
 fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
-    let Model { global, virtual_server_groups, track_files, .. } = config.model.without_servers();
-    let mut own = global.clone();
-    own.balancing.marks = marks.clone();
-    let vips = config.model.without_servers().instances.iter().flat_map(|instance| instance.all_addresses());
-    own.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
-    let model = Model {
-        global: own,
-        virtual_server_groups: virtual_server_groups.clone(),
-        track_files: track_files.clone(),
-        ..Model::default()
-    };
-    let fifos = select_fifos(global, &config.fifos, |fifo| !fifo.instances_only);
-    let (pools, permissions) = (config.virtual_servers.clone(), config.permissions.clone());
-    Packed::of(&WorkerConfig { model: BaseModel::new(model), virtual_servers: pools, permissions, fifos })
+    let full = config.model.without_servers();
+    let mut part = Model { global: full.global.clone(), ..Model::default() };
+    part.virtual_server_groups.clone_from(&full.virtual_server_groups);
+    part.track_files.clone_from(&full.track_files);
+    part.global.balancing.marks = marks.clone();
+    let vips = full.instances.iter().flat_map(|instance| instance.all_addresses());
+    part.global.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
+    let fifos = select_fifos(&full.global, &config.fifos, |fifo| !fifo.instances_only);
+    let part = WorkerConfig::from_model(part, config.permissions.clone(), fifos);
+    Packed::of(&WorkerConfig { virtual_servers: config.virtual_servers.clone(), ..part })
 }
 
 #[cfg(test)]
@@ -564,8 +550,7 @@ mod tests {
             let model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
             let (marks, permissions) = Default::default();
-            let (model, pools) = split_virtual_servers(model);
-            let config = WorkerConfig { model, virtual_servers: pools, permissions, fifos };
+            let config = WorkerConfig::from_model(model, permissions, fifos);
             is_needed(&config).then(|| checker_part(&config, &marks))
         };
         assert!(part("").is_none(), "no checker process is needed");

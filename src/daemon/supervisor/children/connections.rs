@@ -5,6 +5,7 @@
 //! connection to D-Bus would give a compromised process control of the host, so the supervisor keeps that one
 //! and relays it.
 
+use std::collections::HashMap;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::time::Duration;
@@ -37,8 +38,8 @@ pub(crate) struct Connections {
     attempts: JoinSet<(Peer, io::Result<UnixStream>)>,
     /// The tasks that relay between D-Bus and a control process.
     relays: JoinSet<()>,
-    next_agent_attempt: Option<Instant>,
-    next_bus_attempt: Option<Instant>,
+    /// The earliest time for the next attempt to connect to each service.
+    next_attempt: HashMap<Peer, Instant>,
 }
 
 impl Connections {
@@ -56,12 +57,8 @@ impl Connections {
         if self.attempts.len() >= MAX_ATTEMPTS {
             return;
         }
-        let next = match peer {
-            Peer::MasterAgent => &mut self.next_agent_attempt,
-            Peer::MessageBus => &mut self.next_bus_attempt,
-        };
-        let begin = next.map_or_else(Instant::now, |next| next.max(Instant::now()));
-        *next = Some(begin + RETRY_INTERVAL);
+        let begin = self.next_attempt.get(&peer).map_or_else(Instant::now, |next| Instant::now().max(*next));
+        self.next_attempt.insert(peer, begin + RETRY_INTERVAL);
         let (agent, bus) = (self.master_agent.clone(), self.message_bus.clone());
         self.attempts.spawn(async move {
             sleep_until(begin).await;
@@ -83,29 +80,23 @@ impl Connections {
 
     /// Waits for the end of an attempt, and returns the socket to pass to the control process. Cancel-safe.
     pub(crate) async fn next_connection(&mut self) -> (Peer, io::Result<OwnedFd>) {
-        loop {
-            match self.attempts.join_next().await {
-                Some(Ok((peer, result))) => {
-                    return (peer, result.and_then(|stream| self.for_process(peer, stream)));
-                }
-                Some(Err(_)) => {}
-                None => std::future::pending().await,
+        while let Some(joined) = self.attempts.join_next().await {
+            if let Ok((peer, result)) = joined {
+                return (peer, result.and_then(|stream| self.for_process(peer, stream)));
             }
         }
+        std::future::pending().await
     }
 
     fn for_process(&mut self, peer: Peer, stream: UnixStream) -> io::Result<OwnedFd> {
-        let stream = match peer {
-            Peer::MasterAgent => stream,
-            Peer::MessageBus => {
-                let (ours, theirs) = UnixStream::pair()?;
-                // Collect the relays that ended with earlier control processes.
-                while self.relays.try_join_next().is_some() {}
-                self.relays.spawn(relay_bus(stream, ours));
-                theirs
-            }
-        };
-        Ok(stream.into_std()?.into())
+        if peer == Peer::MasterAgent {
+            return Ok(stream.into_std()?.into());
+        }
+        let (ours, theirs) = UnixStream::pair()?;
+        // Collect the relays that ended with earlier control processes.
+        while self.relays.try_join_next().is_some() {}
+        self.relays.spawn(relay_bus(stream, ours));
+        Ok(theirs.into_std()?.into())
     }
 
     /// Waits until the relays have forwarded the last messages of a control process that has exited.

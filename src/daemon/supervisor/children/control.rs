@@ -154,12 +154,11 @@ impl ControlProcess {
 
     /// Passes a requested connection to the process, or the reason why it could not be made.
     fn pass_connection(&mut self, peer: Peer, connection: io::Result<OwnedFd>) {
-        let pass = |socket: OwnedFd| {
+        let result = connection.and_then(|socket| {
             let channel = self.process.kind().fd_channel.as_ref().ok_or(io::ErrorKind::NotConnected)?;
             os::send_descriptors(channel, &[socket.as_fd()])
-        };
-        let result = connection.and_then(pass).map_err(Into::into);
-        self.send(&ToControl::Connection(peer, result));
+        });
+        self.send(&ToControl::Connection(peer, result.map_err(Into::into)));
     }
 
     /// Adds state changes of instances to the history and forwards them.

@@ -1,6 +1,7 @@
 //! The listening sockets for status and metrics requests. The supervisor holds them, so they stay open while
 //! no control process runs.
 
+use std::collections::HashSet;
 use std::fs;
 use std::io;
 use std::net::SocketAddr;
@@ -25,7 +26,7 @@ pub(crate) struct Listeners {
     /// Detects a new client while no control process is accepting connections.
     watcher: Option<ListenerWatch>,
     /// The addresses whose failure to open has been logged, so that each is logged only once.
-    failed: Vec<String>,
+    failed: HashSet<String>,
 }
 
 impl Listeners {
@@ -68,20 +69,15 @@ impl Listeners {
         changed
     }
 
-    fn log_failure<T>(&mut self, place: &str, opened: io::Result<T>) -> Option<T> {
-        match opened {
-            Ok(socket) => {
-                self.failed.retain(|known| known != place);
-                Some(socket)
+    fn log_failure<T>(&mut self, address: &str, opened: io::Result<T>) -> Option<T> {
+        if let Err(error) = &opened {
+            if self.failed.insert(address.to_owned()) {
+                warn!("cannot listen for status requests at {address}: {error}");
             }
-            Err(error) => {
-                if !self.failed.iter().any(|known| known == place) {
-                    warn!("cannot listen for status requests at {place}: {error}");
-                    self.failed.push(place.to_owned());
-                }
-                None
-            }
+        } else {
+            self.failed.remove(address);
         }
+        opened.ok()
     }
 
     /// Closes all sockets, and returns whether any was open.
@@ -114,11 +110,11 @@ impl Listeners {
 
     /// Waits until a client connects to any of the sockets, without accepting the connection. Cancel-safe.
     pub(crate) async fn wait_for_client(&mut self) -> io::Result<()> {
-        let bell = match self.watcher.take() {
-            Some(bell) => bell,
+        let watcher = match self.watcher.take() {
+            Some(watcher) => watcher,
             None => ListenerWatch::new(&self.sockets())?,
         };
-        self.watcher.insert(bell).pending_connection().await
+        self.watcher.insert(watcher).pending_connection().await
     }
 }
 

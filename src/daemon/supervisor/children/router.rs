@@ -32,6 +32,7 @@ pub(crate) struct Children {
 /// An event of a child process that concerns the rest of the supervisor.
 pub(crate) enum ChildrenEvent {
     /// A message from the VRRP process that is not meant for another child.
+    //=> VrrpMessage
     Report(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
@@ -42,8 +43,8 @@ pub(crate) enum ChildrenEvent {
     ControlNeeded,
     /// Commands received over D-Bus.
     BusCommands(BTreeSet<BusCommand>),
-    /// The reply to the `vrrpd server` commands with these ids.
-    ServerReply(Vec<u32>, String),
+    /// The reply to the `vrrpd server` command with this ID.
+    ServerReply(u32, String),
     /// An email from the checker process.
     Mail(Alert),
 }
@@ -58,13 +59,8 @@ impl Children {
         control: ControlProcess,
         is_table_filled: bool,
     ) -> Self {
-        Self {
-            vrrp,
-            checker,
-            bfd,
-            control,
-            balanced: if is_table_filled { IpvsStatus::All } else { IpvsStatus::NotYet },
-        }
+        let balanced = if is_table_filled { IpvsStatus::All } else { IpvsStatus::NotYet };
+        Self { vrrp, checker, bfd, control, balanced }
     }
 
     pub(crate) fn vrrp(&self) -> &VrrpProcess {
@@ -149,7 +145,7 @@ impl Children {
         tokio::select! {
             biased;
             event = self.vrrp.next() => match event {
-                Event::Message(report) => self.route_vrrp(report),
+                Event::Message(message) => self.route_vrrp(message),
                 Event::Hung => None,
                 Event::Exited(exit) => Some(ChildrenEvent::VrrpExited(exit)),
                 Event::RestartDue => Some(ChildrenEvent::VrrpRestartDue),
@@ -164,8 +160,8 @@ impl Children {
         }
     }
 
-    fn route_vrrp(&mut self, report: FromVrrp) -> Option<ChildrenEvent> {
-        match report {
+    fn route_vrrp(&mut self, message: FromVrrp) -> Option<ChildrenEvent> {
+        match message {
             FromVrrp::Changes(changes) => {
                 self.update_sync_role();
                 self.control.record_changes(changes);
@@ -176,9 +172,9 @@ impl Children {
             FromVrrp::CommandResults(_) => {
                 // The next status request must show the effect of the command.
                 self.control.send(&ToControl::Invalidate);
-                return Some(ChildrenEvent::Report(report));
+                return Some(ChildrenEvent::Report(message));
             }
-            _ => return Some(ChildrenEvent::Report(report)),
+            _ => return Some(ChildrenEvent::Report(message)),
         }
         None
     }
@@ -186,9 +182,8 @@ impl Children {
     fn route_checker(&mut self, event: CheckerEvent) -> Option<ChildrenEvent> {
         match event {
             CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
-            CheckerEvent::Reply(ids, reply) => return Some(ChildrenEvent::ServerReply(ids, reply)),
-            CheckerEvent::Status(status) => self.control.send(&ToControl::Servers(status)),
-            CheckerEvent::Changes(changes) => self.control.send(&ToControl::Turns(changes)),
+            CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),
+            CheckerEvent::Forward(message) => self.control.send(&message),
             CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
             CheckerEvent::Failed(reason) if self.balanced == IpvsStatus::NotYet => {
                 self.set_balanced(IpvsStatus::Except(reason))
@@ -247,16 +242,12 @@ impl Children {
     }
 
     /// Keeps the children's descriptors open for the next binary, and records their numbers in `open`.
-    pub(crate) fn hand_over(
-        &mut self,
-        open: &mut OpenFiles,
-        descriptors: &mut InheritableFds,
-    ) -> io::Result<()> {
-        open.checker_pid_file = self.checker.pid_file().map(|file| descriptors.add(file)).transpose()?;
-        let listeners = self.control.sockets().into_iter().map(|socket| descriptors.add(socket));
+    pub(crate) fn hand_over(&mut self, open: &mut OpenFiles, fds: &mut InheritableFds) -> io::Result<()> {
+        open.checker_pid_file = self.checker.pid_file().map(|file| fds.add(file)).transpose()?;
+        let listeners = self.control.sockets().into_iter().map(|socket| fds.add(socket));
         open.listeners = listeners.collect::<io::Result<_>>()?;
-        open.bfd = Some(self.bfd.hand_over(descriptors)?);
-        self.vrrp.hand_over(open, descriptors)
+        open.bfd = Some(self.bfd.hand_over(fds)?);
+        self.vrrp.hand_over(open, fds)
     }
 
     /// Begins the shutdown of the checker process, which proceeds while the VRRP process stops. `keep_table`

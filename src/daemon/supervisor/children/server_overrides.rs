@@ -14,16 +14,17 @@ use vrrpd_proto::balancer::{RealServerOverride, titles};
 use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the override file, which other versions also read.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct OverrideFile {
-    orders: Vec<RealServerOverride>,
+    #[serde(rename = "orders")]
+    overrides: Vec<RealServerOverride>,
 }
 
 /// The current overrides of real servers, and their file.
 #[derive(Debug, Default)]
 pub(crate) struct ServerOverrides {
     file: Option<RunFile>,
-    orders: Vec<RealServerOverride>,
+    overrides: Vec<RealServerOverride>,
 }
 
 /// Why a `vrrpd server` command has not been accepted.
@@ -40,19 +41,17 @@ impl ServerOverrides {
     /// drained server is better than using none.
     pub(crate) fn load(file: Option<RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
-        let read = file.read().and_then(|text| match text {
-            Some(text) => serde_json::from_slice::<OverrideFile>(&text).map_err(io::Error::from),
-            None => Ok(OverrideFile::default()),
-        });
-        let OverrideFile { orders } = read.unwrap_or_else(|error| {
-            warn!("real servers are as their file says; ignoring {file}: {error}");
-            OverrideFile::default()
-        });
-        Self { file: Some(file), orders }
+        let read = || -> io::Result<_> {
+            let Some(bytes) = file.read()? else { return Ok(Vec::new()) };
+            Ok(serde_json::from_slice::<OverrideFile>(&bytes)?.overrides)
+        };
+        let overrides = read()
+            .inspect_err(|error| warn!("real servers are as their file says; ignoring {file}: {error}"));
+        Self { file: Some(file), overrides: overrides.unwrap_or_default() }
     }
 
     pub(crate) fn all(&self) -> &[RealServerOverride] {
-        &self.orders
+        &self.overrides
     }
 
     /// Resolves the names in a command to the canonical names of a virtual server and one of its real
@@ -91,53 +90,50 @@ impl ServerOverrides {
         &mut self,
         now: Instant,
         (server, real): (&str, &str),
-        order: Option<RealServerOverride>,
+        entry: Option<RealServerOverride>,
     ) -> Result<(), OverrideError> {
-        let is_kept = |known: &&RealServerOverride| {
-            (known.server != server || known.real != real) && known.until.is_none_or(|until| until > now)
+        let is_kept = |old: &&RealServerOverride| {
+            (old.server != server || old.real != real) && old.until.is_none_or(|until| until > now)
         };
-        let orders: Vec<RealServerOverride> =
-            self.orders.iter().filter(is_kept).cloned().chain(order).collect();
-        self.write(&orders).map_err(|error| OverrideError::WriteFailed(error.to_string()))?;
-        self.orders = orders;
+        let overrides: Vec<_> = self.overrides.iter().filter(is_kept).cloned().chain(entry).collect();
+        self.write(&overrides).map_err(|error| OverrideError::WriteFailed(error.to_string()))?;
+        self.overrides = overrides;
         Ok(())
     }
 
     /// Drops the overrides of servers that are not in `model`, and returns whether there were any.
     pub(crate) fn retain_configured(&mut self, model: &Model) -> bool {
-        if self.orders.is_empty() {
-            return false;
-        }
-        let mut known = std::collections::HashMap::<String, Vec<String>>::new();
+        let mut configured = std::collections::HashMap::<String, Vec<String>>::new();
         for (title, reals) in titles(model) {
-            known.entry(title).or_default().extend(reals);
+            configured.entry(title).or_default().extend(reals);
         }
-        let before = self.orders.len();
-        self.orders.retain(|order| {
-            let stays = known.get(&order.server).is_some_and(|reals| reals.contains(&order.real));
+        let before = self.overrides.len();
+        self.overrides.retain(|entry| {
+            let stays = configured.get(&entry.server).is_some_and(|reals| reals.contains(&entry.real));
             if !stays {
-                info!("{} of {} is gone, and so is its order: {order}", order.real, order.server);
+                info!("{} of {} is gone, and so is its order: {entry}", entry.real, entry.server);
             }
             stays
         });
-        let has_dropped = self.orders.len() != before;
-        if has_dropped && let Err(error) = self.write(&self.orders) {
+        let has_dropped = self.overrides.len() != before;
+        if has_dropped && let Err(error) = self.write(&self.overrides) {
             warn!("what was ordered for real servers cannot be written: {error}");
         }
         has_dropped
     }
 
     /// Writes the file, or removes it if there are no overrides. It is on a tmpfs, so no `fsync` is needed.
-    fn write(&self, orders: &[RealServerOverride]) -> io::Result<()> {
-        let Some(file) = &self.file else {
-            return Err(io::Error::other("there is no memory that outlives the daemon"));
-        };
-        if orders.is_empty() {
+    fn write(&self, overrides: &[RealServerOverride]) -> io::Result<()> {
+        let file = self
+            .file
+            .as_ref()
+            .ok_or_else(|| io::Error::other("there is no memory that outlives the daemon"))?;
+        if overrides.is_empty() {
             file.remove();
             return Ok(());
         }
-        let text = serde_json::to_vec(&OverrideFile { orders: orders.to_vec() })?;
-        file.replace(&text).map(drop)
+        let bytes = serde_json::to_vec(&OverrideFile { overrides: overrides.to_vec() })?;
+        file.replace(&bytes).map(drop)
     }
 }
 

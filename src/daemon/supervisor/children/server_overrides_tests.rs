@@ -86,10 +86,10 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
         + &server("10.0.0.100 80", "UDP", &reals)
         + &server("fwmark 3", "TCP", &reals);
     let model = model(&text);
-    let meant = |server, real| ServerOverrides::resolve(&model, server, real);
+    let resolve = |server, real| ServerOverrides::resolve(&model, server, real);
     let found = Ok((SERVER.to_owned(), "10.0.0.5:80".to_owned()));
-    assert_eq!(meant(SERVER, "10.0.0.5:80"), found);
-    assert!(meant("fwmark:3", "10.0.0.6:80").is_ok());
+    assert_eq!(resolve(SERVER, "10.0.0.5:80"), found);
+    assert!(resolve("fwmark:3", "10.0.0.6:80").is_ok());
     let hint = |name: &str| Some(name.to_owned());
     for (server, real, message, suggestion) in [
         ("fwmark:4", "10.0.0.5:80", "no virtual server \"fwmark:4\"", hint("fwmark:3")),
@@ -106,7 +106,7 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
             None,
         ),
     ] {
-        assert_eq!(meant(server, real), Err(OverrideError::Unknown(message.to_owned(), suggestion)));
+        assert_eq!(resolve(server, real), Err(OverrideError::Unknown(message.to_owned(), suggestion)));
     }
 }
 
@@ -119,8 +119,8 @@ fn a_fwmark_used_by_both_families_accepts_the_real_servers_of_either() {
     for real in ["10.0.0.5:80", "[fd00::5]:80"] {
         let (server, found) = ServerOverrides::resolve(&model, "fwmark:5", real).unwrap();
         assert_eq!(found, real);
-        let order = RealServerOverride { server: server.clone(), ..drained(real, None) };
-        overrides.set(NOW, (&server, real), Some(order)).unwrap();
+        let entry = RealServerOverride { server: server.clone(), ..drained(real, None) };
+        overrides.set(NOW, (&server, real), Some(entry)).unwrap();
     }
     assert!(!overrides.retain_configured(&model));
 }

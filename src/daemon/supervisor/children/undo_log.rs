@@ -11,11 +11,13 @@ use crate::daemon::ipc::state_file::host_id;
 use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the undo log, which other versions also read.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 struct StoredUndoLog {
     /// Identifies the boot and the network namespace in which the file was written.
-    here: u64,
-    traces: UndoLog,
+    #[serde(rename = "here")]
+    host_id: u64,
+    #[serde(rename = "traces")]
+    log: UndoLog,
 }
 
 /// The undo log's file; `None` if no tmpfs is available.
@@ -25,28 +27,28 @@ pub(super) struct UndoLogFile(Option<RunFile>);
 impl UndoLogFile {
     /// Opens the undo log, and returns what a dead daemon has recorded in this boot and network namespace.
     pub(super) fn open(file: Option<RunFile>) -> (Self, UndoLog) {
-        let read = || -> io::Result<StoredUndoLog> {
-            let text = file.as_ref().map(RunFile::read).transpose()?.flatten();
-            Ok(text.map(|text| serde_json::from_slice(&text)).transpose()?.unwrap_or_default())
-        };
-        let written = read().unwrap_or_else(|error| {
-            warn!("cannot read which IPVS settings a previous daemon has changed: {error}");
-            StoredUndoLog::default()
+        let log = file.as_ref().map(read).transpose();
+        let log = log.inspect_err(|error| {
+            warn!("cannot read which IPVS settings a previous daemon has changed: {error}")
         });
-        let traces = if written.here == host_id() { written.traces } else { UndoLog::default() };
-        (Self(file), traces)
+        (Self(file), log.ok().flatten().unwrap_or_default())
     }
 
     /// Replaces the content of the undo log, or removes the file if there is nothing to undo.
-    pub(super) fn write(&self, traces: &UndoLog) {
+    pub(super) fn write(&self, log: &UndoLog) {
         let Some(file) = &self.0 else { return };
-        if *traces == UndoLog::default() {
+        if *log == UndoLog::default() {
             return file.remove();
         }
-        let written = StoredUndoLog { here: host_id(), traces: traces.clone() };
-        let text = serde_json::to_vec(&written).map_err(io::Error::from);
-        if let Err(error) = text.and_then(|text| file.replace(&text)) {
+        let bytes = serde_json::to_vec(&StoredUndoLog { host_id: host_id(), log: log.clone() });
+        if let Err(error) = bytes.map_err(io::Error::from).and_then(|bytes| file.replace(&bytes)) {
             warn!("cannot write {file}: {error}");
         }
     }
+}
+
+fn read(file: &RunFile) -> io::Result<UndoLog> {
+    let Some(bytes) = file.read()? else { return Ok(UndoLog::default()) };
+    let stored: StoredUndoLog = serde_json::from_slice(&bytes)?;
+    Ok(if stored.host_id == host_id() { stored.log } else { UndoLog::default() })
 }

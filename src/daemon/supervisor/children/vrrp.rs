@@ -209,14 +209,14 @@ impl VrrpProcess {
     }
 
     /// Asks the process to stop, and kills it if it takes much longer than `expected`. Returns whether it stopped cleanly.
-    pub(crate) async fn stop(&mut self, expected: Duration, mut on_report: impl FnMut(FromVrrp)) -> bool {
+    pub(crate) async fn stop(&mut self, expected: Duration, mut on_message: impl FnMut(FromVrrp)) -> bool {
         let limit = expected + STOP_GRACE;
         systemd::extend_timeout(limit + KILL_TIMEOUT);
         self.process.send(&ToVrrp::Stop);
-        if let Some(status) = self.process.wait_for_exit(limit, &mut on_report).await {
+        if let Some(status) = self.process.wait_for_exit(limit, &mut on_message).await {
             return check_exit(status);
         }
-        self.process.force_stop(on_report).await;
+        self.process.force_stop(on_message).await;
         false
     }
 
@@ -227,17 +227,17 @@ impl VrrpProcess {
     pub(crate) async fn stop_unless_hung(
         &mut self,
         expected: Duration,
-        mut on_report: impl FnMut(FromVrrp),
+        mut on_message: impl FnMut(FromVrrp),
     ) -> bool {
         self.process.send(&ToVrrp::Stop);
         while self.is_running() && !self.process.kill_if_hung() {
             let next_check = self.process.time_to_next_check();
             systemd::extend_timeout(next_check + expected + STOP_GRACE);
-            if let Some(status) = self.process.wait_for_exit(next_check, &mut on_report).await {
+            if let Some(status) = self.process.wait_for_exit(next_check, &mut on_message).await {
                 return check_exit(status);
             }
         }
-        self.process.kill_and_wait(on_report).await;
+        self.process.kill_and_wait(on_message).await;
         false
     }
 }

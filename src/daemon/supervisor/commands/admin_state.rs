@@ -33,7 +33,8 @@ const BYTES_PER_INSTANCE: usize = 1024;
 /// The JSON format of the file, which other versions also read.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct AdminFile {
-    form: u32,
+    #[serde(rename = "form")]
+    format: u32,
     /// The boot id at the time of writing.
     boot: String,
     instances: Vec<InstanceEntry>,
@@ -47,7 +48,7 @@ struct AdminFile {
 struct InstanceEntry {
     instance: InstanceKey,
     #[serde(flatten)]
-    ordered: AdminOverride,
+    admin: AdminOverride,
 }
 
 /// What to do when a write of the administrative state has finished.
@@ -76,38 +77,27 @@ impl AdminStore {
     /// Loads the state of the daemon with this VRRP pid file.
     pub(crate) fn load(pid_file: &Path) -> Self {
         let file = state_path(pid_file);
-        let (kept, unmanaged) = match read(&file, &boot_id()) {
-            Ok(stored) => stored,
-            Err(error) => {
-                // A node that wrongly leaves maintenance is better than a VIP that no node holds.
-                warn!(
-                    "ignoring {}, no instance is in maintenance and no service is unmanaged: {error}",
-                    file.display()
-                );
-                Default::default()
-            }
-        };
-        let (written, writing) = (Arc::new(Mutex::new(0)), JoinSet::new());
-        Self { file, instances: kept, unmanaged, version: 0, saved_version: written, writes: writing }
+        // A node that wrongly leaves maintenance is better than a VIP that no node holds.
+        let (instances, unmanaged) = read(&file, &boot_id()).unwrap_or_else(|error| {
+            let file = file.display();
+            warn!("ignoring {file}, no instance is in maintenance and no service is unmanaged: {error}");
+            Default::default()
+        });
+        Self { file, instances, unmanaged, version: 0, saved_version: Arc::default(), writes: JoinSet::new() }
     }
 
-    /// Returns the administrative states of the instances, for a new VRRP process.
-    pub(crate) fn instances(&self) -> Vec<(InstanceKey, AdminOverride)> {
-        self.instances.clone()
+    /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
+    pub(crate) fn state(&self) -> (Vec<(InstanceKey, AdminOverride)>, Unmanaged) {
+        (self.instances.clone(), self.unmanaged.clone())
     }
 
     /// Replaces the administrative states of the instances, and saves them if they have changed.
-    pub(crate) fn set_instances(&mut self, kept: Vec<(InstanceKey, AdminOverride)>) {
-        if kept != self.instances {
-            self.instances = kept;
+    pub(crate) fn set_instances(&mut self, states: Vec<(InstanceKey, AdminOverride)>) {
+        if states != self.instances {
+            self.instances = states;
             self.version += 1;
             self.write(AfterWrite::Nothing);
         }
-    }
-
-    /// Returns the services that an operator has set to unmanaged, for a new VRRP process.
-    pub(crate) fn unmanaged(&self) -> Unmanaged {
-        self.unmanaged.clone()
     }
 
     /// Replaces the set of unmanaged services, and saves it if it has changed.
@@ -120,19 +110,20 @@ impl AdminStore {
     }
 
     /// Saves the administrative state, and defers the reply to a command until the write has finished.
-    pub(crate) fn reply_after_write(&mut self, number: CommandId, outcome: Outcome) {
-        self.write(AfterWrite::Reply(number, outcome));
+    pub(crate) fn reply_after_write(&mut self, id: CommandId, outcome: Outcome) {
+        self.write(AfterWrite::Reply(id, outcome));
     }
 
     fn write(&mut self, then: AfterWrite) {
-        let (file, written, version) = (self.file.clone(), self.saved_version.clone(), self.version);
+        let (file, saved, version) = (self.file.clone(), self.saved_version.clone(), self.version);
         let is_empty = self.instances.is_empty() && self.unmanaged.is_empty();
-        let text = if is_empty { Ok(Vec::new()) } else { serialize(&self.instances, &self.unmanaged) };
+        let bytes = if is_empty { Ok(Vec::new()) } else { serialize(&self.instances, &self.unmanaged) };
         self.writes.spawn(blocking::spawn_or_run(move || {
-            let mut written = written.lock().unwrap_or_else(PoisonError::into_inner);
-            let done = if *written >= version { Ok(()) } else { text.and_then(|text| replace(&file, &text)) };
+            let mut saved = saved.lock().unwrap_or_else(PoisonError::into_inner);
+            let done =
+                if *saved >= version { Ok(()) } else { bytes.and_then(|bytes| replace(&file, &bytes)) };
             if done.is_ok() {
-                *written = version.max(*written);
+                *saved = version.max(*saved);
             }
             (then, done)
         }));
@@ -141,13 +132,13 @@ impl AdminStore {
     /// Checks that the disk has space for the administrative state that `command` will produce. The command
     /// is deferred until the check has finished.
     pub(crate) fn check_space(&mut self, command: OperatorCommand) {
-        let (file, written) = (self.file.clone(), self.saved_version.clone());
+        let (file, saved) = (self.file.clone(), self.saved_version.clone());
         // A command without names applies to all instances, whose number is not known here.
         let size =
             BYTES_PER_INSTANCE * (self.instances.len() + self.unmanaged.len() + command.names.len().max(64));
         self.writes.spawn(blocking::spawn_or_run(move || {
             // A concurrent write would use the same temporary file.
-            let _written = written.lock().unwrap_or_else(PoisonError::into_inner);
+            let _written = saved.lock().unwrap_or_else(PoisonError::into_inner);
             let result = write_temporary(&file, &vec![b' '; size])
                 .and_then(|_| fs::remove_file(temporary_path(&file)));
             (AfterWrite::Begin(command), result)
@@ -195,70 +186,57 @@ fn boot_id() -> String {
     id.trim().to_owned()
 }
 
-fn serialize(kept: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
-    let duty = |(instance, ordered): &(InstanceKey, AdminOverride)| InstanceEntry {
-        instance: instance.clone(),
-        ordered: ordered.clone(),
-    };
-    let written = AdminFile {
-        form: FORMAT,
-        boot: boot_id(),
-        instances: kept.iter().map(duty).collect(),
-        unmanaged_services: unmanaged.clone(),
-    };
-    Ok(serde_json::to_vec_pretty(&written)?)
+fn serialize(states: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
+    let instances =
+        states.iter().cloned().map(|(instance, admin)| InstanceEntry { instance, admin }).collect();
+    let content =
+        AdminFile { format: FORMAT, boot: boot_id(), instances, unmanaged_services: unmanaged.clone() };
+    Ok(serde_json::to_vec_pretty(&content)?)
 }
 
 fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
-    let text = match fs::read(file) {
+    let bytes = match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Default::default()),
-        text => text?,
+        bytes => bytes?,
     };
-    let written: AdminFile = serde_json::from_slice(&text)?;
-    if written.form != FORMAT {
-        return Err(io::Error::other(format!("it has the form {}, not {FORMAT}", written.form)));
+    let AdminFile { format, boot: stored_boot, instances, unmanaged_services } =
+        serde_json::from_slice(&bytes)?;
+    if format != FORMAT {
+        return Err(io::Error::other(format!("it has the form {format}, not {FORMAT}")));
     }
-    let is_same_boot = written.boot == boot;
-    let is_kept = |ordered: &AdminOverride| {
-        ordered.duty == AdminState::Maintenance && !ordered.remark.until_boot
-            || is_same_boot && ordered.duty != AdminState::Ordinary
+    let is_kept = |admin: &AdminOverride| {
+        admin.duty == AdminState::Maintenance && !admin.remark.until_boot
+            || stored_boot == boot && admin.duty != AdminState::Ordinary
     };
-    let duties = written.instances.into_iter().filter(|duty| is_kept(&duty.ordered));
-    Ok((duties.map(|duty| (duty.instance, duty.ordered)).collect(), written.unmanaged_services))
+    let entries = instances.into_iter().filter(|entry| is_kept(&entry.admin));
+    Ok((entries.map(|entry| (entry.instance, entry.admin)).collect(), unmanaged_services))
 }
 
-/// Replaces the file atomically, or removes it if `text` is empty, and syncs the change to disk.
-fn replace(file: &Path, text: &[u8]) -> io::Result<()> {
-    if text.is_empty() {
+/// Replaces the file atomically, or removes it if `bytes` is empty, and syncs the change to disk.
+fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
+    if bytes.is_empty() {
         match fs::remove_file(file) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
             removed => removed?,
         }
     } else {
-        write_temporary(file, text)?;
+        write_temporary(file, bytes)?;
         fs::rename(temporary_path(file), file)?;
     }
     file.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
 }
 
-/// Writes `text` to the temporary file next to `file` and syncs it.
-fn write_temporary(file: &Path, text: &[u8]) -> io::Result<()> {
-    if let Some(directory) = file.parent()
-        && let Err(error) = DirBuilder::new().mode(0o755).recursive(true).create(directory)
-        && !directory.is_dir()
-    {
-        return Err(error);
+/// Writes `bytes` to the temporary file next to `file` and syncs it.
+fn write_temporary(file: &Path, bytes: &[u8]) -> io::Result<()> {
+    if let Some(directory) = file.parent() {
+        DirBuilder::new().mode(0o755).recursive(true).create(directory)?;
     }
     let new = temporary_path(file);
     // Left over if a previous daemon was killed at this point.
     drop(fs::remove_file(&new));
     let mut open = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    let written = open.write_all(text).and_then(|()| open.sync_all());
-    if written.is_err() {
-        // A partial file would only take up space.
-        drop(fs::remove_file(&new));
-    }
-    written
+    // A partial file would only take up space.
+    open.write_all(bytes).and_then(|()| open.sync_all()).inspect_err(|_| drop(fs::remove_file(&new)))
 }
 
 fn temporary_path(file: &Path) -> PathBuf {
@@ -273,7 +251,7 @@ mod tests {
 
     use super::*;
 
-    fn ordered(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceKey, AdminOverride) {
+    fn admin(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceKey, AdminOverride) {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let key = VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval).key();
         let remark =
@@ -287,9 +265,9 @@ mod tests {
         let file = directory.path().join("deeper").join(NAME);
         assert_eq!(read(&file, "now").unwrap().0, []);
         let all = [
-            ordered(1, AdminState::Hold, false),
-            ordered(2, AdminState::Maintenance, true),
-            ordered(3, AdminState::Maintenance, false),
+            admin(1, AdminState::Hold, false),
+            admin(2, AdminState::Maintenance, true),
+            admin(3, AdminState::Maintenance, false),
         ];
         replace(&file, &serialize(&all, &Unmanaged::new()).unwrap()).unwrap();
         assert_eq!(read(&file, &boot_id()).unwrap().0, all);
@@ -307,8 +285,7 @@ mod tests {
     fn unmanaged_services_outlive_a_boot_and_are_optional() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join(NAME);
-        let unmanaged =
-            Unmanaged::from([("db".to_owned(), ordered(1, AdminState::Ordinary, false).1.remark)]);
+        let unmanaged = Unmanaged::from([("db".to_owned(), admin(1, AdminState::Ordinary, false).1.remark)]);
         replace(&file, &serialize(&[], &unmanaged).unwrap()).unwrap();
         assert_eq!(read(&file, "another").unwrap(), (Vec::new(), unmanaged));
         fs::write(&file, r#"{"form":1,"boot":"","instances":[]}"#).unwrap();

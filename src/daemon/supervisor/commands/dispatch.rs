@@ -6,10 +6,8 @@ use std::sync::Arc;
 
 use tracing::{info, warn};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of};
-use vrrpd_model::config::{GlobalDefs, InstanceKey};
-use vrrpd_proto::engine::{
-    AdminOverride, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction, Unmanaged,
-};
+use vrrpd_model::config::GlobalDefs;
+use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
 use vrrpd_sys::kernel;
 
 use super::admin_state::{AdminStore, AfterWrite};
@@ -33,34 +31,20 @@ pub(crate) struct Commands {
 /// An operator command that another part of the supervisor must execute.
 pub(crate) enum Request {
     /// `vrrpd upgrade`, with the client's connection, on which the new binary replies.
-    Upgrade {
-        id: CommandId,
-        by: Requester,
-        connection: Option<OwnedFd>,
-    },
-    Reload {
-        id: CommandId,
-        by: Requester,
-    },
+    Upgrade { id: CommandId, by: Requester, connection: Option<OwnedFd> },
+    /// `vrrpd reload`, which is answered when the reload has ended.
+    Reload { id: CommandId, by: Requester },
     /// `vrrpd server`, for the checker process.
-    Server {
-        id: CommandId,
-        by: Requester,
-        command: RealServerCommand,
-    },
-    /// A command for the VRRP process.
+    Server { id: CommandId, by: Requester, command: RealServerCommand },
+    /// An operator command for the VRRP process.
     Vrrp(OperatorCommand),
 }
 
 impl Request {
     /// Creates a request to announce the VIPs of these instances, for which no reply is sent.
     pub(crate) fn announce(names: Vec<String>) -> Self {
-        Self::Vrrp(vrrp_command(
-            CommandId::default(),
-            names,
-            OperatorAction::Announce,
-            CommandInfo::default(),
-        ))
+        let (task, remark) = (OperatorAction::Announce, Arc::default());
+        Self::Vrrp(OperatorCommand { number: CommandId::default(), names, task, remark })
     }
 }
 
@@ -103,11 +87,15 @@ impl Commands {
         tokio::select! {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
-            received = self.socket.next() => self.translate(received),
+            (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
 
-    fn translate(&mut self, Received { id, command, by, connection }: Received) -> Option<Request> {
+    fn translate(
+        &mut self,
+        id: CommandId,
+        Received { command, by, connection }: Received,
+    ) -> Option<Request> {
         let (names, task, remark) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload {} => return Some(Request::Reload { id, by }),
@@ -115,7 +103,11 @@ impl Commands {
             ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());
                 // Times are stored in whole seconds. Monitoring must not resume early, in the middle of manual work.
-                (vec![name], OperatorAction::Service(action), remark(&by, lasts.map(|seconds| seconds + 1)))
+                (
+                    vec![name],
+                    OperatorAction::Service(action),
+                    command_info(&by, lasts.map(|seconds| seconds + 1)),
+                )
             }
             ControlCommand::Announce { names, .. } => {
                 info!("announcements of {} asked for by {by}", describe(&names));
@@ -136,7 +128,7 @@ impl Commands {
                 } else {
                     OperatorAction::SwitchOver { release }
                 };
-                (names, task, remark(&by, lasts))
+                (names, task, command_info(&by, lasts))
             }
             ControlCommand::Maintenance { on: false, names, .. } => {
                 info!("end of the maintenance of {} asked for by {by}", describe(&names));
@@ -144,18 +136,15 @@ impl Commands {
             }
             ControlCommand::Maintenance { names, reason, lasts, until_boot, release, force, .. } => {
                 info!("maintenance of {} asked for by {by}", describe(&names));
-                (
-                    names,
-                    OperatorAction::EnterMaintenance { release, force },
-                    CommandInfo { reason, until_boot, ..remark(&by, lasts) },
-                )
+                let info = CommandInfo { reason, until_boot, ..command_info(&by, lasts) };
+                (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
         };
         let must_persist = matches!(
             task,
             OperatorAction::EnterMaintenance { .. } | OperatorAction::Service(ServiceAction::Unmanage)
         );
-        let command = vrrp_command(id, names, task, remark);
+        let command = OperatorCommand { number: id, names, task, remark: Arc::new(remark) };
         if must_persist {
             // These states must survive a reboot, so the command starts only if its result can be saved.
             self.admin_state.check_space(command);
@@ -211,19 +200,8 @@ impl Commands {
         }
     }
 
-    /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
-    pub(crate) fn admin_state(&self) -> (Vec<(InstanceKey, AdminOverride)>, Unmanaged) {
-        (self.admin_state.instances(), self.admin_state.unmanaged())
-    }
-
-    /// Replaces and saves the administrative states of instances.
-    pub(crate) fn set_instance_states(&mut self, states: Vec<(InstanceKey, AdminOverride)>) {
-        self.admin_state.set_instances(states);
-    }
-
-    /// Replaces and saves the unmanaged services.
-    pub(crate) fn set_unmanaged(&mut self, services: Unmanaged) {
-        self.admin_state.set_unmanaged(services);
+    pub(crate) fn admin_state(&mut self) -> &mut AdminStore {
+        &mut self.admin_state
     }
 
     /// Defers the reply to a `vrrpd reload` command until the current reload ends if `is_covered`, or else
@@ -260,24 +238,11 @@ impl Commands {
     }
 }
 
-fn vrrp_command(
-    number: CommandId,
-    names: Vec<String>,
-    task: OperatorAction,
-    remark: CommandInfo,
-) -> OperatorCommand {
-    OperatorCommand { number, names, task, remark: Arc::new(remark) }
-}
-
 /// Records the user, the time and the optional duration in seconds of a command with a lasting effect, for `vrrpd status`.
-fn remark(by: &Requester, duration: Option<u64>) -> CommandInfo {
+fn command_info(by: &Requester, duration: Option<u64>) -> CommandInfo {
     let at = kernel::unix_time().as_secs();
-    CommandInfo {
-        at,
-        by: by.name_or_uid(),
-        until: duration.map(|seconds| at.saturating_add(seconds)),
-        ..CommandInfo::default()
-    }
+    let until = duration.map(|seconds| at.saturating_add(seconds));
+    CommandInfo { at, by: by.name_or_uid(), until, ..CommandInfo::default() }
 }
 
 /// Formats the instance names of a command for the log.

@@ -7,6 +7,7 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::fs;
+use std::future::pending;
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::fs::{PermissionsExt, chown};
@@ -66,7 +67,6 @@ impl fmt::Display for Requester {
 /// A command from a user who has passed the access check.
 #[derive(Debug)]
 pub(crate) struct Received {
-    pub(super) id: CommandId,
     pub(super) command: ControlCommand,
     pub(super) by: Requester,
     /// For `vrrpd upgrade`, a duplicate of the client's connection, on which the new binary replies.
@@ -74,7 +74,7 @@ pub(crate) struct Received {
 }
 
 /// A command on its way from a connection task to the supervisor, with the channel for its reply.
-type Submission = (ControlCommand, Requester, Option<OwnedFd>, oneshot::Sender<Outcome>);
+type Submission = (Received, oneshot::Sender<Outcome>);
 
 /// The command socket, and the clients that wait for a reply.
 pub(crate) struct CommandSocket {
@@ -94,14 +94,14 @@ impl CommandSocket {
     /// Creates the socket's state without listening yet. `socket` is the one that an upgrade has handed over,
     /// if any.
     pub(crate) fn new(path: PathBuf, socket: Option<OwnedFd>) -> Self {
-        let (give, given) = mpsc::channel(MAX_CONNECTIONS);
+        let (sender, receiver) = mpsc::channel(MAX_CONNECTIONS);
         Self {
             path,
             listening: None,
             socket,
             group: None,
-            receiver: given,
-            sender: give,
+            receiver,
+            sender,
             waiting: HashMap::new(),
             next: 0,
         }
@@ -125,12 +125,7 @@ impl CommandSocket {
         }
         self.group.clone_from(&global.control_group);
         let gid = self.group.as_ref().and_then(|group| group.gid);
-        let opened = match inherited {
-            Some(socket) => listen_on(socket),
-            None => listen(&self.path),
-        };
-        let opened = opened.and_then(|listener| set_access(&self.path, gid).map(|()| listener));
-        match opened {
+        match listen(&self.path, inherited, gid) {
             Ok(listener) => {
                 self.socket = listener.as_fd().try_clone_to_owned().ok();
                 self.listening =
@@ -148,11 +143,8 @@ impl CommandSocket {
     }
 
     fn close(&mut self) {
-        let listening = self.listening.take();
+        let listening = self.listening.take().inspect(AbortHandle::abort);
         if self.socket.take().is_some() || listening.is_some() {
-            if let Some(task) = listening {
-                task.abort();
-            }
             // If the file cannot be removed, the next daemon replaces it.
             drop(fs::remove_file(&self.path));
             drop(self.path.parent().map(fs::remove_dir));
@@ -160,19 +152,17 @@ impl CommandSocket {
     }
 
     /// Waits for the next command. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> Received {
-        let Some((command, by, connection, reply)) = self.receiver.recv().await else {
-            // Unreachable, because `self` holds a sender.
-            return std::future::pending().await;
-        };
+    pub(crate) async fn next(&mut self) -> (CommandId, Received) {
+        // The channel is never closed, because `self` holds a sender.
+        let Some((received, reply)) = self.receiver.recv().await else { return pending().await };
         self.next = self.next.wrapping_add(1);
         self.waiting.insert(self.next, reply);
-        Received { id: self.next, command, by, connection }
+        (self.next, received)
     }
 
     /// Sends the reply to a command, if it is still pending.
-    pub(crate) fn reply(&mut self, number: CommandId, outcome: Outcome) {
-        if let Some(waiting) = self.waiting.remove(&number) {
+    pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
+        if let Some(waiting) = self.waiting.remove(&id) {
             // The client may have disconnected.
             drop(waiting.send(outcome));
         }
@@ -185,28 +175,25 @@ impl Drop for CommandSocket {
     }
 }
 
-fn listen(path: &Path) -> io::Result<UnixListener> {
-    // Any existing file belongs to a dead daemon, since this one holds the pid file.
-    drop(fs::remove_file(path));
-    // The daemon's umask keeps other users out until the mode has been set.
-    UnixListener::bind(path)
-}
-
-fn listen_on(socket: OwnedFd) -> io::Result<UnixListener> {
-    UnixListener::from_std(socket.into())
-}
-
-/// Sets the socket's group and mode, so that only root and the members of the group `gid` can connect.
-fn set_access(path: &Path, gid: Option<u32>) -> io::Result<()> {
+/// Binds the command socket, or uses the `inherited` one. Only root and the members of the group `gid` can connect.
+fn listen(path: &Path, inherited: Option<OwnedFd>, gid: Option<u32>) -> io::Result<UnixListener> {
+    let listener = if let Some(socket) = inherited {
+        UnixListener::from_std(socket.into())?
+    } else {
+        // Any existing file belongs to a dead daemon, since this one holds the pid file.
+        drop(fs::remove_file(path));
+        // The daemon's umask keeps other users out until the mode has been set.
+        UnixListener::bind(path)?
+    };
     // An inherited socket may have another group.
     chown(path, None, gid.or_else(|| Some(getegid().as_raw())))?;
-    fs::set_permissions(path, fs::Permissions::from_mode(if gid.is_some() { 0o660 } else { 0o600 }))
+    fs::set_permissions(path, fs::Permissions::from_mode(if gid.is_some() { 0o660 } else { 0o600 }))?;
+    Ok(listener)
 }
 
 async fn accept(listener: UnixListener, gid: Option<u32>, sender: mpsc::Sender<Submission>) {
-    let slots = Arc::new(Semaphore::new(MAX_CONNECTIONS));
-    loop {
-        let Ok(permit) = slots.clone().acquire_owned().await else { return };
+    let semaphore = Arc::new(Semaphore::new(MAX_CONNECTIONS));
+    while let Ok(permit) = semaphore.clone().acquire_owned().await {
         match listener.accept().await {
             Ok((stream, _)) => {
                 let sender = sender.clone();
@@ -224,28 +211,29 @@ async fn accept(listener: UnixListener, gid: Option<u32>, sender: mpsc::Sender<S
 }
 
 async fn serve_client(mut stream: UnixStream, gid: Option<u32>, sender: mpsc::Sender<Submission>) {
-    let outcome = match authorize(&stream, gid).await {
-        Err(outcome) => outcome,
-        Ok(by) => match read_command(&mut stream).await {
-            Err(outcome) => outcome,
-            Ok(command) => {
-                let (reply_sender, reply) = oneshot::channel();
-                let connection = matches!(command, ControlCommand::Upgrade {})
-                    .then(|| stream.as_fd().try_clone_to_owned().ok());
-                let connection = connection.flatten();
-                // The receiver is dropped only at shutdown, which the next step reports.
-                drop(sender.send((command, by, connection, reply_sender)).await);
-                tokio::select! {
-                    outcome = reply => outcome.unwrap_or_else(|_| {
-                        Outcome::refused(RefusalReason::Unavailable, "the daemon has ended")
-                    }),
-                    // The client has disconnected. Its command is executed anyway.
-                    _ = stream.read_u8() => return,
-                }
-            }
-        },
+    let received = match receive(&mut stream, gid).await {
+        Ok(received) => received,
+        Err(refusal) => return write_outcome(&mut stream, refusal).await,
     };
-    write_outcome(&mut stream, outcome).await;
+    let (reply_sender, reply) = oneshot::channel();
+    // The receiver is dropped only at shutdown, which the next step reports.
+    drop(sender.send((received, reply_sender)).await);
+    let outcome = tokio::select! {
+        outcome = reply => outcome,
+        // The client has disconnected. Its command is executed anyway.
+        _ = stream.read_u8() => return,
+    };
+    let ended = |_| Outcome::refused(RefusalReason::Unavailable, "the daemon has ended");
+    write_outcome(&mut stream, outcome.unwrap_or_else(ended)).await;
+}
+
+/// Reads an operator command from a client that has passed the access check. An error is the reply to send.
+async fn receive(stream: &mut UnixStream, gid: Option<u32>) -> Result<Received, Outcome> {
+    let by = authorize(stream, gid).await?;
+    let command = read_command(stream).await?;
+    let is_upgrade = matches!(command, ControlCommand::Upgrade {});
+    let connection = if is_upgrade { stream.as_fd().try_clone_to_owned().ok() } else { None };
+    Ok(Received { command, by, connection })
 }
 
 /// Checks the peer credentials, which are those of the process that connected, even if it has passed the

@@ -22,24 +22,24 @@ impl KernelEntries {
     /// Returns the entries of `model` that exist only in MASTER state, and its firewall table.
     pub(crate) fn virtual_of(model: &Model) -> Self {
         let firewall = (!model.global.process.without_vrrp).then(|| model.global.firewall.clone());
-        let mut leftovers = Self { firewall, ..Self::default() };
+        let mut entries = Self { firewall, ..Self::default() };
         for instance in &model.instances {
             for address in instance.all_addresses() {
-                leftovers.address(address, instance.device_of(address));
+                entries.add_address(address, instance.device_of(address));
             }
-            leftovers.routing(&instance.routes, &instance.rules);
+            entries.add_routing(&instance.routes, &instance.rules);
         }
-        leftovers
+        entries
     }
 
     /// Returns all entries of `model`, including the static ones.
     pub(crate) fn all_of(model: &Model) -> Self {
-        let mut leftovers = Self::virtual_of(model);
+        let mut entries = Self::virtual_of(model);
         for address in &model.statics.addresses {
-            leftovers.address(address, address.dev.as_ref());
+            entries.add_address(address, address.dev.as_ref());
         }
-        leftovers.routing(&model.statics.routes, &model.statics.rules);
-        leftovers
+        entries.add_routing(&model.statics.routes, &model.statics.rules);
+        entries
     }
 
     /// Drops the entries that `other` has too.
@@ -72,13 +72,13 @@ impl KernelEntries {
         }
     }
 
-    fn address(&mut self, address: &VirtualAddress, device: Option<&IfName>) {
+    fn add_address(&mut self, address: &VirtualAddress, device: Option<&IfName>) {
         let interface = device.and_then(index);
         let placed = interface.map(|interface| InterfaceAddress { interface, address: address.clone() });
         self.addresses.extend(placed);
     }
 
-    fn routing(&mut self, routes: &[Route], rules: &[Rule]) {
+    fn add_routing(&mut self, routes: &[Route], rules: &[Rule]) {
         self.routing.extend(routes.iter().filter_map(resolve_route));
         self.routing.extend(rules.iter().map(|rule| Routing::Rule(Box::new(rule.clone()))));
     }
@@ -92,44 +92,41 @@ pub(crate) fn remove_interfaces(
     changed: &[ChangedSetting],
 ) -> Vec<ChangedSetting> {
     let stay = successor.map(Model::own_interfaces).unwrap_or_default();
-    let mut gone = model.own_interfaces();
-    gone.retain(|own| !stay.iter().any(|other| other.is_same_as(own) && other.name == own.name));
+    let mut unneeded = model.own_interfaces();
+    unneeded.retain(|own| !stay.iter().any(|other| other.is_same_as(own) && other.name == own.name));
     let changed = changed.to_vec();
     let stays =
         |name: &IfName| successor.is_some_and(|successor| successor.promoted().any(|other| other == name));
     let demoted: Vec<&IfName> = model.promoted().filter(|name| !stays(name)).collect();
-    if gone.is_empty() && demoted.is_empty() {
+    if unneeded.is_empty() && demoted.is_empty() {
         return changed;
     }
-    let mut own_interfaces = match OwnInterfaces::new(changed.clone()) {
-        Ok(own_interfaces) => own_interfaces,
-        Err(error) => {
-            warn!("interfaces may stay behind: {error}");
-            return changed;
-        }
-    };
-    for own in &gone {
+    let opened =
+        OwnInterfaces::new(changed.clone()).inspect_err(|error| warn!("interfaces may stay behind: {error}"));
+    let Ok(mut own_interfaces) = opened else { return changed };
+    for own in &unneeded {
         if let Err(error) = own_interfaces.remove(own) {
             error!("interface {} stays behind: {error}", own.name);
         }
     }
-    demoted.into_iter().for_each(|name| own_interfaces.demote_secondaries(name));
+    for name in demoted {
+        own_interfaces.demote_secondaries(name);
+    }
     own_interfaces.changed_settings().unwrap_or(changed)
 }
 
 fn log_failures(failed: &[(usize, impl Display)]) {
-    failed.iter().for_each(|(_, error)| error!("cannot remove what is virtual: {error}"));
+    for (_, error) in failed {
+        error!("cannot remove what is virtual: {error}");
+    }
 }
 
 /// Resolves the interfaces of a route. Returns `None` if one is gone, because the kernel has then removed the
 /// route.
 fn resolve_route(route: &Route) -> Option<Routing> {
-    let number = |dev: &Option<IfName>| match dev {
-        Some(name) => index(name).map(Some),
-        None => Some(None),
-    };
-    let hops: Option<Vec<_>> = route.next_hops.iter().map(|hop| number(&hop.dev)).collect();
-    let placed = InterfaceRoute { interface: number(&route.dev)?, hops: hops?, route: route.clone() };
+    let resolve = |dev: &Option<IfName>| dev.as_ref().map_or(Some(None), |name| index(name).map(Some));
+    let hops: Option<Vec<_>> = route.next_hops.iter().map(|hop| resolve(&hop.dev)).collect();
+    let placed = InterfaceRoute { interface: resolve(&route.dev)?, hops: hops?, route: route.clone() };
     Some(Routing::Route(Box::new(placed)))
 }
 

@@ -10,7 +10,6 @@ use vrrpd_model::config::Model;
 use vrrpd_sys::kernel::ChangedSetting;
 
 use crate::daemon::ipc::state_file::host_id;
-use crate::daemon::ipc::vrrp::PackedConfig;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::supervisor::kernel_model::{self, kernel_part};
 
@@ -18,7 +17,8 @@ use crate::daemon::supervisor::kernel_model::{self, kernel_part};
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Inventory {
     /// Identifies the boot and the network namespace in which the file was written.
-    here: u64,
+    #[serde(rename = "here")]
+    host_id: u64,
     /// The configurations that the daemon ran: two during a reload.
     #[serde(deserialize_with = "kernel_model::deserialize_all")]
     pub(crate) models: Vec<Model>,
@@ -31,53 +31,44 @@ impl Inventory {
     /// namespace.
     pub(crate) fn load(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
-        let mut left = Self::default();
-        let read = file.read().and_then(|text| {
-            let text = text.unwrap_or_default();
-            for part in serde_json::Deserializer::from_slice(&text).into_iter::<Self>() {
-                let Self { here, models, settings } = part?;
-                left.here = here;
-                left.models.extend(models);
-                left.settings = settings;
-            }
-            Ok(())
-        });
-        if let Err(error) = read {
+        let mut inventory = Self::default();
+        if let Err(error) = inventory.read_from(file) {
             warn!("ignoring {file}: {error}");
         }
-        if left.here == host_id() { left } else { Self::default() }
+        if inventory.host_id == host_id() { inventory } else { Self::default() }
     }
 
-    /// Replaces the inventory with what these configurations may add to the kernel.
-    pub(crate) fn write(file: Option<&RunFile>, models: Vec<Model>, settings: &[ChangedSetting]) {
-        write_or_warn(file, |file| file.replace_with(|new| write_to(new, models, settings)).map(drop));
+    /// Adds the entries of the inventory file to `self`, up to the first damaged one.
+    fn read_from(&mut self, file: &RunFile) -> io::Result<()> {
+        let bytes = file.read()?.unwrap_or_default();
+        for part in serde_json::Deserializer::from_slice(&bytes).into_iter::<Self>() {
+            let Self { host_id, models, settings } = part?;
+            self.host_id = host_id;
+            self.models.extend(models);
+            self.settings = settings;
+        }
+        Ok(())
     }
 
-    /// Appends only what `after` adds to `before`, because a reload waits for this write. If the write is
+    /// Replaces the inventory file with what these configurations may add to the kernel.
+    pub(crate) fn write(file: &RunFile, models: Vec<Model>, settings: &[ChangedSetting]) {
+        if let Err(error) = file.replace_with(|new| write_to(new, models, settings)) {
+            warn!("cannot write {file}: {error}");
+        }
+    }
+
+    /// Appends only the `added` entries to the inventory file, because a reload waits for this write. If the write is
     /// interrupted, the earlier content stays readable.
-    pub(crate) fn append(
-        file: Option<&RunFile>,
-        before: &PackedConfig,
-        after: &PackedConfig,
-        settings: &[ChangedSetting],
-    ) {
-        write_or_warn(file, |file| {
-            write_to(&file.open_for_append()?, vec![after.differences(before)], settings)
-        });
-    }
-}
-
-fn write_or_warn(file: Option<&RunFile>, write: impl FnOnce(&RunFile) -> io::Result<()>) {
-    if let Some(file) = file
-        && let Err(error) = write(file)
-    {
-        warn!("cannot write {file}: {error}");
+    pub(crate) fn append(file: &RunFile, added: Model, settings: &[ChangedSetting]) {
+        if let Err(error) = file.open_for_append().and_then(|open| write_to(&open, vec![added], settings)) {
+            warn!("cannot write {file}: {error}");
+        }
     }
 }
 
 fn write_to(file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io::Result<()> {
     let models = models.into_iter().map(kernel_part).collect();
-    let inventory = Inventory { here: host_id(), models, settings: settings.to_vec() };
+    let inventory = Inventory { host_id: host_id(), models, settings: settings.to_vec() };
     // JSON rather than postcard, because another version may read the file.
     let mut writer = BufWriter::new(file);
     serde_json::to_writer(&mut writer, &inventory)?;
@@ -93,7 +84,7 @@ mod tests {
     use vrrpd_sys::script::ScriptPermissions;
 
     use super::*;
-    use crate::daemon::ipc::vrrp::{PackedServers, StoredConfig, WorkerConfig};
+    use crate::daemon::ipc::vrrp::{StoredConfig, WorkerConfig};
 
     #[test]
     fn appended_entries_are_read_despite_a_truncated_last_one() {
@@ -106,23 +97,17 @@ mod tests {
         let model = |instances: &[_]| Model { instances: instances.to_vec(), ..Model::default() };
         let packed = |model: Model| {
             let permissions = ScriptPermissions::of(&model);
-            StoredConfig::new(WorkerConfig {
-                model: vrrpd_config::BaseModel::new(model),
-                virtual_servers: PackedServers::new(),
-                permissions,
-                fifos: Vec::new(),
-            })
-            .config
+            StoredConfig::new(WorkerConfig::from_model(model, permissions, Vec::new())).config
         };
         let (old, new) = (instance("old", 1), instance("new", 2));
         let before = model(std::slice::from_ref(&old));
-        Inventory::write(Some(&file), vec![before.clone()], &[]);
-        Inventory::append(Some(&file), &packed(before), &packed(model(&[old, new])), &[]);
+        Inventory::write(&file, vec![before.clone()], &[]);
+        Inventory::append(&file, packed(model(&[old, new])).differences(&packed(before)), &[]);
         // The daemon was killed in the middle of the next append.
         file.open_for_append().unwrap().write_all(b"{\"here\":").unwrap();
-        let left = Inventory::load(Some(&file));
+        let inventory = Inventory::load(Some(&file));
         let names: Vec<_> =
-            left.models.iter().flat_map(|model| &model.instances).map(|one| &one.name).collect();
+            inventory.models.iter().flat_map(|model| &model.instances).map(|one| &one.name).collect();
         assert_eq!(names, ["old", "new"]);
     }
 }

@@ -63,7 +63,7 @@ impl Predecessor {
     /// Returns the sysctls that remain changed.
     pub(crate) fn clean_up(&self, model: &Model, resumed: &[ResumeState]) -> Vec<ChangedSetting> {
         let stays = |instance: &&Arc<VrrpInstance>| {
-            resumed.iter().any(|past| past.key == instance.key() && past.state == State::Master)
+            resumed.iter().any(|state| state.key == instance.key() && state.state == State::Master)
         };
         let stays = KernelEntries::all_of(&Model {
             instances: model.instances.iter().filter(stays).cloned().collect(),

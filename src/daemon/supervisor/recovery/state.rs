@@ -27,7 +27,7 @@ pub(crate) struct Recovery {
     /// The file that lists what the daemon may have added to the kernel.
     inventory: Option<RunFile>,
     /// The replay protection state of each instance, as last reported by the VRRP process.
-    memories: FxHashMap<InstanceKey, ReplayState>,
+    replay_states: FxHashMap<InstanceKey, ReplayState>,
     /// The sysctls that have been changed and must be restored.
     settings: Vec<ChangedSetting>,
     /// Health checks that were ignored until their first success. They stay in effect after a restart or a reload.
@@ -61,7 +61,7 @@ impl Recovery {
         Ok(Self {
             states: Arc::new(StateFile::create(states, &records)?),
             inventory,
-            memories: FxHashMap::default(),
+            replay_states: FxHashMap::default(),
             settings: Vec::new(),
             proven: Vec::new(),
             local_igmp: handover.map(|handover| handover.local_igmp.clone()).unwrap_or_default(),
@@ -90,7 +90,7 @@ impl Recovery {
         handover: &Handover,
         records: &Records,
     ) -> Vec<ResumeState> {
-        self.memories =
+        self.replay_states =
             handover.instances.iter().map(|saved| (saved.instance.clone(), saved.memory.clone())).collect();
         self.settings.clone_from(&handover.settings);
         self.proven.clone_from(&handover.proven);
@@ -111,7 +111,7 @@ impl Recovery {
     pub(crate) fn save(&self, model: &Model, handover: &mut Handover) {
         let save = |instance: &Arc<VrrpInstance>| {
             let instance = instance.key();
-            SavedInstance { number: build_hash(&instance), memory: self.memory(&instance), instance }
+            SavedInstance { number: build_hash(&instance), memory: self.replay_state(&instance), instance }
         };
         handover.instances = model.instances.iter().map(save).collect();
         handover.local_igmp = self.local_igmp.clone();
@@ -119,8 +119,8 @@ impl Recovery {
         handover.proven.clone_from(&self.proven);
     }
 
-    fn memory(&self, instance: &InstanceKey) -> ReplayState {
-        self.memories.get(instance).cloned().unwrap_or_default()
+    fn replay_state(&self, instance: &InstanceKey) -> ReplayState {
+        self.replay_states.get(instance).cloned().unwrap_or_default()
     }
 
     pub(crate) fn states(&self) -> &Arc<StateFile> {
@@ -137,9 +137,9 @@ impl Recovery {
 
     /// Stores a message from the VRRP process if a replacement process will need it. Returns any other
     /// message.
-    pub(crate) fn record(&mut self, report: FromVrrp) -> Option<FromVrrp> {
-        match report {
-            FromVrrp::ReplayStates(memories) => self.memories.extend(memories),
+    pub(crate) fn record(&mut self, message: FromVrrp) -> Option<FromVrrp> {
+        match message {
+            FromVrrp::ReplayStates(replay_states) => self.replay_states.extend(replay_states),
             FromVrrp::Settings(changed) => self.settings = changed,
             FromVrrp::Proven(proven) => self.proven.extend(proven),
             other => return Some(other),
@@ -158,7 +158,7 @@ impl Recovery {
     /// Forgets the instances that are not in `model`.
     pub(crate) fn retain_instances(&mut self, model: &Model) {
         let keys: FxHashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
-        self.memories.retain(|key, _| keys.contains(key));
+        self.replay_states.retain(|key, _| keys.contains(key));
     }
 
     /// Returns the last recorded state of each instance of `model`, for a new VRRP process to resume.
@@ -166,10 +166,9 @@ impl Recovery {
         let records = self.states.records();
         let resume = |instance: &Arc<VrrpInstance>| {
             let key = instance.key();
-            let record = records
-                .instance(&key)
-                .filter(|record| record.state != State::Init || may_withhold(model, instance, record))?;
-            Some(resume_state(instance, record, self.memory(&key)))
+            let record = records.instance(&key)?;
+            let has_started = record.state != State::Init || may_withhold(model, instance, record);
+            has_started.then(|| resume_state(instance, record, self.replay_state(&key)))
         };
         model.instances.iter().filter_map(resume).collect()
     }
@@ -177,21 +176,24 @@ impl Recovery {
     /// Returns the number of instances in each state as a line for `systemctl status`.
     pub(crate) fn summary(&self) -> String {
         let records = self.states.records();
-        let counts = [State::Master, State::Backup, State::Fault, State::Init]
-            .map(|state| (records.count(state), state));
-        let parts =
-            counts.iter().filter(|(count, _)| *count > 0).map(|(count, state)| format!("{count} {state}"));
-        parts.collect::<Vec<_>>().join(", ")
+        let counts =
+            [State::Master, State::Backup, State::Fault, State::Init].map(|one| (records.count(one), one));
+        let parts = counts.iter().filter(|(count, _)| *count > 0);
+        parts.map(|(count, state)| format!("{count} {state}")).collect::<Vec<_>>().join(", ")
     }
 
     /// Replaces the inventory with what these configurations may add to the kernel.
     pub(crate) fn write_inventory(&self, models: Vec<Model>) {
-        Inventory::write(self.inventory.as_ref(), models, &self.settings);
+        if let Some(file) = &self.inventory {
+            Inventory::write(file, models, &self.settings);
+        }
     }
 
     /// Appends to the inventory what a reload from `old` to `new` may add to the kernel.
     pub(crate) fn extend_inventory(&self, old: &PackedConfig, new: &PackedConfig) {
-        Inventory::append(self.inventory.as_ref(), old, new, &self.settings);
+        if let Some(file) = &self.inventory {
+            Inventory::append(file, new.differences(old), &self.settings);
+        }
     }
 
     /// Removes the addresses, routes, rules and interfaces of `models` from the kernel, and resets the recorded states.

@@ -14,7 +14,7 @@ use vrrpd_host::resources::shortage;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::Role;
 use crate::daemon::systemd;
-use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, Rejection};
+use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult, ReadStep, Rejection};
 
 /// Time that a configuration reader process may still take once another reload is waiting for it.
 const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -53,9 +53,8 @@ pub(crate) struct Reader {
     deadline: Instant,
     /// Another reload is waiting for this reader.
     is_superseded: bool,
-    has_begun: bool,
-    /// What the process is doing, for error messages.
-    activity: &'static str,
+    /// The step that the reader process has reported last; `None` while it waits for the file to stop changing.
+    progress: Option<ReadStep>,
 }
 
 impl Reader {
@@ -67,22 +66,13 @@ impl Reader {
         sender.send(request)?;
         let time_limit = request.time_limit();
         systemd::extend_timeout(time_limit);
-        let (deadline, activity) = (Instant::now() + time_limit, "reading the configuration");
-        Ok(Self {
-            child,
-            receiver,
-            sender,
-            time_limit,
-            deadline,
-            is_superseded: false,
-            has_begun: false,
-            activity,
-        })
+        let deadline = Instant::now() + time_limit;
+        Ok(Self { child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
     }
 
     /// Whether the process has begun to read, and may therefore miss a change that is made now.
     pub(super) fn has_begun(&self) -> bool {
-        self.has_begun
+        self.progress.is_some()
     }
 
     /// Shortens the deadline because another reload is waiting.
@@ -98,16 +88,17 @@ impl Reader {
                 self.sender.flush().await?;
                 self.receiver.next().await
             };
+            let activity = match self.progress {
+                None | Some(ReadStep::Parsing) => "reading the configuration",
+                Some(ReadStep::LookingUp) => "looking up users and paths of scripts",
+            };
             match timeout_at(self.deadline, message).await {
-                Ok(Ok(Some(FromReader::Reading))) => self.has_begun = true,
-                Ok(Ok(Some(FromReader::LookingUp))) => {
-                    self.activity = "looking up users and paths of scripts"
-                }
+                Ok(Ok(Some(FromReader::Progress(step)))) => self.progress = Some(step),
                 // The exit is not awaited, because a cancellation during that wait would lose the result.
-                Ok(Ok(Some(FromReader::Done(findings)))) => return Ok(*findings),
+                Ok(Ok(Some(FromReader::Done(result)))) => return Ok(*result),
                 Ok(Ok(None) | Err(_)) => return Err(ReadError::Exited(self.describe_exit().await)),
-                Err(_) if self.is_superseded => return Err(ReadError::Superseded(self.activity)),
-                Err(_) => return Err(ReadError::TimedOut(self.activity, self.time_limit)),
+                Err(_) if self.is_superseded => return Err(ReadError::Superseded(activity)),
+                Err(_) => return Err(ReadError::TimedOut(activity, self.time_limit)),
             }
         }
     }

@@ -100,9 +100,7 @@ impl Reload {
         self.marker = ReloadMarker::create(&current.global);
         self.count = self.count.wrapping_add(1);
         self.retry_at = None;
-        let request = ReadRequest::for_reload(options, &current.global, self.count)
-            .skipping_unchanged(current)
-            .with_known_interfaces(self.interfaces.names());
+        let request = ReadRequest::for_reload(options, Some(current), self.count, self.interfaces.names());
         self.stage = match Reader::start(&request) {
             Ok(reader) => Stage::Reading(Box::new(reader)),
             // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
@@ -151,7 +149,7 @@ impl Reload {
     ) -> Result<(), ReadError> {
         self.was_superseded = matches!(result, Err(ReadError::Superseded(_)));
         let hit_shortage = match &result {
-            Ok(findings) => findings.hit_shortage(),
+            Ok(read) => read.hit_shortage(),
             Err(error) => matches!(error, ReadError::NotStarted(error) if shortage::is_shortage(error)),
         };
         self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
@@ -170,24 +168,14 @@ impl Reload {
 
     /// Returns the configuration that the VRRP process has been sent and has not confirmed yet.
     pub(crate) fn applying(&self) -> Option<&StoredConfig> {
-        match &self.stage {
-            Stage::Applying(config) => Some(config),
-            _ => None,
-        }
+        if let Stage::Applying(config) = &self.stage { Some(config) } else { None }
     }
 
     /// Ends the reload and returns its configuration, if that has been sent to the VRRP process.
     pub(crate) fn take_applying(&mut self) -> Option<StoredConfig> {
-        match std::mem::take(&mut self.stage) {
-            Stage::Applying(config) => {
-                self.marker = None;
-                Some(*config)
-            }
-            other => {
-                self.stage = other;
-                None
-            }
-        }
+        self.applying()?;
+        self.marker = None;
+        if let Stage::Applying(config) = std::mem::take(&mut self.stage) { Some(*config) } else { None }
     }
 
     /// Abandons the reload in progress, unless the VRRP process is already applying it.
@@ -224,17 +212,15 @@ impl Stage {
     /// Waits until the stage is complete, and leaves `Idle` in its place. Cancel-safe.
     async fn finished(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         match self {
-            Self::Idle | Self::Applying(_) | Self::Read(_) => {}
+            Self::Idle | Self::Applying(_) => return pending().await,
+            Self::Read(_) => {}
             Self::Reading(reader) => *self = Self::Read(Box::new(reader.result().await)),
             Self::StoppingFifoScripts(_) => fifos.wait_for_readers().await,
         }
         match std::mem::take(self) {
             Self::Read(result) => ReloadEvent::Read(result),
             Self::StoppingFifoScripts(config) => ReloadEvent::Ready(config),
-            other => {
-                *self = other;
-                pending().await
-            }
+            Self::Idle | Self::Applying(_) | Self::Reading(_) => pending().await,
         }
     }
 }

@@ -28,7 +28,7 @@ const FORMAT: u32 = 1;
 pub(super) const VERSION: &str = ProgramName::Vrrpd.with_version();
 
 /// The state that a supervisor passes to the next binary.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Handover {
     #[serde(rename = "form")]
     format: u32,
@@ -139,14 +139,10 @@ impl OpenFiles {
         } = self;
         let required = [*new_binary, *old_binary, *old_config, *new_config, *states].into_iter();
         let optional = [*client, *checkers, *command_socket, *rollback, worker.map(|(_, socket)| socket)];
-        let bfd = bfd
-            .iter()
-            .flat_map(|bfd| bfd.session_store.into_iter().chain(bfd.process.map(|(_, socket)| socket)));
-        required
-            .chain(bfd)
-            .chain(*pid_files)
-            .chain(listeners.iter().copied())
-            .chain(optional.into_iter().flatten())
+        let bfd_socket = bfd.and_then(|bfd| bfd.process).map(|(_, socket)| socket);
+        let session_store = bfd.iter().flat_map(|bfd| bfd.session_store);
+        let required = required.chain(session_store).chain(*pid_files).chain(listeners.iter().copied());
+        required.chain(bfd_socket).chain(optional.into_iter().flatten())
     }
 }
 
@@ -205,34 +201,20 @@ pub(crate) enum HandoverError {
 impl Handover {
     /// Creates a handover with the configuration only. Each part of the supervisor then adds its state and descriptors.
     pub(crate) fn new(model: &Model, pid_files: &PidPaths) -> Self {
-        let bare = kernel_part(model.clone());
-        let mut global = bare.global;
-        global.balancing = model.global.balancing.clone();
+        let mut stored = kernel_part(model.clone());
+        stored.global.balancing = model.global.balancing.clone();
         // The marks are in `CheckerState::marks`.
-        global.balancing.marks.given.clear();
+        stored.global.balancing.marks.given.clear();
+        stored.virtual_server_groups.clone_from(&model.virtual_server_groups);
+        stored.virtual_servers.clone_from(&model.virtual_servers);
         Self {
             format: FORMAT,
             state_file_magic: MAGIC,
             version: VERSION.to_owned(),
-            failed: None,
-            open: OpenFiles::default(),
             place: model.global.place.clone(),
             pid_files: pid_files.clone(),
-            reloads: 0,
-            local_igmp: LocalIgmp::default(),
-            settings: Vec::new(),
-            proven: Vec::new(),
-            instances: Vec::new(),
-            fifos: Vec::new(),
-            model: Model {
-                global,
-                virtual_server_groups: model.virtual_server_groups.clone(),
-                virtual_servers: model.virtual_servers.clone(),
-                ..bare
-            },
-            checker: CheckerState::default(),
-            changes: Vec::new(),
-            interfaces: Vec::new(),
+            model: stored,
+            ..Self::default()
         }
     }
 

@@ -5,7 +5,6 @@ use std::convert::Infallible;
 use std::fs::File;
 use std::io;
 use std::os::fd::{OwnedFd, RawFd};
-use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +24,7 @@ use super::handover::{Handover, HandoverError, OpenBfd, VERSION};
 use super::preflight::PreparedConfig;
 use super::{cutover, rollback};
 use crate::cli::Options;
-use crate::daemon::ipc::state_file::Records;
+use crate::daemon::ipc::state_records::{Records, read_whole};
 use crate::daemon::process::child::has_hung_up;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::supervised::KILL_TIMEOUT;
@@ -74,11 +73,8 @@ impl InheritedState {
     /// Returns the configuration to run: the one from the preflight check, or after a rollback the one that ran before.
     pub(crate) fn configuration(&self) -> io::Result<PreparedConfig> {
         let open = &self.handover.open;
-        let file =
-            File::from(self.duplicate(if self.is_rollback() { open.old_config } else { open.new_config })?);
-        let mut bytes = vec![0; usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?];
-        file.read_exact_at(&mut bytes, 0)?;
-        postcard::from_bytes(&bytes).map_err(io::Error::other)
+        let file = self.duplicate(if self.is_rollback() { open.old_config } else { open.new_config })?;
+        postcard::from_bytes(&read_whole(&file.into())?).map_err(io::Error::other)
     }
 
     /// Returns the pid files, which are still locked.
@@ -145,10 +141,8 @@ impl InheritedState {
     }
 
     fn records(&self, states: &File) -> Records {
-        Records::handed_over(
-            states,
-            self.handover.instances.iter().map(|saved| (saved.instance.clone(), saved.number)),
-        )
+        let hashes = self.handover.instances.iter().map(|saved| (saved.instance.clone(), saved.number));
+        Records::handed_over(states, hashes)
     }
 
     /// Kills the previous binary's VRRP process with SIGKILL, because an orderly stop would release the VIPs.
@@ -186,9 +180,8 @@ impl InheritedState {
 
     /// Makes the rollback process exit without taking over.
     pub(crate) fn dismiss_rollback_process(&mut self) {
-        if let Some(socket) =
-            self.handover.open.rollback.take().and_then(|number| self.descriptors.remove(&number))
-        {
+        let number = self.handover.open.rollback.take();
+        if let Some(socket) = number.and_then(|number| self.descriptors.remove(&number)) {
             rollback::dismiss(socket);
         }
     }
@@ -241,10 +234,8 @@ impl InheritedState {
             info!("Upgrade complete: {text}");
             Outcome::Done(text)
         };
-        let Some(client) = self.handover.open.client.and_then(|number| self.descriptors.remove(&number))
-        else {
-            return;
-        };
+        let client = self.handover.open.client.and_then(|number| self.descriptors.remove(&number));
+        let Some(client) = client else { return };
         let client = std::os::unix::net::UnixStream::from(client);
         if let Ok(mut client) = client.set_nonblocking(true).and_then(|()| UnixStream::from_std(client)) {
             tokio::spawn(async move { write_outcome(&mut client, outcome).await });

@@ -1,7 +1,7 @@
 //! The preflight check of an upgrade, on both sides.
 //!
 //! The supervisor runs the installed binary as a child process, with the handover on standard input. The child parses the
-//! handover, the command line and the configuration. It writes two lines of JSON, [`Hello`] and [`Verdict`], followed by the
+//! handover, the command line and the configuration. It writes two lines of JSON, [`Hello`] and [`CheckResult`], followed by the
 //! serialized configuration. The two sides may be different versions, so this protocol must stay compatible.
 
 use std::collections::HashSet;
@@ -20,7 +20,6 @@ use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 use vrrpd_config::BaseModel;
-use vrrpd_model::config::GlobalDefs;
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -58,7 +57,7 @@ struct Hello {
 
 /// The second line that the new binary prints in the preflight check, with the result.
 #[derive(Debug, Serialize, Deserialize)]
-struct Verdict {
+struct CheckResult {
     /// Why the binary cannot take over.
     refusal: Option<String>,
     /// The configuration no longer has some of the running instances.
@@ -110,9 +109,9 @@ pub(crate) enum PreflightError {
     #[error("{} is no vrrpd that can take over{details}", .path.display())]
     NoHello { path: PathBuf, details: String },
     #[error("{version} has not read the configuration after {} s", READ_TIMEOUT.as_secs())]
-    VerdictTimeout { version: String },
+    ResultTimeout { version: String },
     #[error("{version} has not read the configuration{details}")]
-    NoVerdict { version: String, details: String },
+    NoResult { version: String, details: String },
     #[error("{version} cannot take over: {reason}")]
     Refused { version: String, reason: String },
     #[error("{version} has not said everything")]
@@ -143,16 +142,16 @@ pub(super) async fn check(
         }
         Err(_) => return Err(PreflightError::HelloTimeout(path)),
     };
-    let drops_instances = match read_json(&mut stdout, READ_TIMEOUT).await {
-        Ok(Some(Verdict { refusal: None, drops_instances })) => drops_instances,
-        Ok(Some(Verdict { refusal: Some(reason), .. })) => {
-            return Err(PreflightError::Refused { version, reason });
-        }
+    let CheckResult { refusal, drops_instances } = match read_json(&mut stdout, READ_TIMEOUT).await {
+        Ok(Some(result)) => result,
         Ok(None) => {
-            return Err(PreflightError::NoVerdict { version, details: describe_exit(&mut child).await });
+            return Err(PreflightError::NoResult { version, details: describe_exit(&mut child).await });
         }
-        Err(_) => return Err(PreflightError::VerdictTimeout { version }),
+        Err(_) => return Err(PreflightError::ResultTimeout { version }),
     };
+    if let Some(reason) = refusal {
+        return Err(PreflightError::Refused { version, reason });
+    }
     let mut bytes = Vec::new();
     let is_complete =
         matches!(timeout(READ_TIMEOUT, stdout.take(MAX_CONFIG).read_to_end(&mut bytes)).await, Ok(Ok(_)))
@@ -233,31 +232,26 @@ enum Refusal {
 pub fn run_candidate(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Exit {
     config_reader::limit_resources(READ_TIMEOUT);
     // A write error means that the supervisor no longer waits for the result.
-    if report(&mut io::stdout(), || prepare(name, args)).is_ok() { Exit::Success } else { Exit::Failure }
+    if report(name, args).is_ok() { Exit::Success } else { Exit::Failure }
 }
 
-fn report(
-    stdout: &mut impl Write,
-    prepare: impl FnOnce() -> Result<(PreparedConfig, bool), Refusal>,
-) -> io::Result<()> {
-    write_json(stdout, &Hello { version: VERSION.to_owned(), dismisses: true })?;
-    match prepare() {
+fn report(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> io::Result<()> {
+    write_json(&Hello { version: VERSION.to_owned(), dismisses: true })?;
+    match prepare(name, args) {
         Ok((config, drops_instances)) => {
-            write_json(stdout, &Verdict { refusal: None, drops_instances })?;
-            stdout.write_all(&postcard::to_stdvec(&config).map_err(io::Error::other)?)?;
-            stdout.flush()
+            write_json(&CheckResult { refusal: None, drops_instances })?;
+            io::stdout().write_all(&postcard::to_stdvec(&config).map_err(io::Error::other)?)?;
+            io::stdout().flush()
         }
-        Err(refusal) => {
-            write_json(stdout, &Verdict { refusal: Some(refusal.to_string()), drops_instances: false })
-        }
+        Err(error) => write_json(&CheckResult { refusal: Some(error.to_string()), drops_instances: false }),
     }
 }
 
-fn write_json(stdout: &mut impl Write, value: &impl Serialize) -> io::Result<()> {
+fn write_json(value: &impl Serialize) -> io::Result<()> {
     let mut line = serde_json::to_vec(value)?;
     line.push(b'\n');
-    stdout.write_all(&line)?;
-    stdout.flush()
+    io::stdout().write_all(&line)?;
+    io::stdout().flush()
 }
 
 /// Performs every step of an upgrade that can fail and has no side effects. Returns the configuration, and
@@ -273,13 +267,13 @@ fn prepare(
     if invocation.action != Action::Run {
         return Err(Refusal::NotADaemon);
     }
-    let request = ReadRequest::for_reload(&invocation.options, &GlobalDefs::default(), handover.reloads + 1)
-        .with_known_interfaces(handover.known_interfaces());
+    let request =
+        ReadRequest::for_reload(&invocation.options, None, handover.reloads + 1, handover.known_interfaces());
     request.wait_for_writers();
-    let findings = request.read(|| {});
-    let warnings = findings.lines();
+    let result = request.read(|| {});
+    let warnings = result.lines();
     let config =
-        findings.for_reload(&handover.place, &[], || handover.model.instances).map_err(|rejection| {
+        result.for_reload(&handover.place, &[], || handover.model.instances).map_err(|rejection| {
             let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
             Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
         })?;

@@ -95,10 +95,10 @@ impl Upgrade {
                 binary.drops_instances = false;
                 Some(Step::Reload)
             }
-            Stage::Ready(_) => match std::mem::take(&mut self.stage) {
-                Stage::Ready(binary) => Some(Step::Execute(binary)),
-                _ => None,
-            },
+            Stage::Ready(_) => {
+                let Stage::Ready(binary) = std::mem::take(&mut self.stage) else { return None };
+                Some(Step::Execute(binary))
+            }
         }
     }
 

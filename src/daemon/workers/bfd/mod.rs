@@ -4,7 +4,6 @@
 //! Its sockets and session states are kept where a standby process finds them. It publishes session states
 //! directly to the VRRP and checker processes, without involving the supervisor.
 
-mod poll;
 mod publisher;
 mod reporter;
 mod scopes;
@@ -12,4 +11,4 @@ mod session_store;
 mod sockets;
 mod worker;
 
-pub(in crate::daemon) use worker::run;
+pub(crate) use worker::run;

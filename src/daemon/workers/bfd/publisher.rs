@@ -30,15 +30,15 @@ impl Publisher {
 
     /// Sends the current state of these sessions.
     pub(super) fn publish<'s>(&mut self, now: Instant, sessions: impl IntoIterator<Item = &'s Session>) {
-        let news = |session: &Session| {
+        let update = |session: &Session| {
             let name = session.config().name.clone();
             SessionUpdate { name, up: session.is_reported_up(), sent: now }
         };
         let selected = sessions.into_iter().filter(|session| (self.filter)(session.config()));
-        let news: Vec<SessionUpdate> = selected.map(news).collect();
-        for some in news.chunks(MAX_SESSIONS_PER_MESSAGE) {
-            let sent = postcard::to_stdvec(some).map_err(io::Error::other);
-            match sent.and_then(|text| self.socket.send(&text)) {
+        let updates: Vec<SessionUpdate> = selected.map(update).collect();
+        for batch in updates.chunks(MAX_SESSIONS_PER_MESSAGE) {
+            let sent = postcard::to_stdvec(batch).map_err(io::Error::other);
+            match sent.and_then(|bytes| self.socket.send(&bytes)) {
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => self.is_behind = true,
                 Err(error) => warn!("cannot publish BFD session states: {error}"),
@@ -48,11 +48,7 @@ impl Publisher {
 
     /// Drains the socket. Returns whether a new subscriber has requested all session states.
     pub(super) fn take_request(&self) -> bool {
-        let mut is_asked = false;
-        while self.socket.recv(&mut [0]).is_ok() {
-            is_asked = true;
-        }
-        is_asked
+        std::iter::from_fn(|| self.socket.recv(&mut [0]).ok()).count() > 0
     }
 }
 

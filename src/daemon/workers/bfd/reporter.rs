@@ -42,13 +42,7 @@ impl Reporter {
         self.last_attempt.map_or(Instant::ZERO, |last| last + MIN_INTERVAL)
     }
 
-    pub(super) fn report(
-        &mut self,
-        now: Instant,
-        supervisor: &UnixStream,
-        sessions: &Sessions,
-        scopes: &Scopes,
-    ) {
+    pub(super) fn report(&mut self, now: Instant, socket: &UnixStream, sessions: &Sessions, scopes: &Scopes) {
         if now < self.deadline() {
             return;
         }
@@ -62,7 +56,7 @@ impl Reporter {
             self.unsent = channel::framed(&problems).unwrap_or_default();
             self.reported = Some(problems);
         }
-        match send(supervisor.as_raw_fd(), &self.unsent, MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL) {
+        match send(socket.as_raw_fd(), &self.unsent, MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL) {
             Ok(sent) => drop(self.unsent.drain(..sent)),
             // The supervisor has exited, which the main loop notices.
             Err(Errno::EPIPE) => self.unsent.clear(),

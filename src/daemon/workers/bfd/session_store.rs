@@ -58,35 +58,37 @@ impl SessionStore {
 
     fn of(file: OwnedFd) -> (Self, Vec<SavedSession>) {
         let file = File::from(file);
-        let newest =
-            [0, SECOND_COPY].into_iter().filter_map(|at| read(&file, at)).max_by_key(|(number, _)| *number);
-        let (number, left) = newest.unwrap_or_default();
-        (Self { file, generation: number }, left)
+        let newest = [0, SECOND_COPY]
+            .into_iter()
+            .filter_map(|at| read(&file, at))
+            .max_by_key(|(generation, _)| *generation);
+        let (generation, saved) = newest.unwrap_or_default();
+        (Self { file, generation }, saved)
     }
 
     /// Saves the sessions over the older copy.
     pub(super) fn write(&mut self, sessions: &[SavedSession]) -> io::Result<()> {
-        let text = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
-        let number = self.generation + 1;
-        let at = if number.is_multiple_of(2) { 0 } else { SECOND_COPY };
+        let bytes = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
+        let generation = self.generation + 1;
+        let at = if generation.is_multiple_of(2) { 0 } else { SECOND_COPY };
         self.file.write_all_at(&[0; 8], at)?;
-        self.file.write_all_at(&text, at + HEADER_LEN as u64)?;
-        let head = [number, text.len() as u64, FORMAT].map(u64::to_ne_bytes);
-        self.file.write_all_at(&head.concat(), at)?;
-        self.generation = number;
+        self.file.write_all_at(&bytes, at + HEADER_LEN as u64)?;
+        let header = [generation, bytes.len() as u64, FORMAT].map(u64::to_ne_bytes);
+        self.file.write_all_at(&header.concat(), at)?;
+        self.generation = generation;
         Ok(())
     }
 }
 
 fn read(file: &File, at: u64) -> Option<(u64, Vec<SavedSession>)> {
-    let mut head = [0; HEADER_LEN];
-    file.read_exact_at(&mut head, at).ok()?;
-    let word = |at: usize| head[at..at + 8].try_into().map(u64::from_ne_bytes).ok();
-    word(16).filter(|form| *form == FORMAT)?;
-    let (number, length) = (word(0).filter(|number| *number != 0)?, word(8)?);
-    let mut text = vec![0; usize::try_from(length).ok().filter(|length| *length < SECOND_COPY as usize)?];
-    file.read_exact_at(&mut text, at + HEADER_LEN as u64).ok()?;
-    Some((number, postcard::from_bytes(&text).ok()?))
+    let mut header = [0; HEADER_LEN];
+    file.read_exact_at(&mut header, at).ok()?;
+    let word = |at: usize| header[at..at + 8].try_into().map(u64::from_ne_bytes).ok();
+    word(16).filter(|format| *format == FORMAT)?;
+    let (generation, length) = (word(0).filter(|generation| *generation != 0)?, word(8)?);
+    let mut bytes = vec![0; usize::try_from(length).ok().filter(|length| *length < SECOND_COPY as usize)?];
+    file.read_exact_at(&mut bytes, at + HEADER_LEN as u64).ok()?;
+    Some((generation, postcard::from_bytes(&bytes).ok()?))
 }
 
 /// A socket pair that holds file descriptors in flight, which keeps them open after the process that sent
@@ -126,13 +128,13 @@ mod tests {
         let config = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(&config, "bfd_instance a {\n neighbor_ip 10.0.0.2\n}\n").unwrap();
         let model = vrrpd_config::read(&vrrpd_config::Request::offline(config.path())).model.unwrap();
-        let left =
+        let saved =
             |port| vec![SavedSession { session: Session::new(model.bfd_instances[0].clone(), 7, 1), port }];
-        let found = || SessionStore::of(open()).1.iter().map(|left| left.port).collect::<Vec<_>>();
+        let found = || SessionStore::of(open()).1.iter().map(|saved| saved.port).collect::<Vec<_>>();
         assert_eq!(found(), [0; 0]);
         let (mut memory, _) = SessionStore::of(open());
         for port in 1..5 {
-            memory.write(&left(port)).unwrap();
+            memory.write(&saved(port)).unwrap();
             assert_eq!(found(), [port]);
         }
         // Simulate a crash in the middle of writing the next copy.
@@ -145,18 +147,18 @@ mod tests {
     fn stored_sockets_stay_open() {
         let (inlet, outlet) = UnixStream::pair().unwrap();
         outlet.set_nonblocking(true).unwrap();
-        let deposit = SocketStore { inlet: inlet.into(), outlet: outlet.into() };
-        assert!(deposit.take().is_empty());
+        let store = SocketStore { inlet: inlet.into(), outlet: outlet.into() };
+        assert!(store.take().is_empty());
         let socket = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
         let address = socket.local_addr().unwrap();
         for _ in 0..3 {
-            deposit.replace([socket.as_fd()].into_iter()).unwrap();
+            store.replace([socket.as_fd()].into_iter()).unwrap();
         }
         drop(socket);
-        let found: Vec<_> = deposit.take().into_iter().map(std::net::UdpSocket::from).collect();
+        let found: Vec<_> = store.take().into_iter().map(std::net::UdpSocket::from).collect();
         assert_eq!(found.iter().map(|socket| socket.local_addr().unwrap()).collect::<Vec<_>>(), [address]);
         // Sessions in many VRFs need more receivers than fit in one message.
-        deposit.replace([found[0].as_fd(); 20].into_iter()).unwrap();
-        assert_eq!(deposit.take().len(), 20);
+        store.replace([found[0].as_fd(); 20].into_iter()).unwrap();
+        assert_eq!(store.take().len(), 20);
     }
 }

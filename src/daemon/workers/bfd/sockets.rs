@@ -15,11 +15,11 @@ use super::session_store::SocketStore;
 pub(super) struct Sockets {
     receivers: Vec<BfdReceiver>,
     senders: Vec<Sender>,
-    deposit: SocketStore,
+    store: SocketStore,
     /// The current receive sockets are in the socket store, where a standby process would find them.
     is_stored: bool,
     /// A required receive socket could not be opened.
-    pub(super) lacks_receiver: bool,
+    pub(super) is_receiver_missing: bool,
 }
 
 struct Sender {
@@ -33,29 +33,24 @@ struct Sender {
 }
 
 impl Sockets {
-    /// Starts with the receive sockets that the previous BFD process left in `deposit`.
-    pub(super) fn new(deposit: SocketStore) -> Self {
+    /// Starts with the receive sockets that the previous BFD process left in `store`.
+    pub(super) fn new(store: SocketStore) -> Self {
         let receivers =
-            deposit.take().into_iter().filter_map(|socket| BfdReceiver::adopt(socket).ok()).collect();
-        Self { receivers, senders: Vec::new(), deposit, is_stored: false, lacks_receiver: false }
+            store.take().into_iter().filter_map(|socket| BfdReceiver::adopt(socket).ok()).collect();
+        Self { receivers, senders: Vec::new(), store, is_stored: false, is_receiver_missing: false }
     }
 
     /// Prepares the send state of each BFD session, reusing sockets where possible. `port` returns the
     /// preferred source port for a new socket.
     pub(super) fn arrange(&mut self, sessions: &[Session], port: impl Fn(&Session) -> u16) {
-        let mut known = std::mem::take(&mut self.senders);
+        let mut old = std::mem::take(&mut self.senders);
         for session in sessions {
-            let block = session.config();
-            let same = known.iter().position(|sender| sender.is_for(block));
-            self.senders.push(match same {
-                Some(index) => Sender { config: block.clone(), ..known.swap_remove(index) },
-                None => Sender {
-                    config: block.clone(),
-                    socket: None,
-                    device: None,
-                    port: port(session),
-                    is_error_logged: false,
-                },
+            let config = session.config().clone();
+            self.senders.push(match old.iter().position(|sender| sender.is_for(&config)) {
+                Some(index) => Sender { config, ..old.swap_remove(index) },
+                None => {
+                    Sender { config, socket: None, device: None, port: port(session), is_error_logged: false }
+                }
             });
         }
     }
@@ -70,7 +65,7 @@ impl Sockets {
         self.receivers.retain(|receiver| needed.contains(&receiver.endpoint()));
         // Inherited sockets were taken out of the store and must be put back.
         let mut changed = self.receivers.len() != before || !self.is_stored;
-        let lacked_receiver = std::mem::take(&mut self.lacks_receiver);
+        let was_missing = std::mem::take(&mut self.is_receiver_missing);
         for endpoint in needed {
             if self.receivers.iter().any(|receiver| receiver.endpoint() == endpoint) {
                 continue;
@@ -81,8 +76,8 @@ impl Sockets {
                     changed = true;
                 }
                 Err(error) => {
-                    self.lacks_receiver = true;
-                    if !lacked_receiver {
+                    self.is_receiver_missing = true;
+                    if !was_missing {
                         let BfdEndpoint { port, family, .. } = endpoint;
                         error!(
                             "cannot receive BFD packets on UDP port {port} ({family:?}): {error}; retrying"
@@ -92,7 +87,7 @@ impl Sockets {
             }
         }
         if changed {
-            let replaced = self.deposit.replace(self.receivers.iter().map(AsFd::as_fd));
+            let replaced = self.store.replace(self.receivers.iter().map(AsFd::as_fd));
             self.is_stored = replaced.is_ok();
             if let Err(error) = replaced {
                 warn!("packets are lost when this process ends unexpectedly: {error}");
@@ -105,18 +100,13 @@ impl Sockets {
         self.receivers.iter().map(AsFd::as_fd)
     }
 
-    /// Passes at most `max` packets from the `nth` receive socket to `handle`. Returns whether more may be
+    /// Passes at most `max` packets from the `nth` receive socket to `f`. Returns whether more may be
     /// waiting.
-    pub(super) fn receive(
-        &mut self,
-        nth: usize,
-        max: usize,
-        mut handle: impl FnMut(&Arrival, &[u8]),
-    ) -> bool {
+    pub(super) fn receive(&mut self, nth: usize, max: usize, mut f: impl FnMut(&Arrival, &[u8])) -> bool {
         let Some(receiver) = self.receivers.get_mut(nth) else { return false };
         for _ in 0..max {
             let Some((arrival, bytes)) = receiver.receive() else { return false };
-            handle(&arrival, bytes);
+            f(&arrival, bytes);
         }
         true
     }
@@ -124,12 +114,10 @@ impl Sockets {
     /// Sends a packet for the BFD session at `index`, through the interface or VRF in `scope`.
     pub(super) fn send(&mut self, index: usize, scope: Scope, packet: &Packet) {
         let sender = &mut self.senders[index];
-        if let Err(error) = sender.send(scope.interface.or(scope.vrf), packet) {
-            if !std::mem::replace(&mut sender.is_error_logged, true) {
-                warn!("({}) cannot send: {error}", sender.config.name);
-            }
-        } else {
-            sender.is_error_logged = false;
+        let result = sender.send(scope.interface.or(scope.vrf), packet);
+        let was_logged = std::mem::replace(&mut sender.is_error_logged, result.is_err());
+        if !was_logged && let Err(error) = result {
+            warn!("({}) cannot send: {error}", sender.config.name);
         }
     }
 
@@ -140,10 +128,11 @@ impl Sockets {
 }
 
 impl Sender {
-    /// Whether this sender can be reused for the session configuration `block`.
-    fn is_for(&self, block: &BfdInstance) -> bool {
-        let about = |block: &BfdInstance| (block.neighbor, block.source, block.multihop, block.ttl);
-        self.config.name == block.name && about(&self.config) == about(block)
+    /// Whether this sender can be reused for the session configuration `config`.
+    fn is_for(&self, config: &BfdInstance) -> bool {
+        let socket_options =
+            |config: &BfdInstance| (config.neighbor, config.source, config.multihop, config.ttl);
+        self.config.name == config.name && socket_options(&self.config) == socket_options(config)
     }
 
     fn send(&mut self, device: Option<IfIndex>, packet: &Packet) -> std::io::Result<()> {

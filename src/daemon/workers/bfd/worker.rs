@@ -3,12 +3,13 @@
 use std::collections::HashMap;
 use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
-use std::os::fd::{AsFd, OwnedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::poll::PollFlags;
+use nix::errno::Errno;
+use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::signal::SigSet;
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use tracing::{info, warn};
@@ -20,7 +21,6 @@ use vrrpd_sys::kernel;
 use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::os;
 
-use super::poll::wait;
 use super::publisher::Publisher;
 use super::reporter::Reporter;
 use super::scopes::Scopes;
@@ -51,49 +51,57 @@ const STALL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the BFD process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
+pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("BFD process", name, log, async |log| {
-        let enclosed = os::receive_descriptors(io::stdin())?;
+        let descriptors = os::receive_descriptors(io::stdin())?;
         let mut socket = role::supervisor()?;
         let Ok(ToBfd::Run(config)) = channel::read(&mut socket) else { return Ok(()) };
         os::apply_scheduling("bfd", &config.global.process.of_bfd());
         // Write the log file on another thread, so that a hanging disk does not delay packets.
-        let _log_aside = log.as_ref().map(LogHandle::spawn_file_thread);
-        let enclosed: [OwnedFd; DESCRIPTOR_COUNT] =
-            enclosed.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
-        let [memory, inlet, outlet, vrrp, checkers] = enclosed;
-        let sign = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
+        let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
+        let [memory, inlet, outlet, vrrp, checkers]: [OwnedFd; DESCRIPTOR_COUNT] =
+            descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
+        let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
         // From here on, this process is a standby that can take over at any time.
-        sign.heartbeat(STANDBY_HEARTBEAT);
-        let (memory, saved) = SessionStore::inherit(memory)?;
-        let Some(config) = newest(*config, &mut socket)? else { return Ok(()) };
-        let tellers = [
-            Publisher::new(vrrp, |session| session.for_vrrp)?,
-            Publisher::new(checkers, |session| session.for_checkers)?,
-        ];
-        let inherited = Inherited { store: memory, saved, sockets: SocketStore { inlet, outlet } };
-        Worker::start(config, socket, sign, inherited, tellers)?.run()
+        heartbeat_file.heartbeat(STANDBY_HEARTBEAT);
+        let (store, saved) = SessionStore::inherit(memory)?;
+        let Some(config) = latest_config(*config, &mut socket)? else { return Ok(()) };
+        let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK);
+        let mut worker = Worker {
+            publishers: [
+                Publisher::new(vrrp, |session| session.for_vrrp)?,
+                Publisher::new(checkers, |session| session.for_checkers)?,
+            ],
+            sessions: Sessions::default(),
+            scopes: Scopes::default(),
+            sockets: Sockets::new(SocketStore { inlet, outlet }),
+            store,
+            reporter: Reporter::default(),
+            supervisor: socket,
+            signals: signals.map_err(io::Error::from).context("receive signals")?,
+            heartbeat: heartbeat_file,
+            global: GlobalDefs::default(),
+            dumps: DumpWriter::default(),
+            listen_at: Instant::MAX,
+            actions: Vec::new(),
+            stall_log: LogLimit::new(STALL_LOG_INTERVAL),
+        };
+        worker.reload(config, saved);
+        worker.run()
     })
 }
 
 /// Reads the messages that arrived during standby and returns the latest configuration, or `None` if the
 /// process must exit.
-fn newest(mut config: Config, orders: &mut UnixStream) -> io::Result<Option<Config>> {
-    while wait(std::iter::once((orders.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
-        match channel::read(orders) {
+fn latest_config(mut config: Config, supervisor: &mut UnixStream) -> io::Result<Option<Config>> {
+    while wait(std::iter::once((supervisor.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
+        match channel::read(supervisor) {
             Ok(ToBfd::Run(newer)) => config = *newer,
             Ok(ToBfd::Dump(_)) => {}
             Ok(ToBfd::Stop) | Err(_) => return Ok(None),
         }
     }
     Ok(Some(config))
-}
-
-/// What a BFD process takes over from the previous one.
-struct Inherited {
-    store: SessionStore,
-    saved: Vec<SavedSession>,
-    sockets: SocketStore,
 }
 
 struct Worker {
@@ -103,7 +111,7 @@ struct Worker {
     store: SessionStore,
     publishers: [Publisher; 2],
     reporter: Reporter,
-    orders: UnixStream,
+    supervisor: UnixStream,
     signals: SignalFd,
     /// The shared memory for this process's heartbeat, from which the supervisor detects a hang.
     heartbeat: StateWriter,
@@ -116,54 +124,20 @@ struct Worker {
 }
 
 impl Worker {
-    fn start(
-        config: Config,
-        orders: UnixStream,
-        sign: StateWriter,
-        inherited: Inherited,
-        tellers: [Publisher; 2],
-    ) -> io::Result<Self> {
-        let Inherited { store: memory, saved: left, sockets: deposit } = inherited;
-        let ports: HashMap<u32, u16> =
-            left.iter().map(|left| (left.session.discriminator(), left.port)).collect();
-        let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK);
-        let mut worker = Self {
-            sessions: Sessions::default(),
-            scopes: Scopes::default(),
-            sockets: Sockets::new(deposit),
-            store: memory,
-            publishers: tellers,
-            reporter: Reporter::default(),
-            orders,
-            signals: signals.map_err(io::Error::from).context("receive signals")?,
-            heartbeat: sign,
-            global: GlobalDefs::default(),
-            dumps: DumpWriter::default(),
-            listen_at: Instant::MAX,
-            actions: Vec::new(),
-            stall_log: LogLimit::new(STALL_LOG_INTERVAL),
-        };
-        let port = |session: &Session| ports.get(&session.discriminator()).copied();
-        worker.reload(config, left.into_iter().map(|left| left.session).collect(), port);
-        Ok(worker)
-    }
-
     fn run(&mut self) -> io::Result<()> {
         loop {
             let now = kernel::now();
             self.heartbeat.heartbeat(now);
-            self.reporter.report(now, &self.orders, &self.sessions, &self.scopes);
+            self.reporter.report(now, &self.supervisor, &self.sessions, &self.scopes);
             let next = self.sessions.deadline().min(self.listen_at).min(self.reporter.deadline());
             let next = next.min(now + heartbeat::INTERVAL);
             let (read, both) = (PollFlags::POLLIN, PollFlags::POLLIN | PollFlags::POLLOUT);
-            let others = [(self.orders.as_fd(), read), (self.signals.as_fd(), read)];
-            let tellers = self
-                .publishers
-                .iter()
-                .map(|publisher| (publisher.as_fd(), if publisher.is_behind { both } else { read }));
+            let others = [(self.supervisor.as_fd(), read), (self.signals.as_fd(), read)];
+            let flags = |publisher: &Publisher| if publisher.is_behind { both } else { read };
+            let publishers = self.publishers.iter().map(|publisher| (publisher.as_fd(), flags(publisher)));
             let receivers = self.sockets.receivers().map(|socket| (socket, read));
-            let ready = wait(others.into_iter().chain(tellers).chain(receivers), next.since(now))?;
-            self.receive(|nth| ready[4 + nth]);
+            let ready = wait(others.into_iter().chain(publishers).chain(receivers), next.since(now))?;
+            self.receive(|index| ready[4 + index]);
             self.turn();
             if self.scopes.refresh(now, &mut self.sessions) {
                 self.listen(now);
@@ -185,12 +159,12 @@ impl Worker {
     /// Handles the packets on the receive sockets that `is_ready` selects. Returns whether more may be
     /// waiting.
     fn receive(&mut self, is_ready: impl Fn(usize) -> bool) -> bool {
-        let Self { sessions, sockets, actions: ordered, .. } = self;
+        let Self { sessions, sockets, actions, .. } = self;
         let (count, mut has_more) = (sockets.receivers().count(), false);
-        for nth in (0..count).filter(|nth| is_ready(*nth)) {
+        for index in (0..count).filter(|index| is_ready(*index)) {
             let now = kernel::now();
-            has_more |= sockets.receive(nth, PACKETS_PER_TURN, |arrival, bytes| {
-                sessions.handle_packet(now, arrival, bytes, ordered);
+            has_more |= sockets.receive(index, PACKETS_PER_TURN, |arrival, bytes| {
+                sessions.handle_packet(now, arrival, bytes, actions);
             });
         }
         has_more
@@ -206,9 +180,9 @@ impl Worker {
         let stall = self.sessions.handle_timeout(now, &mut self.actions);
         self.perform(now);
         if let Some(time) = stall
-            && let Some(left_out) = self.stall_log.admit(now, &())
+            && let Some(suppressed) = self.stall_log.admit(now, &())
         {
-            warn!("could not run for {} ms: neighbours may have missed us{left_out}", time.as_millis());
+            warn!("could not run for {} ms: neighbours may have missed us{suppressed}", time.as_millis());
         }
         if self.sessions.take_changed() {
             self.save_sessions();
@@ -224,7 +198,7 @@ impl Worker {
 
     fn listen(&mut self, now: Instant) {
         self.sockets.listen(&self.sessions);
-        self.listen_at = if self.sockets.lacks_receiver { now + RETRY_INTERVAL } else { Instant::MAX };
+        self.listen_at = if self.sockets.is_receiver_missing { now + RETRY_INTERVAL } else { Instant::MAX };
     }
 
     fn perform(&mut self, now: Instant) {
@@ -232,7 +206,9 @@ impl Worker {
         let sessions = self.sessions.all();
         let changed = self.actions.iter().filter(|(_, action)| matches!(action, Action::Report(_)));
         let changed = changed.map(|(index, _)| &sessions[*index]);
-        self.publishers.iter_mut().for_each(|publisher| publisher.publish(now, changed.clone()));
+        for publisher in &mut self.publishers {
+            publisher.publish(now, changed.clone());
+        }
         for (index, action) in self.actions.drain(..) {
             if let Action::Send(packet) = action
                 && let Some(scope) = self.sessions.scope(index)
@@ -244,12 +220,9 @@ impl Worker {
 
     /// Saves the sessions for the standby process.
     fn save_sessions(&mut self) {
-        let sessions = self.sessions.all().iter().enumerate();
-        let left = |(index, session): (usize, &Session)| SavedSession {
-            session: session.clone(),
-            port: self.sockets.port(index),
-        };
-        if let Err(error) = self.store.write(&sessions.map(left).collect::<Vec<_>>()) {
+        let save = |(index, session)| SavedSession { session, port: self.sockets.port(index) };
+        let saved: Vec<_> = self.sessions.all().iter().cloned().enumerate().map(save).collect();
+        if let Err(error) = self.store.write(&saved) {
             warn!("sessions end with this process: {error}");
         }
     }
@@ -266,8 +239,8 @@ impl Worker {
 
     /// Handles one message from the supervisor. Returns `false` if the process must exit.
     fn handle_message(&mut self) -> bool {
-        match channel::read(&mut self.orders) {
-            Ok(ToBfd::Run(config)) => self.reload(*config, Vec::new(), |_| None),
+        match channel::read(&mut self.supervisor) {
+            Ok(ToBfd::Run(config)) => self.reload(*config, Vec::new()),
             Ok(ToBfd::Dump(dump)) => self.dump(dump),
             // A read error means that the supervisor has exited.
             Ok(ToBfd::Stop) | Err(_) => return false,
@@ -285,21 +258,27 @@ impl Worker {
         }
     }
 
-    fn reload(&mut self, config: Config, past: Vec<Session>, port: impl Fn(&Session) -> Option<u16>) {
+    /// Applies a BFD configuration. `saved` holds the sessions that the previous BFD process left, if any.
+    fn reload(&mut self, config: Config, saved: Vec<SavedSession>) {
+        let ports: HashMap<_, _> = saved.iter().map(|one| (one.session.discriminator(), one.port)).collect();
         let Config { sessions, interfaces, global } = config;
         let now = kernel::now();
         self.sessions.end_removed(now, &sessions, &mut self.actions);
         self.perform(now);
-        self.sessions.reload(now, sessions, past, random);
-        let any = |session: &Session| port(session).unwrap_or_else(|| (random() >> 48) as u16);
-        self.sockets.arrange(self.sessions.all(), any);
+        self.sessions.reload(now, sessions, saved.into_iter().map(|one| one.session).collect(), random);
+        let port = |session: &Session| {
+            ports.get(&session.discriminator()).copied().unwrap_or_else(|| (random() >> 48) as u16)
+        };
+        self.sockets.arrange(self.sessions.all(), port);
         self.scopes.reload(now, interfaces, &mut self.sessions);
         self.listen(now);
         self.global = global;
         // Send packets to the neighbours before anything else.
         self.turn();
         self.save_sessions();
-        self.publishers.iter_mut().for_each(|publisher| publisher.publish(now, self.sessions.all()));
+        for publisher in &mut self.publishers {
+            publisher.publish(now, self.sessions.all());
+        }
     }
 
     fn shut_down(&mut self) {
@@ -328,4 +307,16 @@ impl Worker {
 fn random() -> u64 {
     // The standard library seeds `RandomState` from the kernel's random number generator.
     RandomState::new().build_hasher().finish()
+}
+
+/// Waits at most `timeout` for one of the sockets. Returns for each of them whether it is ready.
+fn wait<'s>(
+    sockets: impl Iterator<Item = (BorrowedFd<'s>, PollFlags)>,
+    timeout: Duration,
+) -> io::Result<Vec<bool>> {
+    let mut watched: Vec<_> = sockets.map(|(socket, flags)| PollFd::new(socket, flags)).collect();
+    match ppoll(&mut watched, Some(timeout.into()), None) {
+        Ok(_) | Err(Errno::EINTR) => Ok(watched.iter().map(|socket| socket.any().unwrap_or(true)).collect()),
+        Err(error) => Err(error.into()),
+    }
 }

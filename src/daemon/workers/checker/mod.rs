@@ -3,16 +3,12 @@
 //! It is a separate process so that a hang or crash delays no advert. The balancer in the protocol crate
 //! decides which real servers get traffic.
 
-mod dumps;
 mod namespace;
 mod probes;
 mod scripts;
 mod settings;
 mod sync_daemon;
-mod sync_link;
 mod table_watch;
-mod traffic;
-mod transitions;
 mod worker;
 
-pub(in crate::daemon) use worker::run;
+pub(crate) use worker::run;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use tokio::task::{AbortHandle, Id, JoinSet};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind};
 use vrrpd_sys::checker::{self, ProbeContext, begin_connection, connection_outcome};
 use vrrpd_sys::kernel::{self, Connections};
 
@@ -24,43 +24,40 @@ pub(super) struct Probes {
     /// The check that each task belongs to. Cancelled tasks have no entry.
     ids: HashMap<Id, CheckId>,
     /// Results that have not been collected yet.
-    found: Vec<ProbeResult>,
+    results: Vec<ProbeResult>,
 }
 
 impl Probes {
     /// Creates an empty set. Must be called within the tokio runtime.
     pub(super) fn new() -> io::Result<Self> {
-        let (others, running, ids) = (JoinSet::new(), HashMap::new(), HashMap::new());
-        Ok(Self { connections: Connections::new()?, tasks: others, running, ids, found: Vec::new() })
+        let (tasks, running, ids) = Default::default();
+        Ok(Self { connections: Connections::new()?, tasks, running, ids, results: Vec::new() })
     }
 
     /// Starts a probe for check `id`.
-    pub(super) fn start(&mut self, id: CheckId, probe: &Arc<Probe>, means: &ProbeContext) {
+    pub(super) fn start(&mut self, id: CheckId, probe: &Arc<Probe>, context: &ProbeContext) {
         if probe.kind == ProbeKind::Tcp {
-            let begun = self.connect(id, &probe.target, means);
-            self.found.extend(begun.err().map(|outcome| (id, outcome)));
+            match begin_connection(&probe.target, context) {
+                Ok(socket) => {
+                    let (now, timeout) = (kernel::now(), probe.target.timeout);
+                    self.connections.add(now, id.0, socket, now + timeout, timeout);
+                }
+                Err(outcome) => self.results.push((id, outcome)),
+            }
             return;
         }
-        let (probe, means) = (probe.clone(), means.clone());
-        let task = async move { checker::run_probe(&probe, &means).await };
-        let task = self.tasks.spawn(task);
+        let (probe, context) = (probe.clone(), context.clone());
+        let task = self.tasks.spawn(async move { checker::run_probe(&probe, &context).await });
         self.ids.insert(task.id(), id);
         self.running.insert(id, task);
-    }
-
-    fn connect(&mut self, id: CheckId, target: &Target, means: &ProbeContext) -> Result<(), Outcome> {
-        let socket = begin_connection(target, means)?;
-        let now = kernel::now();
-        self.connections.add(now, id.0, socket, now + target.timeout, target.timeout);
-        Ok(())
     }
 
     /// Cancels the probe of check `id`.
     pub(super) fn cancel(&mut self, id: CheckId) {
         self.connections.remove(id.0);
-        if let Some(look) = self.running.remove(&id) {
-            self.ids.remove(&look.id());
-            look.abort();
+        if let Some(task) = self.running.remove(&id) {
+            self.ids.remove(&task.id());
+            task.abort();
         }
     }
 
@@ -69,14 +66,14 @@ impl Probes {
         self.tasks.abort_all();
     }
 
-    /// Returns the time by which [`Self::found`] must be called to handle connection timeouts.
+    /// Returns the time by which [`Self::take_results`] must be called to handle connection timeouts.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.connections.deadline()
     }
 
     /// Waits until a probe may have a result. Cancel-safe.
     pub(super) async fn next(&mut self) {
-        if !self.found.is_empty() {
+        if !self.results.is_empty() {
             return;
         }
         loop {
@@ -94,17 +91,19 @@ impl Probes {
             // Skip cancelled probes, of which there may be many.
             if let Some(id) = self.ids.remove(&task) {
                 self.running.remove(&id);
-                return self.found.push((id, outcome));
+                return self.results.push((id, outcome));
             }
         }
     }
 
     /// Takes the results of all completed probes.
-    pub(super) fn found(&mut self) -> Vec<ProbeResult> {
-        let mut found = std::mem::take(&mut self.found);
+    pub(super) fn take_results(&mut self) -> Vec<ProbeResult> {
+        let mut results = std::mem::take(&mut self.results);
         let connected = self.connections.take_completed(kernel::now()).into_iter();
-        found.extend(connected.map(|(id, timeout, how)| (CheckId(id), connection_outcome(timeout, how))));
-        found
+        results.extend(
+            connected.map(|(id, timeout, result)| (CheckId(id), connection_outcome(timeout, result))),
+        );
+        results
     }
 }
 
@@ -113,6 +112,7 @@ mod tests {
     use std::net::UdpSocket;
 
     use vrrpd_model::config::TlsClient;
+    use vrrpd_proto::balancer::Target;
     use vrrpd_sys::script::ScriptPermissions;
 
     use super::*;
@@ -132,15 +132,15 @@ mod tests {
         };
         let kind = ProbeKind::Udp { payload: Vec::new(), reply: None, min_reply: 0, max_reply: 0 };
         let probe = Arc::new(Probe { target, kind });
-        let means = ProbeContext::new(ScriptPermissions::default(), TlsClient::default());
-        let mut looks = Probes::new().unwrap();
+        let context = ProbeContext::new(ScriptPermissions::default(), TlsClient::default());
+        let mut probes = Probes::new().unwrap();
         for id in 0..100 {
-            looks.start(CheckId(id), &probe, &means);
-            looks.cancel(CheckId(id));
+            probes.start(CheckId(id), &probe, &context);
+            probes.cancel(CheckId(id));
         }
-        looks.start(CheckId(7), &probe, &means);
-        looks.next().await;
-        assert_eq!(looks.found(), [(CheckId(7), Outcome::Passed { weight: None })]);
-        assert!(looks.running.is_empty() && looks.ids.is_empty());
+        probes.start(CheckId(7), &probe, &context);
+        probes.next().await;
+        assert_eq!(probes.take_results(), [(CheckId(7), Outcome::Passed { weight: None })]);
+        assert!(probes.running.is_empty() && probes.ids.is_empty());
     }
 }

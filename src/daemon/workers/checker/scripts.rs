@@ -1,7 +1,6 @@
 //! Runs the notify scripts of real servers and quorums, in the order set by a [`HookQueue`].
 
 use std::collections::HashMap;
-use std::future::pending;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -12,6 +11,8 @@ use vrrpd_proto::balancer::{Hook, HookId, HookQueue, HookSubject};
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::Hooks;
 use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
+
+use crate::daemon::process::supervised::sleep_until;
 
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -42,8 +43,8 @@ impl Scripts {
     }
 
     /// Queues a script, and starts it if the queue allows that.
-    pub(super) fn run(&mut self, hook: Hook) {
-        if let Some(replaced) = self.queue.push(hook) {
+    pub(super) fn run(&mut self, script: Hook) {
+        if let Some(replaced) = self.queue.push(script) {
             info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
         }
         self.start();
@@ -94,16 +95,9 @@ impl Scripts {
 
     /// Waits until another script can start, and starts it; forever while none runs. Cancel-safe.
     pub(super) async fn next(&mut self) {
-        let deadline = self.queue.deadline();
-        let deadline = async {
-            match deadline {
-                Some(end) => tokio::time::sleep(end.since(kernel::now())).await,
-                None => pending().await,
-            }
-        };
         let ended = tokio::select! {
             Some(ended) = self.tasks.join_next_with_id() => ended,
-            () = deadline => return self.start(),
+            () = sleep_until(self.queue.deadline()) => return self.start(),
         };
         if let Some(script) = self.running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id)) {
             self.queue.ended(script.id);

@@ -10,7 +10,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::{self, Ipvs, LinkChange, Marks, NetlinkError, Timeouts};
 
 use super::namespace::within;
-use super::sync_daemon::Synchronisation;
+use super::sync_daemon::SyncDaemons;
 use crate::daemon::ipc::checker::{FromChecker, UndoLog};
 
 /// Delay before a rejected change is retried.
@@ -23,12 +23,12 @@ const REPAIR_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct IpvsSettings {
     /// The IPVS connection timeouts before this daemon changed them.
     timeouts: Option<Timeouts>,
-    synchronisation: Synchronisation,
+    sync_daemons: SyncDaemons,
     marks: Option<Marks>,
     /// The nftables marks table of a previous checker process, until it has been adopted or removed.
     old_marks: Option<String>,
     /// The last logged error from installing the firewall marks.
-    refusal: Option<NetlinkError>,
+    marks_error: Option<NetlinkError>,
     reconciled_at: Instant,
     /// When the next retry or repair is due.
     due_at: Option<Instant>,
@@ -36,14 +36,15 @@ pub(super) struct IpvsSettings {
 
 impl IpvsSettings {
     /// Creates the state without changing the kernel. `is_first` means that this is the daemon's first checker process.
-    pub(super) fn new(traces: UndoLog, is_master: bool, is_first: bool) -> Self {
-        let UndoLog { timeouts, had_sync_daemon: synchronised, marks_table: marks } = traces;
+    pub(super) fn new(model: &Model, undo: UndoLog, is_master: bool, is_first: bool) -> Self {
+        // The namespace cannot change while the daemon runs.
+        let namespace = model.global.place.net_namespace_ipvs.clone();
         Self {
-            timeouts,
-            synchronisation: Synchronisation::new(is_master, synchronised, is_first),
+            timeouts: undo.timeouts,
+            sync_daemons: SyncDaemons::new(namespace, is_master, undo.had_sync_daemon, is_first),
             marks: None,
-            old_marks: marks,
-            refusal: None,
+            old_marks: undo.marks_table,
+            marks_error: None,
             reconciled_at: Instant::ZERO,
             due_at: None,
         }
@@ -66,8 +67,7 @@ impl IpvsSettings {
             }
         }
         self.set_timeouts(&settings.timeouts, ipvs);
-        self.synchronisation.set_namespace(model.global.place.net_namespace_ipvs.clone());
-        self.synchronisation.set(settings.sync_daemon.clone());
+        self.sync_daemons.set(settings.sync_daemon.clone());
         self.configure_marks(model);
         self.reconcile(ipvs);
     }
@@ -75,7 +75,7 @@ impl IpvsSettings {
     /// Applies the settings again after the IPVS module was reloaded, which resets everything but the
     /// firewall marks.
     pub(super) fn restore_after_module_reload(&mut self, model: &Model, ipvs: &mut Ipvs) {
-        self.synchronisation.invalidate();
+        self.sync_daemons.invalidate();
         ipvs.set_receive_buffer(model.global.balancing.netlink.requests);
         self.set_timeouts(&model.global.balancing.timeouts, ipvs);
         self.reconcile(ipvs);
@@ -113,7 +113,7 @@ impl IpvsSettings {
     /// Switches the IPVS sync daemon between master and backup when the instance named in `lvs_sync_daemon`
     /// changes state.
     pub(super) fn set_master(&mut self, is_master: bool, ipvs: &mut Ipvs) {
-        self.synchronisation.set_master(is_master);
+        self.sync_daemons.set_master(is_master);
         self.reconcile(ipvs);
     }
 
@@ -125,20 +125,20 @@ impl IpvsSettings {
     }
 
     fn reconcile(&mut self, ipvs: &mut Ipvs) {
-        let synchronises = self.synchronisation.reconcile(ipvs);
-        let refusal = self.marks.as_mut().and_then(|marks| marks.apply().err());
-        if let Some(why) = refusal.as_ref().filter(|_| refusal != self.refusal) {
-            error!("virtual servers get no packets by firewall marks: {why}");
+        let is_synced = self.sync_daemons.reconcile(ipvs);
+        let marks_error = self.marks.as_mut().and_then(|marks| marks.apply().err());
+        if let Some(error) = marks_error.as_ref().filter(|_| marks_error != self.marks_error) {
+            error!("virtual servers get no packets by firewall marks: {error}");
         }
         self.reconciled_at = kernel::now();
-        let repeats = !synchronises || refusal.is_some() || self.synchronisation.needs_polling();
+        let repeats = !is_synced || marks_error.is_some() || self.sync_daemons.needs_polling();
         self.due_at = repeats.then(|| self.reconciled_at + RETRY_INTERVAL);
-        self.refusal = refusal;
+        self.marks_error = marks_error;
     }
 
     /// Handles a link or address event: the sync daemon may have to be restarted.
-    pub(super) fn handle_link_event(&mut self, fact: &LinkChange) {
-        if self.synchronisation.is_affected_by(fact) {
+    pub(super) fn handle_link_event(&mut self, change: &LinkChange) {
+        if self.sync_daemons.is_affected_by(change) {
             self.schedule_repair();
         }
     }
@@ -165,8 +165,8 @@ impl IpvsSettings {
     /// Restores the original timeouts, stops the sync daemons and removes the firewall marks.
     pub(super) fn undo(&mut self, ipvs: &mut Ipvs) {
         self.set_timeouts(&ConnectionTimeouts::default(), ipvs);
-        self.synchronisation.set(None);
-        self.synchronisation.reconcile(ipvs);
+        self.sync_daemons.set(None);
+        self.sync_daemons.reconcile(ipvs);
         if let Some(marks) = &mut self.marks {
             marks.remove();
         }

@@ -1,11 +1,14 @@
 //! `lvs_sync_daemon`: the kernel threads that replicate IPVS connections to another load balancer, so that
 //! they survive a failover.
 
+use super::namespace::within;
+use nix::ifaddrs::getifaddrs;
+use nix::net::if_::if_nametoindex;
+use std::net::Ipv4Addr;
 use tracing::{error, info};
 use vrrpd_model::config as model;
+use vrrpd_model::units::{IfIndex, IfName};
 use vrrpd_sys::kernel::{Ipvs, LinkChange, SyncDaemon, SyncRole};
-
-use super::sync_link::SyncLink;
 
 /// A sync daemon's role (master sends, backup receives) and its parameters.
 type RunningDaemon = (SyncRole, SyncDaemon);
@@ -13,7 +16,7 @@ type RunningDaemon = (SyncRole, SyncDaemon);
 /// The running and the configured sync daemons. They are kernel threads, and keep running if this process
 /// dies.
 #[derive(Debug, Default)]
-pub(super) struct Synchronisation {
+pub(super) struct SyncDaemons {
     settings: Option<model::SyncDaemon>,
     /// The instance named in `lvs_sync_daemon` is MASTER.
     is_master: bool,
@@ -30,17 +33,12 @@ pub(super) struct Synchronisation {
     last_error: String,
 }
 
-impl Synchronisation {
+impl SyncDaemons {
     /// Creates the state without changing the kernel. `may_run` means that an earlier process may have left sync daemons
     /// running, and `is_first` that this is the daemon's first checker process.
-    pub(super) fn new(is_master: bool, may_run: bool, is_first: bool) -> Self {
+    pub(super) fn new(namespace: Option<String>, is_master: bool, may_run: bool, is_first: bool) -> Self {
         let running = if may_run { None } else { Some(Vec::new()) };
-        Self { is_master, running, adopts: !is_first, ..Self::default() }
-    }
-
-    /// Sets the network namespace that contains the interface.
-    pub(super) fn set_namespace(&mut self, namespace: Option<String>) {
-        self.namespace = namespace;
+        Self { namespace, is_master, running, adopts: !is_first, ..Self::default() }
     }
 
     /// Whether the `lvs_sync_daemon` interface must be polled, because netlink events of its namespace are
@@ -50,9 +48,9 @@ impl Synchronisation {
     }
 
     /// Whether a link or address event concerns the `lvs_sync_daemon` interface.
-    pub(super) fn is_affected_by(&self, fact: &LinkChange) -> bool {
+    pub(super) fn is_affected_by(&self, change: &LinkChange) -> bool {
         let Some(settings) = &self.settings else { return false };
-        let index = match fact {
+        let index = match change {
             LinkChange::Link(link) if link.name == settings.interface => return true,
             LinkChange::Link(link) => link.index,
             LinkChange::LinkGone(index) => *index,
@@ -60,10 +58,10 @@ impl Synchronisation {
             | LinkChange::AddressGone(address)
             | LinkChange::AddressSwept(address) => address.interface,
         };
-        self.link.is_some_and(|link| link.index() == index)
+        self.link.is_some_and(|link| link.index == index)
     }
 
-    /// Sets the configuration for the next [`Self::reconcile`].
+    /// Sets the `lvs_sync_daemon` settings for the next [`Self::reconcile`].
     pub(super) fn set(&mut self, settings: Option<model::SyncDaemon>) {
         // Query the kernel again: a killed daemon may have left sync daemons running, or `ipvsadm` may have
         // stopped ours. With changed settings they are restarted anyway.
@@ -109,11 +107,11 @@ impl Synchronisation {
                 }
             }
         }
-        let complaint = errors.join("; ");
-        if complaint != self.last_error && !complaint.is_empty() {
-            error!("{complaint}");
+        let message = errors.join("; ");
+        if message != self.last_error && !message.is_empty() {
+            error!("{message}");
         }
-        self.last_error = complaint;
+        self.last_error = message;
         self.last_error.is_empty()
     }
 
@@ -153,9 +151,42 @@ impl Synchronisation {
 /// them unset.
 fn read_running(ipvs: &mut Ipvs, wanted: &[RunningDaemon]) -> Vec<RunningDaemon> {
     let running = ipvs.sync_daemons().unwrap_or_default();
-    let known = |(role, daemon): RunningDaemon| {
+    let normalize = |(role, daemon): RunningDaemon| {
         let same = wanted.iter().find(|(other, wanted)| *other == role && daemon.matches(wanted));
         same.cloned().unwrap_or((role, daemon))
     };
-    running.into_iter().map(known).collect()
+    running.into_iter().map(normalize).collect()
+}
+
+/// The interface and address to which the kernel's IPVS sync threads bind their sockets when they start. The
+/// threads keep that binding, and silently stop working, when the interface is recreated or loses the
+/// address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct SyncLink {
+    index: IfIndex,
+    source: Option<Ipv4Addr>,
+}
+
+impl SyncLink {
+    /// Looks up the interface in the IPVS network namespace; `None` if it does not exist. The result equals `previous`
+    /// for as long as that binding remains valid.
+    fn find(namespace: Option<&str>, name: &IfName, previous: Option<Self>) -> Option<Self> {
+        if namespace.is_none() {
+            return Self::find_here(name, previous);
+        }
+        let name = name.clone();
+        within(namespace, move || Ok(Self::find_here(&name, previous))).unwrap_or(previous)
+    }
+
+    fn find_here(name: &IfName, previous: Option<Self>) -> Option<Self> {
+        let index = IfIndex::new(if_nametoindex(name.as_str()).ok()?)?;
+        let source = previous.and_then(|previous| previous.source);
+        let Ok(all) = getifaddrs() else { return Some(Self { index, source }) };
+        let addresses: Vec<Ipv4Addr> = all
+            .filter(|entry| entry.interface_name == name.as_str())
+            .filter_map(|entry| Some(entry.address?.as_sockaddr_in()?.ip()))
+            .collect();
+        let source = source.filter(|source| addresses.contains(source)).or(addresses.first().copied());
+        Some(Self { index, source })
+    }
 }

@@ -1,10 +1,12 @@
-//! Detects that the IPVS table was emptied (`ipvsadm -C`) or that its kernel module was unloaded.
+//! Reads the kernel's IPVS table: detects that it was emptied (`ipvsadm -C`) or that its module was unloaded, and
+//! fetches the traffic counters for SNMP.
 
 use std::time::Duration;
 
 use tracing::warn;
+use vrrpd_model::config::Snmp;
 use vrrpd_model::units::{Backoff, Instant};
-use vrrpd_proto::balancer::{Balancer, Event, TableEntry};
+use vrrpd_proto::balancer::{Balancer, Event, TableEntry, TrafficCounters};
 use vrrpd_sys::kernel::{self, Ipvs};
 
 use super::namespace::AccessError;
@@ -20,8 +22,8 @@ pub(super) struct TableWatch {
 impl TableWatch {
     /// Schedules the first poll for one interval after `now`.
     pub(super) fn new(now: Instant) -> Self {
-        let mut pauses = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { next: now + pauses.next_pause(), backoff: pauses, next_refresh: now }
+        let mut backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
+        Self { next: now + backoff.next_pause(), backoff, next_refresh: now }
     }
 
     /// When the next poll is due.
@@ -78,5 +80,35 @@ impl TableWatch {
             self.next = now + self.backoff.next_pause();
         }
         table.map(|table| Some(Event::Table(table)))
+    }
+}
+
+/// Refreshes the traffic counters. They are never read unless SNMP is enabled for the checker process.
+#[derive(Default)]
+pub(super) struct TrafficWatch {
+    /// Maximum age of the cached counters; `None` if SNMP is disabled.
+    max_age: Option<Duration>,
+    read_at: Option<Instant>,
+}
+
+impl TrafficWatch {
+    /// Applies the SNMP settings of a new configuration.
+    pub(super) fn configure(&mut self, snmp: &Snmp) {
+        let of_servers = snmp.server_statistics.unwrap_or(Snmp::STATISTICS);
+        let of_real_servers = snmp.real_server_statistics.unwrap_or(of_servers);
+        self.max_age = snmp.checkers.then_some(of_servers.min(of_real_servers));
+    }
+
+    /// Reads the counters for a status request, unless the cached ones are recent enough.
+    pub(super) fn refresh(&mut self, ipvs: &mut Ipvs, balancer: &mut Balancer) {
+        let Some(max_age) = self.max_age else { return balancer.record_traffic(TrafficCounters::default()) };
+        if self.read_at.is_some_and(|read| kernel::now().since(read) < max_age) {
+            return;
+        }
+        self.read_at = Some(kernel::now());
+        match ipvs.traffic() {
+            Ok(counters) => balancer.record_traffic(counters),
+            Err(error) => warn!("cannot read what IPVS has counted: {error}"),
+        }
     }
 }

@@ -2,14 +2,16 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::{error, warn};
+use tracing::{error, info, warn};
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{Action, Balancer, Change, Event, Outage, StatusCursor, TableEntry};
-use vrrpd_proto::bfd;
-use vrrpd_proto::engine::Unserved;
+use vrrpd_proto::balancer::{
+    Action, Balancer, Change, Event, Outage, ServerTransition, StatusCursor, TableEntry,
+};
+use vrrpd_proto::engine::{Snapshot, Unserved};
 use vrrpd_sys::checker::{ProbeContext, Vips};
 use vrrpd_sys::kernel::{
     self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
@@ -18,14 +20,11 @@ use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
-use super::dumps::Dumps;
 use super::namespace::{AccessError, within};
 use super::probes::Probes;
 use super::scripts::Scripts;
 use super::settings::IpvsSettings;
-use super::table_watch::TableWatch;
-use super::traffic::TrafficWatch;
-use super::transitions::{TransitionQueue, send};
+use super::table_watch::{TableWatch, TrafficWatch};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
@@ -34,9 +33,11 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::other_daemon::wait_for_exit;
+use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
 use crate::daemon::process::{heartbeat, role};
+use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
 use crate::exit::Exit;
 
 /// Interval between attempts to open IPVS.
@@ -45,69 +46,71 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 const ORPHAN_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of virtual and real servers in one status message.
 const SERVERS_PER_MESSAGE: usize = 128;
+/// Maximum number of real server transitions that wait for a busy supervisor. The oldest are dropped first, but
+/// `vrrpd why` still shows them.
+const MAX_QUEUED_TRANSITIONS: usize = 1024;
+/// Maximum number of real server transitions in one message to the supervisor.
+const TRANSITIONS_PER_MESSAGE: usize = 64;
 /// How long a shutdown waits for FIFO readers, the supervisor and dumps in progress.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
+pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("healthcheck process", name, log, work)
 }
 
 async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let sessions = Listener::from_stdin()?;
-    let (mut orders, mut reports) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
-    let sign = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
-    let Some(ToChecker::Run(mut start)) = orders.next().await.context("hear the supervisor")? else {
+    let (mut receiver, mut sender) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
+    let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
+    let Some(ToChecker::Run(mut start)) = receiver.next().await.context("hear the supervisor")? else {
         return Ok(());
     };
     let mut config = start.config.unpack();
     os::apply_scheduling("checker", &config.model.global().process.of_checkers());
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
-    let _log_aside = log.as_ref().map(LogHandle::spawn_file_thread);
+    let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
     if let Some(orphan) = start.orphan {
         wait_for_exit(orphan, ORPHAN_TIMEOUT).await;
     }
-    let mut known = None;
-    let (ipvs, table) = loop {
+    let mut logged = None;
+    let opened = loop {
         let has_servers = !config.virtual_servers.is_empty();
         match open(config.model.global(), start.is_first).map_err(|error| error.to_string()) {
             Ok(opened) => break opened,
             // An idle process does not need IPVS.
-            Err(_) if !has_servers && config.model.global().balancing.sync_daemon.is_none() => known = None,
-            Err(reason) if known == Some((reason.clone(), has_servers)) => {}
+            Err(_) if !has_servers && config.model.global().balancing.sync_daemon.is_none() => logged = None,
+            Err(reason) if logged == Some((reason.clone(), has_servers)) => {}
             Err(reason) => {
                 if has_servers {
                     error!("virtual servers cannot be served: {reason}");
-                    reports.send(&FromChecker::CannotBalance(reason.clone()))?;
+                    sender.send(&FromChecker::CannotBalance(reason.clone()))?;
                 } else {
                     error!("connections are not synchronised: {reason}");
                 }
-                known = Some((reason, has_servers));
+                logged = Some((reason, has_servers));
             }
         }
         // Retry, because the module may be loaded later or a reload may remove the virtual servers.
-        sign.heartbeat(kernel::now() + 2 * RETRY_INTERVAL);
-        let order = async {
-            reports.flush().await?;
-            orders.next().await
+        heartbeat_file.heartbeat(kernel::now() + 2 * RETRY_INTERVAL);
+        let message = async {
+            sender.flush().await?;
+            receiver.next().await
         };
-        match tokio::time::timeout(RETRY_INTERVAL, order).await {
-            Ok(Ok(Some(ToChecker::Reload(next)))) => {
+        let Ok(message) = tokio::time::timeout(RETRY_INTERVAL, message).await else { continue };
+        match message.ok().flatten() {
+            Some(ToChecker::Reload(next)) => {
                 config = next.unpack();
                 start.config = next;
             }
-            Ok(Ok(Some(ToChecker::IsMaster(is_master)))) => start.is_master = is_master,
-            Ok(Ok(Some(ToChecker::SetOverrides(orders)))) => start.overrides = orders,
-            Ok(Ok(Some(
-                ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..),
-            ))) => {}
-            Ok(_) => return Ok(()),
-            Err(_) => {}
+            Some(ToChecker::IsMaster(is_master)) => start.is_master = is_master,
+            Some(ToChecker::SetOverrides(overrides)) => start.overrides = overrides,
+            Some(ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..)) => {}
+            _ => return Ok(()),
         }
     };
-    let links = Links { reports, sessions, heartbeat: sign };
-    let mut worker = Worker::start(start, config, ipvs, table, links).await?;
-    worker.run(&mut orders).await?;
+    let mut worker = Worker::start(start, config, opened, sender, sessions, heartbeat_file).await?;
+    worker.run(&mut receiver).await?;
     worker.finish().await;
     Ok(())
 }
@@ -118,21 +121,13 @@ fn open(global: &GlobalDefs, is_first: bool) -> Result<(Ipvs, Vec<TableEntry>), 
     within(global.place.net_namespace_ipvs.as_deref(), move || {
         let mut ipvs = Ipvs::open()?;
         if flushes {
-            ipvs.perform(&[Change::Flush])
-                .iter()
-                .filter_map(|done| done.as_ref().err())
-                .for_each(|why| error!("{why}"));
+            for error in ipvs.perform(&[Change::Flush]).into_iter().filter_map(Result::err) {
+                error!("{error}");
+            }
         }
         let table = ipvs.table()?;
         Ok((ipvs, table))
     })
-}
-
-/// The connections of the checker process to the other processes.
-struct Links {
-    reports: Sender<FromChecker>,
-    sessions: Listener,
-    heartbeat: StateWriter,
 }
 
 struct Worker {
@@ -143,17 +138,20 @@ struct Worker {
     heartbeat: StateWriter,
     probes: Probes,
     scripts: Scripts,
-    means: ProbeContext,
+    context: ProbeContext,
     fifos: FifoWriters,
-    dumps: Dumps,
+    /// The running configuration. It stays serialized, because it is rarely needed.
+    config: Packed<WorkerConfig>,
+    dumps: DumpWriter,
     files: FileWatch,
     /// Receives the states of BFD sessions.
     sessions: Listener,
     monitor: LinkMonitor,
     timer: DeadlineTimer,
     signals: Signals,
-    reports: Sender<FromChecker>,
-    transitions: TransitionQueue,
+    sender: Sender<FromChecker>,
+    /// The up and down transitions of real servers that have not been sent to the supervisor yet.
+    transitions: VecDeque<ServerTransition>,
     traffic: TrafficWatch,
     table_watch: TableWatch,
     /// The rejected virtual servers as last reported to the supervisor.
@@ -167,83 +165,66 @@ struct Worker {
     stopped: bool,
 }
 
-enum Wake {
-    Event(Event),
-    Sessions(Vec<bfd::SessionUpdate>),
-    Order(Option<ToChecker>),
-    /// The timer has expired, or a probe has a result.
-    Due,
-    Fact(LinkChange),
-    Nothing,
-}
-
 impl Worker {
     /// Starts balancing. `config` is the unpacked `start.config`, and `table` the current IPVS table.
     async fn start(
         start: Start,
         config: WorkerConfig,
-        mut ipvs: Ipvs,
-        table: Vec<TableEntry>,
-        links: Links,
+        (mut ipvs, table): (Ipvs, Vec<TableEntry>),
+        mut sender: Sender<FromChecker>,
+        sessions: Listener,
+        heartbeat_file: StateWriter,
     ) -> io::Result<Self> {
-        let Start {
-            config: packed,
-            is_first,
-            quorum_pending,
-            is_master,
-            undo_log: traces,
-            overrides: orders,
-            proven,
-            ..
-        } = start;
-        let Links { mut reports, sessions, heartbeat: sign } = links;
-        let mut surroundings = IpvsSettings::new(traces, is_master, is_first);
         let vips = Vips::of(config.model.without_servers(), config.services());
-        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos } = config;
         let model = model.into_without_servers();
-        let leaves_table = model.global.process.keep_table;
-        let (monitor, facts) =
+        let mut settings = IpvsSettings::new(&model, start.undo_log, start.is_master, start.is_first);
+        let (monitor, links) =
             LinkMonitor::start(OwnRemovals::default()).await.context("read the addresses of this host")?;
         monitor.set_receive_buffer(&model.global.balancing.netlink);
-        let (files, numbers) = FileWatch::start(&model.track_files);
-        surroundings.configure(&model, &mut ipvs, |report| send(&mut reports, report));
-        let servers = pools.into_iter().map(|pool| pool.server.unpack());
+        let (files, file_values) = FileWatch::start(&model.track_files);
+        settings.configure(&model, &mut ipvs, |message| sender.report(message));
+        let servers = virtual_servers.into_iter().map(|pool| pool.server.unpack());
         let mut worker = Self {
             balancer: Balancer::with_servers(&model, servers, &table, kernel::now()),
             ipvs,
-            settings: surroundings,
-            heartbeat: sign,
+            settings,
+            heartbeat: heartbeat_file,
             probes: Probes::new().context("look at real servers")?,
             scripts: Scripts::default(),
-            means: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips),
+            context: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone())
+                .with_vips(vips),
             fifos: FifoWriters::default(),
-            dumps: Dumps::new(packed),
+            config: start.config,
+            dumps: DumpWriter::default(),
             files,
             sessions,
             monitor,
             timer: DeadlineTimer::new().context("make a timer")?,
             signals: Signals::new().context("receive signals")?,
-            reports,
-            transitions: TransitionQueue::default(),
+            sender,
+            transitions: VecDeque::new(),
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
             refused: None,
             table_changed: false,
-            quorum_pending,
-            leaves_table,
+            quorum_pending: start.quorum_pending,
+            leaves_table: model.global.process.keep_table,
             stopped: false,
         };
         worker.traffic.configure(&model.global.snmp);
         drop(model);
         worker.scripts.set_permissions(permissions);
         worker.fifos.reopen(&fifos);
-        if quorum_pending {
+        if start.quorum_pending {
             worker.balancer.mark_daemon_start();
         }
-        worker.balancer.proven().extend(proven);
-        worker.handle(Event::Overrides(orders));
-        facts.into_iter().for_each(|fact| worker.handle_link_event(fact));
-        numbers.into_iter().for_each(|fact| worker.handle(of_file(fact)));
+        worker.balancer.proven().extend(start.proven);
+        worker.handle(Event::Overrides(start.overrides));
+        for change in links {
+            worker.handle_link_event(change);
+        }
+        worker.handle_files(file_values);
         worker.handle(Event::Due);
         // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
         worker.balancer.confirm_rejections();
@@ -254,7 +235,7 @@ impl Worker {
         Ok(worker)
     }
 
-    async fn run(&mut self, orders: &mut Receiver<ToChecker>) -> io::Result<()> {
+    async fn run(&mut self, receiver: &mut Receiver<ToChecker>) -> io::Result<()> {
         while !self.stopped {
             let now = kernel::now();
             self.heartbeat.heartbeat(now);
@@ -262,12 +243,15 @@ impl Worker {
             if self.table_watch.deadline() <= now {
                 self.poll_table(now);
             }
-            self.transitions.send(&mut self.reports);
+            self.report_transitions();
             self.report_rejections();
-            self.report_proven();
+            let proven = self.balancer.proven().take_unreported();
+            if !proven.is_empty() {
+                self.sender.report(&FromChecker::Proven(proven));
+            }
             if self.quorum_pending && !self.balancer.has_unreported_quorum() {
                 self.quorum_pending = false;
-                self.report(&FromChecker::QuorumReported);
+                self.sender.report(&FromChecker::QuorumReported);
             }
             let deadlines = [
                 self.balancer.deadline().map(round_up),
@@ -276,97 +260,131 @@ impl Worker {
                 Some(now + heartbeat::INTERVAL),
             ];
             self.timer.set(deadlines.into_iter().flatten().min()).context("set the timer")?;
-            match self.wake(orders).await? {
-                Wake::Event(event) => self.handle(event),
-                Wake::Sessions(news) => news.into_iter().for_each(|news| self.handle(Event::Bfd(news))),
-                Wake::Due => {
-                    self.probes
-                        .found()
-                        .into_iter()
-                        .for_each(|(id, outcome)| self.handle(Event::Checked(id, outcome)));
-                    self.handle(Event::Due);
-                }
-                Wake::Fact(fact) => self.handle_link_event(fact),
-                Wake::Order(Some(ToChecker::Reload(config))) => {
-                    self.reload(config.unpack(), &self.dumps.config().unpack());
-                    self.dumps.set_config(config);
-                }
-                Wake::Order(Some(ToChecker::IsMaster(is_master))) => {
-                    self.settings.set_master(is_master, &mut self.ipvs);
-                }
-                Wake::Order(Some(ToChecker::SetOverrides(orders))) => self.handle(Event::Overrides(orders)),
-                Wake::Order(Some(ToChecker::QueryRealServer(number, server, real))) => {
-                    self.report(&FromChecker::RealServer(
-                        number,
-                        self.balancer.describe_real_server(&server, &real),
-                    ));
-                }
-                Wake::Order(Some(ToChecker::QueryServers(from))) => {
-                    if from == StatusCursor::default() {
-                        self.table_watch.refresh(&mut self.ipvs, &mut self.balancer);
-                    }
-                    self.traffic.refresh(&mut self.ipvs, &mut self.balancer);
-                    self.report(&FromChecker::Servers(self.balancer.status_page(from, SERVERS_PER_MESSAGE)));
-                }
-                Wake::Order(Some(ToChecker::Dump(dump))) => self.dumps.write(dump, &self.balancer),
-                Wake::Order(Some(ToChecker::Leave)) => self.stopped = true,
-                // A termination signal arrived, or the supervisor has exited.
-                Wake::Order(None) if self.leaves_table => self.stopped = true,
-                // The supervisor never sends `Run` twice.
-                Wake::Order(Some(ToChecker::Stop | ToChecker::Run(_)) | None) => {
-                    self.report_last_status();
-                    self.stop();
-                }
-                Wake::Order(Some(ToChecker::RemoveAll)) => {
-                    let global = self.dumps.config().unpack().model.into_without_servers().global;
-                    self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
-                    self.stop();
-                }
-                Wake::Nothing => {}
-            }
+            self.handle_next_event(receiver).await?;
         }
         Ok(())
     }
 
-    /// Sends the supervisor the final status of the virtual servers, for the SNMP traps at shutdown.
-    fn report_last_status(&mut self) {
-        let snmp = self.dumps.config().unpack().model.into_without_servers().global.snmp;
-        if snmp.checkers && snmp.traps {
-            self.report(&FromChecker::LastStatus(
-                self.balancer.status_page(StatusCursor::default(), usize::MAX),
-            ));
+    async fn handle_next_event(&mut self, receiver: &mut Receiver<ToChecker>) -> io::Result<()> {
+        tokio::select! {
+            biased;
+            message = receiver.next() => match message.context("hear the supervisor")? {
+                Some(message) => self.handle_message(message),
+                None => self.terminate(),
+            },
+            signal = self.signals.next() => match signal {
+                Signalled::Terminate | Signalled::Interrupt => self.terminate(),
+                Signalled::Dump(dump) => self.dump(dump),
+                Signalled::Hangup => {}
+            },
+            updates = self.sessions.next() => for update in updates {
+                self.handle(Event::Bfd(update));
+            },
+            result = self.timer.expired() => {
+                result.context("wait for the timer")?;
+                self.handle_due();
+            }
+            () = self.probes.next() => self.handle_due(),
+            change = self.monitor.next() => self.handle_link_event(change.context("follow addresses")?),
+            update = self.files.next() => self.handle_files([update]),
+            () = self.settings.marks_removed() => {}
+            () = self.scripts.next() => {}
+            () = self.fifos.writable() => self.fifos.flush(),
+            // If the supervisor has exited, the receiver reports that.
+            _ = self.sender.flush(), if self.sender.is_waiting() => {}
+        }
+        Ok(())
+    }
+
+    fn handle_message(&mut self, message: ToChecker) {
+        match message {
+            ToChecker::Reload(config) => {
+                self.reload(config.unpack(), &self.config.unpack());
+                self.config = config;
+            }
+            ToChecker::IsMaster(is_master) => self.settings.set_master(is_master, &mut self.ipvs),
+            ToChecker::SetOverrides(overrides) => self.handle(Event::Overrides(overrides)),
+            ToChecker::QueryRealServer(id, server, real) => {
+                let status = self.balancer.describe_real_server(&server, &real);
+                self.sender.report(&FromChecker::RealServer(id, status));
+            }
+            ToChecker::QueryServers(from) => {
+                if from == StatusCursor::default() {
+                    self.table_watch.refresh(&mut self.ipvs, &mut self.balancer);
+                }
+                self.traffic.refresh(&mut self.ipvs, &mut self.balancer);
+                let page = self.balancer.status_page(from, SERVERS_PER_MESSAGE);
+                self.sender.report(&FromChecker::Servers(page));
+            }
+            ToChecker::Dump(dump) => self.dump(dump),
+            ToChecker::Leave => self.stopped = true,
+            // The supervisor never sends `Run` twice.
+            ToChecker::Stop | ToChecker::Run(_) => {
+                let snmp = self.config.unpack().model.global().snmp.clone();
+                if snmp.checkers && snmp.traps {
+                    let page = self.balancer.status_page(StatusCursor::default(), usize::MAX);
+                    self.sender.report(&FromChecker::LastStatus(page));
+                }
+                self.stop();
+            }
+            ToChecker::RemoveAll => {
+                let global = self.config.unpack().model.into_without_servers().global;
+                self.handle(Event::Reload(Box::new(Model { global, ..Model::default() })));
+                self.stop();
+            }
         }
     }
 
-    async fn wake(&mut self, orders: &mut Receiver<ToChecker>) -> io::Result<Wake> {
-        tokio::select! {
-            biased;
-            order = orders.next() => order.context("hear the supervisor").map(Wake::Order),
-            signalled = self.signals.next() => Ok(match signalled {
-                Signalled::Terminate | Signalled::Interrupt => Wake::Order(None),
-                Signalled::Dump(dump) => Wake::Order(Some(ToChecker::Dump(dump))),
-                Signalled::Hangup => Wake::Nothing,
-            }),
-            news = self.sessions.next() => Ok(Wake::Sessions(news)),
-            result = self.timer.expired() => result.context("wait for the timer").map(|()| Wake::Due),
-            () = self.probes.next() => Ok(Wake::Due),
-            fact = self.monitor.next() => fact.context("follow addresses").map(Wake::Fact),
-            fact = self.files.next() => Ok(Wake::Event(of_file(fact))),
-            () = self.settings.marks_removed() => Ok(Wake::Nothing),
-            () = self.scripts.next() => Ok(Wake::Nothing),
-            () = self.fifos.writable() => {
-                self.fifos.flush();
-                Ok(Wake::Nothing)
-            }
-            // If the supervisor has exited, the receiver reports that.
-            _ = self.reports.flush(), if self.reports.is_waiting() => Ok(Wake::Nothing),
+    /// Stops the checker process after a termination signal or the exit of the supervisor.
+    fn terminate(&mut self) {
+        self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop });
+    }
+
+    /// Passes the results of completed health check probes to the balancer, then its expired timers.
+    fn handle_due(&mut self) {
+        for (id, outcome) in self.probes.take_results() {
+            self.handle(Event::Checked(id, outcome));
+        }
+        self.handle(Event::Due);
+    }
+
+    fn handle_files(&mut self, updates: impl IntoIterator<Item = FileUpdate>) {
+        for FileUpdate { path, value } in updates {
+            self.handle(Event::File { path, value });
+        }
+    }
+
+    /// Writes `keepalived_check.data`. Statistics and JSON dumps cover only VRRP instances, so they are ignored.
+    fn dump(&self, dump: Dump) {
+        if dump != Dump::Data {
+            return;
+        }
+        info!("Printing checker data for process({}) on signal", std::process::id());
+        let snapshot = Snapshot {
+            model: Arc::new(self.config.unpack().into_model()),
+            unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
+            ..Snapshot::default()
+        };
+        let source = DumpSource { standing: self.balancer.snapshot(), ..snapshot.into() };
+        self.dumps.write(DumpFile::CheckData, source);
+    }
+
+    /// Sends the supervisor as many queued real server transitions as its socket accepts.
+    fn report_transitions(&mut self) {
+        while !self.sender.is_waiting() && !self.transitions.is_empty() {
+            let count = self.transitions.len().min(TRANSITIONS_PER_MESSAGE);
+            self.sender.report(&FromChecker::Transitions(self.transitions.drain(..count).collect()));
+        }
+        if self.transitions.is_empty() {
+            // Free the memory of a large burst.
+            self.transitions = VecDeque::new();
         }
     }
 
     /// Handles a link or address event, which matters to `ha_suspend` and `lvs_sync_daemon`.
-    fn handle_link_event(&mut self, fact: LinkChange) {
-        self.settings.handle_link_event(&fact);
-        match fact {
+    fn handle_link_event(&mut self, change: LinkChange) {
+        self.settings.handle_link_event(&change);
+        match change {
             LinkChange::Address(address) => self.handle(Event::AddressHeld(address.address, true)),
             LinkChange::AddressGone(address) | LinkChange::AddressSwept(address) => {
                 let is_elsewhere = self.monitor.addresses().any(|other| other.address == address.address);
@@ -384,16 +402,16 @@ impl Worker {
         let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
         let model = if changed.is_some() { config.model.into_without_servers() } else { config.into_model() };
         self.traffic.configure(&model.global.snmp);
-        self.means =
+        self.context =
             ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
         self.scripts.set_permissions(permissions);
         self.fifos.reopen(&fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
-        let (files, numbers) = FileWatch::start(&model.track_files);
+        let (files, file_values) = FileWatch::start(&model.track_files);
         self.files = files;
-        self.settings.configure(&model, &mut self.ipvs, |report| send(&mut self.reports, report));
+        self.settings.configure(&model, &mut self.ipvs, |message| self.sender.report(message));
         // Before the reload, so that no real server gets traffic that a tracked file forbids.
-        numbers.into_iter().for_each(|fact| self.handle(of_file(fact)));
+        self.handle_files(file_values);
         let model = Box::new(model);
         self.handle(match changed {
             Some(servers) => Event::ReloadSome(model, servers),
@@ -410,13 +428,12 @@ impl Worker {
     /// Checks whether another program has emptied the IPVS table, and repairs it.
     fn poll_table(&mut self, now: Instant) {
         let open_again = || {
-            let model = self.dumps.config().unpack().into_model();
+            let model = self.config.unpack().into_model();
             let (mut ipvs, table) = open(&model.global, false)?;
             self.settings.restore_after_module_reload(&model, &mut ipvs);
             Ok((ipvs, table))
         };
-        let found = self.table_watch.poll(now, &self.balancer, &mut self.ipvs, open_again);
-        match found {
+        match self.table_watch.poll(now, &self.balancer, &mut self.ipvs, open_again) {
             Ok(None) => {}
             Ok(Some(table)) => {
                 self.handle(table);
@@ -424,42 +441,48 @@ impl Worker {
             }
             Err(reason) => {
                 error!("virtual servers are not served any more: {reason}");
-                self.report(&FromChecker::CannotBalance(reason.to_string()));
+                self.sender.report(&FromChecker::CannotBalance(reason.to_string()));
             }
         }
     }
 
     fn handle(&mut self, event: Event) {
-        let (mut orders, mut events) = (Vec::new(), VecDeque::from([event]));
+        let mut events = VecDeque::from([event]);
         while let Some(event) = events.pop_front() {
-            self.balancer.handle(kernel::now(), event, &mut orders);
-            events.extend(self.perform(std::mem::take(&mut orders)));
+            let mut actions = Vec::new();
+            self.balancer.handle(kernel::now(), event, &mut actions);
+            events.extend(self.perform(actions));
         }
     }
 
     /// Executes the actions in order, and sends consecutive table changes to the kernel as one batch. Returns
     /// an event for each change that the kernel rejected.
-    fn perform(&mut self, orders: Vec<Action>) -> Vec<Event> {
-        if orders.iter().all(|order| matches!(order, Action::Change(_))) {
+    fn perform(&mut self, actions: Vec<Action>) -> Vec<Event> {
+        if actions.iter().all(|action| matches!(action, Action::Change(_))) {
             // Reuse the allocation: there may be tens of thousands of changes.
-            return self.change(orders.into_iter().filter_map(change).collect());
+            return self.change(actions.into_iter().filter_map(change).collect());
         }
         let (mut changes, mut refused) = (Vec::new(), Vec::new());
-        for order in orders {
-            if let Action::Change(change) = order {
-                changes.push(change);
-                continue;
+        for action in actions {
+            if !matches!(action, Action::Change(_)) {
+                refused.extend(self.change(std::mem::take(&mut changes)));
             }
-            refused.extend(self.change(std::mem::take(&mut changes)));
-            match order {
-                Action::Change(_) => {}
-                Action::Check(id, probe) => self.probes.start(id, &probe, &self.means),
+            match action {
+                Action::Change(change) => changes.push(change),
+                Action::Check(id, probe) => self.probes.start(id, &probe, &self.context),
                 Action::Cancel(id) => self.probes.cancel(id),
-                Action::Run(hook) => self.scripts.run(hook),
+                Action::Run(script) => self.scripts.run(script),
                 Action::AwaitDownScripts => self.scripts.await_down_scripts(),
-                Action::Transition(turn) => self.transitions.add(turn),
+                Action::Transition(transition) => {
+                    if self.transitions.len() == MAX_QUEUED_TRANSITIONS {
+                        self.transitions.pop_front();
+                    }
+                    self.transitions.push_back(transition);
+                }
                 Action::FifoLine(line) => self.fifos.write(&line),
-                Action::Mail { subject, body } => self.report(&FromChecker::Mail(Alert { subject, body })),
+                Action::Mail { subject, body } => {
+                    self.sender.report(&FromChecker::Mail(Alert { subject, body }))
+                }
             }
         }
         refused.extend(self.change(changes));
@@ -472,16 +495,14 @@ impl Worker {
         }
         self.table_changed = true;
         let results = self.ipvs.perform(&changes);
-        let refused = changes.into_iter().zip(results).filter_map(|(change, result)| {
-            let error = result.err()?;
-            Some(Event::Refused(change, error.to_string()))
-        });
-        refused.collect()
+        let failed =
+            changes.into_iter().zip(results).filter_map(|(change, result)| Some((change, result.err()?)));
+        failed.map(|(change, error)| Event::Refused(change, error.to_string())).collect()
     }
 
     fn report_applied(&mut self) {
         self.refused = self.unserved();
-        self.report(&FromChecker::Applied(self.refused.clone()));
+        self.sender.report(&FromChecker::Applied(self.refused.clone()));
     }
 
     /// Notifies the supervisor if the set of virtual servers that the kernel rejects has changed. The VRRP
@@ -493,24 +514,13 @@ impl Worker {
         let refused = self.unserved();
         if refused != self.refused {
             self.refused = refused;
-            self.report(&FromChecker::Refused(self.refused.clone()));
+            self.sender.report(&FromChecker::Refused(self.refused.clone()));
         }
     }
 
     fn unserved(&self) -> Option<Unserved> {
         let Outage { reason, addresses } = self.balancer.outage()?;
         Some(Unserved { reason: reason.into(), addresses })
-    }
-
-    fn report_proven(&mut self) {
-        let commands = self.balancer.proven().take_unreported();
-        if !commands.is_empty() {
-            self.report(&FromChecker::Proven(commands));
-        }
-    }
-
-    fn report(&mut self, report: &FromChecker) {
-        send(&mut self.reports, report);
     }
 
     fn stop(&mut self) {
@@ -521,15 +531,12 @@ impl Worker {
     }
 
     async fn finish(&mut self) {
-        self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
+        let heartbeat = || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
+        heartbeat();
         self.probes.abort_all();
-        let child_wait_time =
-            self.dumps.config().unpack().model.into_without_servers().global.child_wait_time;
-        let scripts = self
-            .scripts
-            .finish(child_wait_time, || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT));
-        tokio::join!(scripts, self.fifos.finish(SHUTDOWN_TIMEOUT));
-        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.reports.flush()).await);
+        let child_wait_time = self.config.unpack().model.into_without_servers().global.child_wait_time;
+        tokio::join!(self.scripts.finish(child_wait_time, heartbeat), self.fifos.finish(SHUTDOWN_TIMEOUT));
+        drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.sender.flush()).await);
         self.dumps.finish(SHUTDOWN_TIMEOUT);
     }
 }
@@ -542,13 +549,9 @@ fn round_up(at: Instant) -> Instant {
     Instant::ZERO + Duration::from_millis((milliseconds / STEP + 1) * STEP)
 }
 
-fn change(order: Action) -> Option<Change> {
-    match order {
+fn change(action: Action) -> Option<Change> {
+    match action {
         Action::Change(change) => Some(change),
         _ => None,
     }
-}
-
-fn of_file(FileUpdate { path, value }: FileUpdate) -> Event {
-    Event::File { path, value }
 }

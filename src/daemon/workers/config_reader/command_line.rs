@@ -96,15 +96,7 @@ fn remove_lvs(global: &mut GlobalDefs) {
 /// Implements `-C` (checker only): removes the blocks and global settings that belong to a VRRP-only daemon,
 /// which may read the same file.
 fn remove_vrrp(model: Model) -> Model {
-    let Model {
-        mut global,
-        track_files,
-        bfd_instances,
-        bfd_interfaces,
-        virtual_server_groups,
-        virtual_servers,
-        ..
-    } = model;
+    let mut global = model.global;
     global.balancing.sync_daemon.take_if(|daemon| daemon.instance.is_some());
     global.fifos.retain(|fifo| !fifo.instances_only);
     global.snmp.vrrp = false;
@@ -112,14 +104,14 @@ fn remove_vrrp(model: Model) -> Model {
     global.snmp.rfc_v3 = false;
     global.message_bus.enabled = false;
     global.process.without_vrrp = true;
-    // `FILE_CHECK` refers to `track_file` blocks.
     Model {
         global,
-        track_files,
-        bfd_instances,
-        bfd_interfaces,
-        virtual_server_groups,
-        virtual_servers,
+        // `FILE_CHECK` refers to `track_file` blocks.
+        track_files: model.track_files,
+        bfd_instances: model.bfd_instances,
+        bfd_interfaces: model.bfd_interfaces,
+        virtual_server_groups: model.virtual_server_groups,
+        virtual_servers: model.virtual_servers,
         ..Model::default()
     }
 }

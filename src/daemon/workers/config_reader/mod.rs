@@ -2,11 +2,11 @@
 //! sends the result to the supervisor.
 
 mod command_line;
-mod findings;
 mod request;
+mod result;
 mod worker;
 
 pub(crate) use command_line::CommandLine;
-pub(crate) use findings::{LoadedConfig, ReadResult, Rejection};
 pub(crate) use request::ReadRequest;
-pub(crate) use worker::{FromReader, limit_resources, run};
+pub(crate) use result::{LoadedConfig, ReadResult, Rejection};
+pub(crate) use worker::{FromReader, ReadStep, limit_resources, run};

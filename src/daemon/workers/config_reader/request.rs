@@ -19,7 +19,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_sys::os;
 
 use super::command_line::CommandLine;
-use super::findings::{ReadResult, Refusal, Rejection};
+use super::result::{ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, render_problems};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::exit::Exit;
@@ -41,64 +41,51 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ReadRequest {
     command_line: CommandLine,
-    purpose: Purpose,
+    /// The number of the reload, which names its copy in `config_save_dir`; `None` at startup.
+    reload: Option<u32>,
+    /// The report file that `reload_check_config` names in the running configuration.
+    report: Option<OsString>,
     /// Fingerprints of the running virtual servers, in file order.
     fingerprints: Vec<Option<Fingerprint>>,
     /// Interfaces that the configuration may name even if they have been deleted.
     interfaces: Vec<IfName>,
 }
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
-enum Purpose {
-    Start,
-    Reload {
-        /// `reload_check_config` of the running configuration.
-        report: Option<OsString>,
-        /// The number of this reload, which names its copy in `config_save_dir`.
-        number: u32,
-    },
-}
-
 impl ReadRequest {
     pub(crate) fn for_start(options: &Options) -> Self {
-        Self::new(options, Purpose::Start)
+        let (reload, report, fingerprints, interfaces) = Default::default();
+        Self { command_line: CommandLine::of(options), reload, report, fingerprints, interfaces }
     }
 
-    /// Creates the request for reload number `number` of a daemon that runs with the global settings `current`.
-    pub(crate) fn for_reload(options: &Options, current: &GlobalDefs, number: u32) -> Self {
-        let report = current.reload.report.as_ref().map(|report| report.clone().into_os_string());
-        Self::new(options, Purpose::Reload { report, number })
-    }
-
-    fn new(options: &Options, purpose: Purpose) -> Self {
+    /// Creates the read request for reload number `number`. The reader skips the virtual servers whose text is the same as
+    /// in the `current` configuration, and accepts the names in `interfaces` even if those interfaces no longer exist.
+    pub(crate) fn for_reload(
+        options: &Options,
+        current: Option<&StoredConfig>,
+        number: u32,
+        interfaces: Vec<IfName>,
+    ) -> Self {
+        let report = current.and_then(|current| current.global.reload.report.clone()).map(Into::into);
+        // A copy for `config_save_dir` must be complete.
+        let running = current.filter(|current| current.global.reload.copies.is_none());
+        let fingerprints =
+            running.iter().flat_map(|running| running.pools()).map(|one| one.fingerprint).collect();
         Self {
             command_line: CommandLine::of(options),
-            purpose,
-            fingerprints: Vec::new(),
-            interfaces: Vec::new(),
+            reload: Some(number),
+            report,
+            fingerprints,
+            interfaces,
         }
     }
 
-    /// Lets the reader skip the virtual servers whose text is the same as in `current`.
-    pub(crate) fn skipping_unchanged(mut self, current: &StoredConfig) -> Self {
-        // A copy for `config_save_dir` must be complete.
-        let running = current.pools().iter().filter(|_| current.global.reload.copies.is_none());
-        self.fingerprints = running.map(|server| server.fingerprint).collect();
-        self
-    }
-
-    /// Accepts these interface names even if the interfaces no longer exist.
-    pub(crate) fn with_known_interfaces(self, interfaces: Vec<IfName>) -> Self {
-        Self { interfaces, ..self }
-    }
-
-    /// Returns how long the read may take.
+    /// Returns how long reading the configuration may take.
     pub(crate) fn time_limit(&self) -> Duration {
         if self.is_reload() { RELOAD_TIME_LIMIT } else { START_TIME_LIMIT }
     }
 
     fn is_reload(&self) -> bool {
-        matches!(self.purpose, Purpose::Reload { .. })
+        self.reload.is_some()
     }
 
     /// Before a reload, waits until the main configuration file has stopped changing. A partly written file can look
@@ -142,10 +129,7 @@ impl ReadRequest {
         reading: Reading<ModelUpdate>,
         messages: &mut Vec<(String, bool)>,
     ) -> Result<ModelUpdate, Refusal> {
-        let (report, number) = match &self.purpose {
-            Purpose::Start => (None, 0),
-            Purpose::Reload { report, number } => (report.as_ref().map(Path::new), *number),
-        };
+        let (report, number) = (self.report.as_ref().map(Path::new), self.reload.unwrap_or(0));
         let warnings =
             [save_copy(&reading, number), report.and_then(|report| write_report(&reading, report))];
         messages.extend(warnings.into_iter().flatten().map(|warning| (warning, false)));
@@ -175,10 +159,8 @@ impl ReadRequest {
 fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
     let group = global.control_group.as_mut()?;
     group.gid = Group::from_name(&group.name).ok().flatten().map(|found| found.gid.as_raw());
-    group
-        .gid
-        .is_none()
-        .then(|| format!("control_group: there is no group `{}`; only root may steer", group.name))
+    let name = &group.name;
+    group.gid.is_none().then(|| format!("control_group: there is no group `{name}`; only root may steer"))
 }
 
 /// Marks the messages of the problems that caused the configuration to be rejected. `reasons` is a

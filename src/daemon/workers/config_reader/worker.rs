@@ -10,8 +10,8 @@ use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use vrrpd_sys::script::disable_huge_pages;
 
-use super::findings::ReadResult;
 use super::request::ReadRequest;
+use super::result::ReadResult;
 use crate::daemon::ipc::channel;
 use crate::daemon::process::role;
 use crate::exit::Exit;
@@ -22,11 +22,17 @@ const MAX_MEMORY: u64 = 2 << 30;
 /// A message from the reader process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum FromReader {
+    Progress(ReadStep),
+    Done(Box<ReadResult>),
+}
+
+/// A step that the configuration reader process has begun.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) enum ReadStep {
     /// The configuration file has stopped changing, and is being read.
-    Reading,
+    Parsing,
     /// The users and paths of scripts are being looked up.
     LookingUp,
-    Done(Box<ReadResult>),
 }
 
 /// Serves one request from the supervisor and returns the exit status.
@@ -41,11 +47,12 @@ fn serve() -> io::Result<()> {
     let request: ReadRequest = channel::read(&mut supervisor)?;
     limit_resources(request.time_limit());
     request.wait_for_writers();
-    channel::write(&mut supervisor, &FromReader::Reading)?;
+    channel::write(&mut supervisor, &FromReader::Progress(ReadStep::Parsing))?;
     let mut sent = Ok(());
-    let findings = request.read(|| sent = channel::write(&mut supervisor, &FromReader::LookingUp));
+    let result =
+        request.read(|| sent = channel::write(&mut supervisor, &FromReader::Progress(ReadStep::LookingUp)));
     sent?;
-    channel::write(&mut supervisor, &FromReader::Done(Box::new(findings)))
+    channel::write(&mut supervisor, &FromReader::Done(Box::new(result)))
 }
 
 /// Limits the memory and CPU time of this process and ties it to its parent, so that a huge configuration kills only the

@@ -3,7 +3,6 @@
 
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixStream as StdUnixStream;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -28,25 +27,26 @@ pub(super) struct Bus {
 impl Bus {
     /// Spawns the D-Bus service task. Must be called within a `LocalSet`.
     pub(super) fn serve(service: &Rc<ControlService>) -> Self {
-        let ((ask, asks), (made, connections)) = (mpsc::channel(16), mpsc::channel(1));
-        let serving = spawn_local(serve_bus(service.clone(), ask, connections));
-        Self { requests: asks, connections: made, task: serving }
+        let (request_sender, requests) = mpsc::channel(16);
+        let (connections, connection_receiver) = mpsc::channel(1);
+        let task = spawn_local(serve_bus(service.clone(), request_sender, connection_receiver));
+        Self { requests, connections, task }
     }
 
     /// Waits for the task's next request to the supervisor. Cancel-safe.
     pub(super) async fn next_request(&mut self) -> FromControl {
         match self.requests.recv().await {
             Some(BusRequest::Connect) => FromControl::Connect(Peer::MessageBus),
-            Some(BusRequest::Command(order)) => FromControl::Order(order),
+            Some(BusRequest::Command(command)) => FromControl::Order(command),
             None => std::future::pending().await,
         }
     }
 
     /// Passes the result of a connection request to the task.
-    pub(super) fn connected(&self, made: io::Result<OwnedFd>) {
-        let stream = |socket| UnixStream::from_std(StdUnixStream::from(socket));
+    pub(super) fn connected(&self, connection: io::Result<OwnedFd>) {
+        let stream = |socket: OwnedFd| UnixStream::from_std(socket.into());
         // The channel has space, because only one connection is requested at a time.
-        let _ = self.connections.try_send(made.and_then(stream));
+        let _ = self.connections.try_send(connection.and_then(stream));
     }
 
     /// Waits for the task to exit. The service must already have been notified of the shutdown.

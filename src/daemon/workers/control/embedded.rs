@@ -27,22 +27,18 @@ const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 const MAX_LIFETIME: Duration = Duration::from_secs(30);
 
 /// The server, with the supervisor's end of the channel that a control process would use.
-pub(in crate::daemon) struct EmbeddedServer {
-    news: Sender<ToControl>,
-    questions: Receiver<FromControl>,
+pub(crate) struct EmbeddedServer {
+    sender: Sender<ToControl>,
+    receiver: Receiver<FromControl>,
     server: Pin<Box<dyn Future<Output = ()>>>,
 }
 
 impl EmbeddedServer {
     /// Prepares to serve `listener`. The server runs while [`Self::next`] is awaited. `refusal` is sent to other users.
-    pub(in crate::daemon) fn new(
-        listener: BorrowedFd<'_>,
-        start: Start,
-        refusal: String,
-    ) -> io::Result<Self> {
+    pub(crate) fn new(listener: BorrowedFd<'_>, start: Start, refusal: String) -> io::Result<Self> {
         let listener = UnixListener::from_std(listener.try_clone_to_owned()?.into())?;
         let (ours, theirs) = UnixStream::pair()?;
-        let (questions, news) = channel::open(ours)?;
+        let (receiver, sender) = channel::open(ours)?;
         let (mut incoming, mut outgoing) = channel::open(theirs)?;
         let serve = async move {
             let service = Rc::new(ControlService::default());
@@ -54,21 +50,21 @@ impl EmbeddedServer {
                 () = sleep(MAX_LIFETIME) => {}
             }
         };
-        Ok(Self { news, questions, server: Box::pin(async { LocalSet::new().run_until(serve).await }) })
+        Ok(Self { sender, receiver, server: Box::pin(async { LocalSet::new().run_until(serve).await }) })
     }
 
-    pub(in crate::daemon) fn send(&mut self, news: &ToControl) {
+    pub(crate) fn send(&mut self, message: &ToControl) {
         // The channel fails only when the server has exited, which `next` reports.
-        drop(self.news.send(news));
+        drop(self.sender.send(message));
     }
 
     /// Runs the server until it needs data from a worker. `None` means that it has exited and must be dropped. Cancel-safe.
-    pub(in crate::daemon) async fn next(&mut self) -> Option<FromControl> {
+    pub(crate) async fn next(&mut self) -> Option<FromControl> {
         loop {
             tokio::select! {
                 () = &mut self.server => return None,
-                question = self.questions.next() => return question.ok().flatten(),
-                flushed = self.news.flush(), if self.news.is_waiting() => flushed.ok()?,
+                request = self.receiver.next() => return request.ok().flatten(),
+                flushed = self.sender.flush(), if self.sender.is_waiting() => flushed.ok()?,
             }
         }
     }

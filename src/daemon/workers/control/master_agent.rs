@@ -24,7 +24,7 @@ pub(super) type Connection = io::Result<StdStream>;
 
 /// Handle to the AgentX subagent task.
 pub(super) struct MasterAgent {
-    wanted: Rc<Notify>,
+    requested: Rc<Notify>,
     connections: mpsc::Sender<Connection>,
     task: JoinHandle<()>,
 }
@@ -32,12 +32,12 @@ pub(super) struct MasterAgent {
 impl MasterAgent {
     /// Starts the subagent task. Needs a `LocalSet`.
     pub(super) fn spawn(service: Rc<ControlService>) -> Self {
-        let (made, connections) = mpsc::channel(1);
-        let wanted = Rc::new(Notify::new());
+        let (connections, receiver) = mpsc::channel(1);
+        let requested = Rc::new(Notify::new());
         // Created before the task runs, so that state changes are queued for traps from now on.
         let agent = Agent::new(service);
-        let task = spawn_local(maintain_session(agent, wanted.clone(), connections));
-        Self { wanted, connections: made, task }
+        let task = spawn_local(maintain_session(agent, requested.clone(), receiver));
+        Self { requested, connections, task }
     }
 
     /// Waits until the shutdown traps have been sent. Returns at once if there is no connection.
@@ -50,33 +50,34 @@ impl MasterAgent {
 
     /// Waits until the task requests a connection. Cancel-safe.
     pub(super) async fn wants_connection(&self) {
-        self.wanted.notified().await;
+        self.requested.notified().await;
     }
 
     /// Passes the result of a connection request to the task.
-    pub(super) fn connected(&self, made: Connection) {
+    pub(super) fn connected(&self, connection: Connection) {
         // The channel has space, because only one connection is requested at a time.
-        drop(self.connections.try_send(made));
+        drop(self.connections.try_send(connection));
     }
 }
 
-async fn maintain_session(mut agent: Agent, wanted: Rc<Notify>, mut connections: mpsc::Receiver<Connection>) {
+async fn maintain_session(
+    mut agent: Agent,
+    requested: Rc<Notify>,
+    mut connections: mpsc::Receiver<Connection>,
+) {
     let mut pause = MIN_RETRY_INTERVAL;
     let mut is_logged = false;
     loop {
-        wanted.notify_one();
-        let Some(made) = connections.recv().await else { return };
-        let began = Instant::now();
-        let ended = match made {
-            Ok(stream) => run_session(&mut agent, stream, &mut is_logged).await,
-            Err(error) => Err(error),
-        };
+        requested.notify_one();
+        let Some(connection) = connections.recv().await else { return };
+        let started = Instant::now();
+        let ended = run_session(&mut agent, connection, &mut is_logged).await;
         let Err(error) = ended else { continue };
         if !is_logged {
             warn!("no connection to the AgentX master agent, trying again: {error}");
             is_logged = true;
         }
-        if began.elapsed() > MAX_RETRY_INTERVAL {
+        if started.elapsed() > MAX_RETRY_INTERVAL {
             pause = MIN_RETRY_INTERVAL;
         }
         // No connection has been requested, so the wait ends early only when `finish` closes the channel.
@@ -87,7 +88,8 @@ async fn maintain_session(mut agent: Agent, wanted: Rc<Notify>, mut connections:
     }
 }
 
-async fn run_session(agent: &mut Agent, stream: StdStream, is_logged: &mut bool) -> io::Result<()> {
+async fn run_session(agent: &mut Agent, connection: Connection, is_logged: &mut bool) -> io::Result<()> {
+    let stream = connection?;
     stream.set_nonblocking(true)?;
     let mut session = agent.open(UnixStream::from_std(stream)?).await?;
     info!("AgentX subagent connected");

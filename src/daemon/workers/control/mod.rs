@@ -5,10 +5,9 @@
 
 mod bus;
 mod embedded;
-mod instance_queries;
 mod master_agent;
-mod pool_query;
+mod queries;
 mod worker;
 
-pub(in crate::daemon) use embedded::EmbeddedServer;
-pub(in crate::daemon) use worker::run;
+pub(crate) use embedded::EmbeddedServer;
+pub(crate) use worker::run;

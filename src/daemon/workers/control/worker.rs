@@ -7,6 +7,7 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures_util::future::OptionFuture;
 use nix::unistd::{Gid, Uid, User};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{LocalSet, spawn_local};
@@ -18,9 +19,8 @@ use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::os;
 
 use super::bus::Bus;
-use super::instance_queries::InstanceQueries;
 use super::master_agent::MasterAgent;
-use super::pool_query::PoolQuery;
+use super::queries::{InstanceQueries, ServerQuery};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
@@ -41,7 +41,7 @@ const USERS: [&str; 2] = ["vrrpd", "nobody"];
 
 /// Runs the control process until it is idle, and returns the exit status. Its listening sockets are passed
 /// over standard output.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
+pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("control process", name, log, async |_log| {
         drop_privileges(control_user)?;
         LocalSet::new().run_until(work()).await
@@ -56,8 +56,8 @@ fn control_user() -> (Uid, Gid) {
 async fn work() -> io::Result<()> {
     let heartbeat = os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::InvalidData)?;
     let heartbeat = StateWriter::map(heartbeat).context("share memory with the supervisor")?;
-    let (mut news, mut questions) = channel::open::<ToControl, FromControl>(role::supervisor()?)?;
-    let Some(ToControl::Start(start)) = news.next().await.context("hear the supervisor")? else {
+    let (mut receiver, mut sender) = channel::open::<ToControl, FromControl>(role::supervisor()?)?;
+    let Some(ToControl::Start(start)) = receiver.next().await.context("hear the supervisor")? else {
         return Ok(());
     };
     spawn_local(send_heartbeats(heartbeat));
@@ -73,8 +73,8 @@ async fn work() -> io::Result<()> {
     }
     // Load the initial state before the first request is served.
     load_initial_state(&service, start);
-    let agent = service.update(|board| board.has_snmp()).then(|| MasterAgent::spawn(service.clone()));
-    serve(&service, agent, &mut news, &mut questions).await
+    let agent = service.update(|cache| cache.has_snmp()).then(|| MasterAgent::spawn(service.clone()));
+    serve(&service, agent, &mut receiver, &mut sender).await
 }
 
 /// Shows the supervisor that the event loop is running.
@@ -89,11 +89,15 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
     let Start { description, history, daemon, bfd_problems, .. } = start;
     set_clock(service);
     service.set_description(description);
-    service.update(|board| {
-        history.dropped().for_each(|(change, times)| board.count_changes(&change, times));
-        history.changes().for_each(|change| drop(board.record_change(&change)));
-        board.set_daemon_status(daemon);
-        board.set_bfd_problems(bfd_problems);
+    service.update(|cache| {
+        for (change, times) in history.dropped() {
+            cache.count_changes(&change, times);
+        }
+        for change in history.changes() {
+            cache.record_change(&change);
+        }
+        cache.set_daemon_status(daemon);
+        cache.set_bfd_problems(bfd_problems);
     });
     drop(history);
     os::trim_heap();
@@ -102,92 +106,73 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
 pub(super) async fn serve(
     service: &Rc<ControlService>,
     agent: Option<MasterAgent>,
-    news: &mut Receiver<ToControl>,
-    questions: &mut Sender<FromControl>,
+    receiver: &mut Receiver<ToControl>,
+    sender: &mut Sender<FromControl>,
 ) -> io::Result<()> {
     let mut queries = InstanceQueries::default();
-    let mut pools = PoolQuery::default();
+    let mut server_query = ServerQuery::default();
     let mut bus = Bus::serve(service);
+    let mut requests = Vec::new();
     loop {
-        let always_answers = service.update(|board| board.is_always_needed());
-        let news = tokio::select! {
+        for request in requests.drain(..) {
+            sender.report(&request);
+        }
+        let is_permanent = service.update(|cache| cache.is_always_needed());
+        let message = tokio::select! {
             biased;
-            news = news.next() => news.context("hear the supervisor")?,
+            message = receiver.next() => message.context("hear the supervisor")?,
             () = service.poll_requested() => {
-                let count = service.update(|board| board.instance_count());
-                queries.query_all(count).iter().for_each(|question| send(questions, question));
-                if service.update(|board| board.has_virtual_servers()) && let Some(question) = pools.begin() {
-                    send(questions, &question);
+                requests = queries.query_all(service.update(|cache| cache.instance_count()));
+                if service.update(|cache| cache.has_virtual_servers()) {
+                    requests.extend(server_query.begin());
                 }
                 continue;
             }
-            sought = service.next_queries() => {
-                queries.query(sought).iter().for_each(|question| send(questions, question));
+            named = service.next_queries() => {
+                requests = queries.query(named);
                 continue;
             }
             () = wants_connection(agent.as_ref()) => {
-                send(questions, &FromControl::Connect(Peer::MasterAgent));
+                requests.push(FromControl::Connect(Peer::MasterAgent));
                 continue;
             }
-            question = bus.next_request() => {
-                send(questions, &question);
+            request = bus.next_request() => {
+                requests.push(request);
                 continue;
             }
-            _ = questions.flush(), if questions.is_waiting() => continue,
+            _ = sender.flush(), if sender.is_waiting() => continue,
             // The supervisor starts a new control process for the next client.
-            () = service.idle_for(IDLE_TIMEOUT), if !always_answers => return Ok(()),
+            () = service.idle_for(IDLE_TIMEOUT), if !is_permanent => return Ok(()),
         };
         set_clock(service);
-        match news {
-            None => return Ok(()),
-            Some(ToControl::Start(_)) => warn!("told to start while running"),
-            Some(ToControl::Configuration(description)) => {
+        let Some(message) = message else { return Ok(()) };
+        match message {
+            ToControl::Start(_) => warn!("told to start while running"),
+            ToControl::Configuration(description) => {
                 service.set_description(description);
                 os::trim_heap();
             }
-            Some(ToControl::Daemon(daemon)) => service.update(|board| board.set_daemon_status(daemon)),
-            Some(ToControl::Changes(changes)) => {
-                changes.iter().for_each(|changed| service.publish_change(changed))
-            }
-            Some(ToControl::Rejections(rejections)) => {
-                rejections.into_iter().for_each(|rejection| service.publish_rejection(rejection));
-            }
-            Some(ToControl::Servers(part)) => {
-                if let Some(question) = pools.record(part, service) {
-                    send(questions, &question);
-                }
-            }
-            Some(ToControl::BfdProblems(problems)) => {
-                service.update(|board| board.set_bfd_problems(problems))
-            }
-            Some(ToControl::Turns(turns)) => {
-                turns.iter().for_each(|turn| service.publish_server_change(turn))
-            }
-            Some(ToControl::Connection(peer, made)) => {
-                let socket = made.map_err(io::Error::other).and_then(|()| socket_from_supervisor());
+            ToControl::Daemon(daemon) => service.update(|cache| cache.set_daemon_status(daemon)),
+            ToControl::Instances(batch) => requests.extend(queries.record(batch, service)),
+            ToControl::Servers(page) => requests.extend(server_query.record(page, service)),
+            ToControl::Changes(changes) => changes.iter().for_each(|change| service.publish_change(change)),
+            ToControl::Turns(changes) => changes.iter().for_each(|one| service.publish_server_change(one)),
+            ToControl::Rejections(all) => all.into_iter().for_each(|one| service.publish_rejection(one)),
+            ToControl::BfdProblems(problems) => service.update(|cache| cache.set_bfd_problems(problems)),
+            ToControl::Connection(peer, result) => {
+                let socket = result.map_err(io::Error::other).and_then(|()| socket_from_supervisor());
                 match (peer, &agent) {
                     (Peer::MessageBus, _) => bus.connected(socket),
                     (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
-                    (Peer::MasterAgent, None) => {
-                        warn!("unexpected connection to the AgentX master agent");
-                    }
+                    (Peer::MasterAgent, None) => warn!("unexpected connection to the AgentX master agent"),
                 }
             }
-            Some(ToControl::ServersRemoved(last_status)) => service.servers_removed(last_status),
-            Some(ToControl::Invalidate) => service.invalidate(),
-            Some(ToControl::End) => {
+            ToControl::ServersRemoved(last_status) => service.servers_removed(last_status),
+            ToControl::Invalidate => service.invalidate(),
+            ToControl::End => {
                 service.shut_down();
-                tokio::join!(bus.finish(), async {
-                    if let Some(agent) = agent {
-                        agent.finish().await;
-                    }
-                });
+                tokio::join!(bus.finish(), OptionFuture::from(agent.map(MasterAgent::finish)));
                 return Ok(());
-            }
-            Some(ToControl::Instances(slice)) => {
-                if let Some(question) = queries.record(slice, service) {
-                    send(questions, &question);
-                }
             }
         }
     }
@@ -208,11 +193,5 @@ fn socket_from_supervisor() -> io::Result<OwnedFd> {
 /// Updates the cached wall clock offset, in case the system time was changed.
 fn set_clock(service: &ControlService) {
     let since_boot = kernel::now().since(vrrpd_model::units::Instant::ZERO);
-    service.update(|board| board.set_clock(kernel::unix_time().saturating_sub(since_boot)));
-}
-
-fn send(questions: &mut Sender<FromControl>, question: &FromControl) {
-    if let Err(error) = questions.send(question) {
-        warn!("the supervisor does not hear us: {error}");
-    }
+    service.update(|cache| cache.set_clock(kernel::unix_time().saturating_sub(since_boot)));
 }

@@ -19,7 +19,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Addresses of etcd hosts, accepted passwords and recent warnings.
 #[derive(Default)]
-pub(in crate::daemon) struct StoreCache {
+pub(crate) struct EtcdCache {
     addresses: HostAddresses,
     /// `addresses` has changed since it was saved.
     is_unsaved: bool,
@@ -29,9 +29,9 @@ pub(in crate::daemon) struct StoreCache {
     warnings: FxHashMap<String, Instant>,
 }
 
-impl StoreCache {
+impl EtcdCache {
     /// Builds the request for an etcd client process: `query`, with the cached addresses and password.
-    pub(in crate::daemon) fn request(&self, query: EtcdQuery) -> Request {
+    pub(crate) fn request(&self, query: EtcdQuery) -> Request {
         let is_used = |name: &String| query.store.hosts.iter().any(|host| host.name == *name);
         let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
         let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
@@ -45,7 +45,7 @@ impl StoreCache {
 
     /// Returns the addresses of the etcd hosts in these `vrrp_takeover` blocks, if any address has changed
     /// since the last call.
-    pub(in crate::daemon) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
+    pub(crate) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
         if !std::mem::take(&mut self.is_unsaved) {
             return None;
         }
@@ -56,16 +56,11 @@ impl StoreCache {
     }
 
     /// Initializes the cache with the etcd addresses that the previous VRRP process saved.
-    pub(in crate::daemon) fn restore(&mut self, addresses: HostAddresses) {
+    pub(crate) fn restore(&mut self, addresses: HostAddresses) {
         self.addresses = addresses;
     }
 
-    pub(in crate::daemon) fn record_addresses(
-        &mut self,
-        takeover: &str,
-        name: String,
-        mut addresses: Vec<IpAddr>,
-    ) {
+    pub(crate) fn record_addresses(&mut self, takeover: &str, name: String, mut addresses: Vec<IpAddr>) {
         addresses.truncate(MAX_ADDRESSES);
         let list: Vec<String> = addresses.iter().map(ToString::to_string).collect();
         info!("({takeover}) The etcd host {name} resolves to {}", list.join(", "));
@@ -73,17 +68,12 @@ impl StoreCache {
         self.is_unsaved = true;
     }
 
-    pub(in crate::daemon) fn record_password(
-        &mut self,
-        takeover: &str,
-        store: &Arc<LeaseStore>,
-        password: String,
-    ) {
+    pub(crate) fn record_password(&mut self, takeover: &str, store: &Arc<LeaseStore>, password: String) {
         self.passwords.insert(takeover.to_owned(), (store.clone(), password));
     }
 
     /// Logs a warning of a client process, unless it was logged recently.
-    pub(in crate::daemon) fn warn(&mut self, now: Instant, takeover: &str, text: &str) {
+    pub(crate) fn warn(&mut self, now: Instant, takeover: &str, text: &str) {
         self.warnings.retain(|_, logged| now.since(*logged) < WARNING_INTERVAL);
         self.warnings.entry(format!("({takeover}) {text}")).or_insert_with_key(|line| {
             warn!("{line}");

@@ -61,10 +61,12 @@ impl Client {
 
     /// Runs a query. Returns its result, with the fencing token if this node holds the lease.
     pub(super) fn run(&mut self, request: &Request) -> (Response, Option<u64>) {
-        let EtcdQuery { takeover, store, node, question, mark, timeouts, .. } = &request.query;
-        self.transport.begin(store, &request.addresses, *timeouts, matches!(question, Query::Renew(_)));
-        let subject = Subject { takeover, node, ttl: store.ttl, fence_name: mark.as_deref() };
-        etcd::run(*question, subject, &mut |path, body| self.post(path, &body))
+        let query = &request.query;
+        let is_renewal = matches!(query.question, Query::Renew(_));
+        self.transport.begin(&query.store, &request.addresses, query.timeouts, is_renewal);
+        let EtcdQuery { takeover, store, node, .. } = query;
+        let subject = Subject { takeover, node, ttl: store.ttl, fence_name: query.mark.as_deref() };
+        etcd::run(query.question, subject, &mut |path, body| self.post(path, &body))
     }
 
     /// Whether the certificates or the password were rejected, so that reading the files again may help.
@@ -73,7 +75,7 @@ impl Client {
     }
 
     /// Whether the password file could not be read.
-    pub(super) fn lacks_password(&self) -> bool {
+    pub(super) fn is_password_missing(&self) -> bool {
         self.credentials.as_ref().is_some_and(|credentials| credentials.password.is_err())
     }
 

@@ -4,11 +4,11 @@
 //! It executes the VRRP process's queries one at a time, and returns etcd's responses and the data that the
 //! next client process needs. It makes no decisions based on a response.
 
-pub(in crate::daemon) mod cache;
+pub(crate) mod cache;
 mod client;
 mod resolver;
 mod secrets;
 mod transport;
 mod worker;
 
-pub(in crate::daemon) use worker::run;
+pub(crate) use worker::run;

@@ -53,13 +53,13 @@ impl Resolver {
         Self { hosts: BTreeMap::new(), sender, results, reports: Vec::new(), lookup, spawn }
     }
 
-    /// Sets the names to resolve. A name without addresses starts with those in `known`.
-    pub(super) fn configure(&mut self, hosts: &[HostPort], known: &HostAddresses) {
+    /// Sets the names to resolve. A name without addresses starts with those in `cached`.
+    pub(super) fn configure(&mut self, hosts: &[HostPort], cached: &HostAddresses) {
         self.hosts.retain(|name, _| hosts.iter().any(|host| host.name == *name));
         for HostPort { name, .. } in hosts {
             let host = self.hosts.entry(name.clone()).or_default();
             if host.addresses.is_empty() {
-                host.addresses = known.get(name).cloned().unwrap_or_default();
+                host.addresses = cached.get(name).cloned().unwrap_or_default();
             }
         }
     }
@@ -91,7 +91,8 @@ impl Resolver {
                     continue;
                 }
             }
-            (host.started, host.is_running) = (Some(now), true);
+            host.started = Some(now);
+            host.is_running = true;
         }
     }
 
@@ -114,7 +115,8 @@ impl Resolver {
 
     fn apply(&mut self, name: String, result: Addresses) -> bool {
         let Some(host) = self.hosts.get_mut(&name) else { return false };
-        (host.is_running, host.error) = (false, result.as_ref().err().map(ToString::to_string));
+        host.is_running = false;
+        host.error = result.as_ref().err().map(ToString::to_string);
         let mut addresses = match result {
             Ok(addresses) => addresses,
             Err(error) => {

@@ -49,7 +49,7 @@ pub(super) enum PasswordError {
 /// Detects changes to the credential files without needing permission to read them.
 pub(super) struct FileWatch {
     /// An `O_PATH` descriptor and a change stamp for each file, and for the symlink that leads to it.
-    seen: Vec<(File, [i64; 3])>,
+    files: Vec<(File, [i64; 3])>,
     changed: Option<Instant>,
     /// When the files were read; `None` if there are none.
     read: Option<Instant>,
@@ -88,7 +88,7 @@ impl FileWatch {
             })
         };
         let read = (access.is_encrypted || user.is_some()).then_some(now);
-        Self { seen: paths.flat_map(open).flatten().collect(), changed: None, read, refused: None }
+        Self { files: paths.flat_map(open).flatten().collect(), changed: None, read, refused: None }
     }
 
     /// Whether a new process should read the files again.
@@ -105,7 +105,7 @@ impl FileWatch {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)
         };
-        if self.changed.is_none() && self.seen.iter().any(is_new) {
+        if self.changed.is_none() && self.files.iter().any(is_new) {
             self.changed = Some(now);
         }
         self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= SETTLE_TIME)

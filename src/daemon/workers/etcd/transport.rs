@@ -113,7 +113,7 @@ impl Transport {
     pub(super) fn begin(
         &mut self,
         store: &Arc<LeaseStore>,
-        known: &HostAddresses,
+        cached: &HostAddresses,
         timeouts: Timeouts,
         is_renewal: bool,
     ) {
@@ -122,9 +122,10 @@ impl Transport {
             self.cluster = Value::Null;
         }
         self.store = store.clone();
-        (self.timeouts, self.deadline) = (timeouts, kernel::now() + timeouts.total());
+        self.timeouts = timeouts;
+        self.deadline = kernel::now() + timeouts.total();
         self.is_renewal = is_renewal;
-        self.resolver.configure(&store.hosts, known);
+        self.resolver.configure(&store.hosts, cached);
         self.resolver.refresh();
     }
 
@@ -315,9 +316,8 @@ impl Connection {
 }
 
 fn remaining(deadline: Instant) -> io::Result<Duration> {
-    Some(deadline.since(kernel::now()))
-        .filter(|time| !time.is_zero())
-        .ok_or_else(|| io::ErrorKind::TimedOut.into())
+    let time = deadline.since(kernel::now());
+    if time.is_zero() { Err(io::ErrorKind::TimedOut.into()) } else { Ok(time) }
 }
 
 #[cfg(test)]

@@ -36,11 +36,8 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs etcd queries until the process is idle. Termination signals stay blocked, so that the VRRP process
 /// can still revoke its lease.
-pub(in crate::daemon) fn run() -> Exit {
-    match work() {
-        Ok(()) => Exit::Success,
-        Err(_) => Exit::Failure,
-    }
+pub(crate) fn run() -> Exit {
+    if work().is_ok() { Exit::Success } else { Exit::Failure }
 }
 
 fn work() -> io::Result<()> {
@@ -48,38 +45,35 @@ fn work() -> io::Result<()> {
     worker.set_read_timeout(Some(IDLE_TIMEOUT))?;
     // A read error means that the worker has exited or has no further query.
     let Ok(mut request) = channel::read::<Request>(&mut worker) else { return Ok(()) };
-    let (began, store) = (kernel::now(), request.query.store.clone());
-    let mut files = FileWatch::new(&store.access, began);
+    let (started, store) = (kernel::now(), request.query.store.clone());
+    let mut files = FileWatch::new(&store.access, started);
     let secrets = Secrets::read(&store.access);
     drop_privileges(fallback_user)?;
+    let password = request.previous_password.take();
     let mut client = secrets.map(|Secrets { tls, credentials }| {
-        Client::new(
-            Transport::new(store, tls, Resolver::new()),
-            credentials,
-            request.previous_password.take(),
-        )
+        Client::new(Transport::new(store, tls, Resolver::new()), credentials, password)
     });
     loop {
         let sent = kernel::now();
-        let (finding, token) = match &mut client {
+        let (response, token) = match &mut client {
             Ok(client) => client.run(&request),
             Err(error) => (Response::Failed(error.to_string()), None),
         };
-        let succeeded = !matches!(finding, Response::Failed(_));
+        let succeeded = !matches!(response, Response::Failed(_));
         if let Ok(client) = &mut client {
             send_reports(client, &mut worker)?;
         }
-        channel::write(
-            &mut worker,
-            &Report::Answer(QueryReply { query_id: request.query.id, sent, response: finding }, token),
-        )?;
+        let reply = QueryReply { query_id: request.query.id, sent, response };
+        channel::write(&mut worker, &Report::Answer(reply, token))?;
 
         let now = kernel::now();
         let is_urgent = !succeeded && matches!(request.query.question, Query::Renew(_));
         let interval = if is_urgent { URGENT_REREAD_INTERVAL } else { REREAD_INTERVAL };
-        let lacks_file = client.as_ref().map_or(true, Client::lacks_password);
+        let is_file_missing = client.as_ref().map_or(true, Client::is_password_missing);
         let is_rejected = !succeeded && client.as_ref().is_ok_and(Client::is_rejected);
-        if files.needs_reread(now, succeeded, is_rejected) || (lacks_file && now.since(began) >= interval) {
+        if files.needs_reread(now, succeeded, is_rejected)
+            || (is_file_missing && now.since(started) >= interval)
+        {
             // Only a new process has the privileges to read the files.
             return Ok(());
         }

@@ -13,13 +13,10 @@ use std::sync::Arc;
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::vrrp::{
-    Action, Announcement, HeldResources, InterfaceAddress, Routing, Subject, Transmission,
-};
+use vrrpd_proto::vrrp::{Action, Announcement, HeldResources, InterfaceAddress, Routing, Transmission};
 use vrrpd_sys::kernel::{FirewallTicket, Holder};
 
-use super::cancel::Released;
-use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Slice, Work, single_slice};
+use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Released, Slice, Work};
 use super::round_robin::RoundRobin;
 
 /// Number of addresses, routes or rules that are added or removed in one batch. Each takes about 0.1 ms.
@@ -60,28 +57,22 @@ impl Backlog {
         self.shrink_if_empty();
         let work = match action {
             Action::Send(transmission) => return Some(transmission),
-            Action::BlockPackets(addresses) => Work::Block(addresses),
-            Action::UnblockPackets(addresses) => Work::Unblock(addresses),
-            Action::AddAddresses(addresses) => {
-                self.adding.insert(Some(id));
-                Work::Add(addresses, 0, None)
-            }
+            Action::BlockPackets(addresses) => Work::Single(Slice::Block(id, addresses)),
+            Action::UnblockPackets(addresses) => Work::Single(Slice::Unblock(id, addresses)),
+            Action::AddAddresses(addresses) => Work::Add(addresses, 0, None),
             Action::RemoveAddresses(addresses) => {
                 self.cancel_addresses(Some(id), &addresses);
                 Work::Remove(addresses, 0)
             }
-            Action::AddRouting(routing) => {
-                self.adding.insert(Some(id));
-                Work::AddRouting(routing, 0)
-            }
+            Action::AddRouting(routing) => Work::AddRouting(routing, 0),
             Action::RemoveRouting(routing) => {
-                self.cancel(Some(id), &Released::routing(&routing));
+                self.cancel(Some(id), &Released::Routing(&routing));
                 Work::RemoveRouting(routing, 0)
             }
             Action::Announce { addresses, repeat } => self.announce(id, addresses, repeat)?,
             Action::Notify(notice) => {
                 *self.notices.entry(id).or_default() += 1;
-                Work::Notify(notice)
+                Work::Single(Slice::Notify(id, notice))
             }
             // These are reported to the supervisor and change nothing in the kernel.
             Action::SaveReplayState(..) | Action::Reject(_) => return None,
@@ -101,81 +92,77 @@ impl Backlog {
         }
     }
 
-    fn enqueue(&mut self, of: Option<InstanceId>, work: Work) {
+    fn enqueue(&mut self, owner: Option<InstanceId>, work: Work) {
+        if matches!(work, Work::Add(..) | Work::AddRouting(..) | Work::Announce { .. }) {
+            self.adding.insert(owner);
+        }
         self.last_sequence += 1;
-        self.waiting.push_back(Job { sequence: self.last_sequence, owner: of, work });
+        self.waiting.push_back(Job { sequence: self.last_sequence, owner, work });
     }
 
-    /// Cancels the queued additions and announcements of the addresses `gone`, which the instance `of` is
+    /// Cancels the queued additions and announcements of the addresses `released`, which the instance `owner` is
     /// releasing. `None` stands for the static addresses.
-    fn cancel_addresses(&mut self, of: Holder, gone: &[InterfaceAddress]) {
-        if !self.adding.contains(&of) {
+    fn cancel_addresses(&mut self, owner: Holder, released: &[InterfaceAddress]) {
+        if !self.adding.contains(&owner) {
             return;
         }
-        self.cancel(of, &Released::addresses(gone));
-        let Some(id) = of else { return };
-        let Some(held_up) = self.suspended.get(&id) else { return };
-        let adds = |order: &Job| order.owner == of && matches!(order.work, Work::Add(..));
-        if !held_up.jobs.iter().chain(self.jobs()).any(adds) {
+        self.cancel(owner, &Released::addresses(released));
+        let Some(id) = owner else { return };
+        let Some(suspended) = self.suspended.get(&id) else { return };
+        let adds = |job: &Job| job.owner == owner && matches!(job.work, Work::Add(..));
+        if !suspended.jobs.iter().chain(self.jobs()).any(adds) {
             // No addition is left that needs the rules, and a release must not wait: another router is
             // already MASTER.
-            self.resume(|of, _| of == id);
+            self.resume(|other, _| other == id);
         }
     }
 
-    fn cancel(&mut self, of: Holder, gone: &Released<'_>) {
-        if !self.adding.contains(&of) {
+    fn cancel(&mut self, owner: Holder, released: &Released<'_>) {
+        if !self.adding.contains(&owner) {
             return;
         }
-        let mut is_needed = |order: &mut Job| order.owner != of || gone.cancel_in(&mut order.work);
+        let mut is_needed = |job: &mut Job| job.owner != owner || released.cancel_in(&mut job.work);
         self.waiting.retain_mut(&mut is_needed);
         self.round_robin.deferred_mut().retain_mut(&mut is_needed);
-        let held_up = of.and_then(|id| self.suspended.get_mut(&id));
-        if let Some(held_up) = held_up {
-            held_up.jobs.retain_mut(&mut is_needed);
+        if let Some(suspended) = owner.and_then(|id| self.suspended.get_mut(&id)) {
+            suspended.jobs.retain_mut(&mut is_needed);
         }
     }
 
     /// Merges the first round of gratuitous ARPs or neighbour advertisements into the preceding job, if that
     /// adds the instance's addresses. Returns a job for the remaining rounds.
-    fn announce(&mut self, id: InstanceId, of: Arc<[Announcement]>, repeat: u32) -> Option<Work> {
-        let mut rounds = repeat;
-        match self.waiting.back_mut() {
-            Some(Job { owner: last, work: Work::Add(_, _, news @ None), .. }) if *last == Some(id) => {
-                *news = Some(FirstRound { announcements: of.clone(), sent: 0, matched: 0 });
-                rounds -= 1;
-            }
-            _ => {}
+    fn announce(&mut self, id: InstanceId, addresses: Arc<[Announcement]>, mut rounds: u32) -> Option<Work> {
+        if let Some(Job { owner, work: Work::Add(_, _, first_round @ None), .. }) = self.waiting.back_mut()
+            && *owner == Some(id)
+        {
+            *first_round = Some(FirstRound { announcements: addresses.clone(), sent: 0, matched: 0 });
+            rounds -= 1;
         }
-        self.adding.insert(Some(id));
-        (rounds > 0).then_some(Work::Announce { addresses: of, rounds, done: 0 })
+        (rounds > 0).then_some(Work::Announce { addresses, rounds, done: 0 })
     }
 
     /// Queues the removal of a VMAC or ipvlan interface, which follows the removal of its addresses.
     pub(super) fn push_removal(&mut self, own: Arc<OwnInterface>) {
-        self.push_global([Work::RemoveInterface(own)]);
+        self.enqueue(None, Work::Single(Slice::RemoveInterface(own)));
     }
 
     /// Queues the addition of static addresses, routes and rules.
-    pub(super) fn add_statics(&mut self, places: HeldResources) {
-        self.adding.insert(None);
-        self.push_global([Work::Add(places.addresses, 0, None), Work::AddRouting(places.routing, 0)]);
+    pub(super) fn add_statics(&mut self, statics: HeldResources) {
+        self.enqueue(None, Work::Add(statics.addresses, 0, None));
+        self.enqueue(None, Work::AddRouting(statics.routing, 0));
     }
 
     /// Queues the removal of static addresses, routes and rules.
-    pub(super) fn remove_statics(&mut self, places: HeldResources) {
-        self.cancel(None, &Released::routing(&places.routing));
-        self.cancel_addresses(None, &places.addresses);
-        self.push_global([Work::RemoveRouting(places.routing, 0), Work::Remove(places.addresses, 0)]);
+    pub(super) fn remove_statics(&mut self, statics: HeldResources) {
+        self.cancel(None, &Released::Routing(&statics.routing));
+        self.cancel_addresses(None, &statics.addresses);
+        self.enqueue(None, Work::RemoveRouting(statics.routing, 0));
+        self.enqueue(None, Work::Remove(statics.addresses, 0));
     }
 
     /// Queues the removal of unused firewall tables that a previous VRRP process left.
     pub(super) fn sweep_firewall(&mut self) {
-        self.push_global([Work::SweepFirewall]);
-    }
-
-    fn push_global(&mut self, work: impl IntoIterator<Item = Work>) {
-        work.into_iter().for_each(|work| self.enqueue(None, work));
+        self.enqueue(None, Work::Single(Slice::SweepFirewall));
     }
 
     /// The queued jobs in order, except those set aside to wait for firewall rules.
@@ -185,51 +172,51 @@ impl Backlog {
 
     /// The addresses for which `no_accept` firewall rules are queued.
     pub(super) fn blocks(&self) -> impl Iterator<Item = (InstanceId, Arc<[InterfaceAddress]>)> {
-        self.jobs().filter_map(|order| match order {
-            Job { owner: Some(id), work: Work::Block(addresses), .. } => Some((*id, addresses.clone())),
+        self.jobs().filter_map(|job| match &job.work {
+            Work::Single(Slice::Block(id, addresses)) => Some((*id, addresses.clone())),
             _ => None,
         })
     }
 
-    /// Returns the routes and rules whose addition is queued for the instance `of`, or the static ones for
+    /// Returns the routes and rules whose addition is queued for the instance `owner`, or the static ones for
     /// `None`.
-    pub(super) fn pending_routing(&self, of: Option<InstanceId>) -> impl Iterator<Item = &Routing> {
-        let to_come = self.jobs().filter_map(move |order| match order {
-            Job { owner: id, work: Work::AddRouting(routing, _), .. } if *id == of => Some(&**routing),
+    pub(super) fn pending_routing(&self, owner: Option<InstanceId>) -> impl Iterator<Item = &Routing> {
+        let pending = self.jobs().filter_map(move |job| match job {
+            Job { owner: id, work: Work::AddRouting(routing, _), .. } if *id == owner => Some(&**routing),
             _ => None,
         });
-        to_come.flatten()
+        pending.flatten()
     }
 
     /// Suspends all present and future jobs of instance `id` until the firewall has completed the change
     /// `until`.
-    pub(super) fn suspend(&mut self, id: InstanceId, until: FirewallTicket, patience_ends: Instant) {
-        self.suspended.insert(id, Suspended { until, timeout_at: patience_ends, jobs: Vec::new() });
+    pub(super) fn suspend(&mut self, id: InstanceId, until: FirewallTicket, timeout_at: Instant) {
+        self.suspended.insert(id, Suspended { until, timeout_at, jobs: Vec::new() });
     }
 
     /// The earliest timeout of a wait for firewall rules. The wait is limited because a MASTER without its
     /// VIPs is useless.
     pub(super) fn firewall_timeout(&self) -> Option<Instant> {
-        self.suspended.values().map(|held_up| held_up.timeout_at).min()
+        self.suspended.values().map(|suspended| suspended.timeout_at).min()
     }
 
     /// Resumes the instances whose wait for firewall rules has timed out.
     pub(super) fn resume_timed_out(&mut self, now: Instant) {
-        self.resume(|_, held_up| held_up.timeout_at <= now);
+        self.resume(|_, suspended| suspended.timeout_at <= now);
     }
 
     /// Resumes the instances whose firewall rules have been installed.
     pub(super) fn resume_ready(&mut self, is_installed: impl Fn(FirewallTicket) -> bool) {
-        self.resume(|_, held_up| is_installed(held_up.until));
+        self.resume(|_, suspended| is_installed(suspended.until));
     }
 
     /// Resumes the suspended instances for which `select` returns true. Their jobs return to their original positions,
     /// because one instance may release an address that another one adds.
     fn resume(&mut self, select: impl Fn(InstanceId, &Suspended) -> bool) {
         self.round_robin.start_round(&mut self.waiting);
-        let released = self.suspended.extract_if(|id, held_up| select(*id, held_up));
-        self.waiting.extend(released.flat_map(|(_, held_up)| held_up.jobs));
-        self.waiting.make_contiguous().sort_unstable_by_key(|order| order.sequence);
+        let released = self.suspended.extract_if(|id, suspended| select(*id, suspended));
+        self.waiting.extend(released.flat_map(|(_, suspended)| suspended.jobs));
+        self.waiting.make_contiguous().sort_unstable_by_key(|job| job.sequence);
         self.is_blocked = false;
     }
 
@@ -250,8 +237,8 @@ impl Backlog {
 
     /// Takes the next batch of work from the queue.
     pub(super) fn next(&mut self) -> Option<Slice> {
-        while self.set_aside() || self.round_robin.give_way(&mut self.waiting) {}
-        self.is_blocked = self.waiting.front().is_some_and(|order| self.depends_on_suspended(order));
+        while self.park_suspended() || self.round_robin.skip_blocked(&mut self.waiting) {}
+        self.is_blocked = self.waiting.front().is_some_and(|job| self.depends_on_suspended(job));
         if self.is_blocked {
             return None;
         }
@@ -261,15 +248,17 @@ impl Backlog {
         };
         let id = *id;
         let (slice, finished) = match work {
-            Work::Add(addresses, done, news) => {
-                let due = news.as_mut().map(|news| (news.announcements.clone(), news.next(addresses, *done)));
+            Work::Add(addresses, done, first_round) => {
+                let due = first_round.as_mut().map(|first_round| {
+                    (first_round.announcements.clone(), first_round.next(addresses, *done))
+                });
                 let slice = match due.filter(|(_, range)| !range.is_empty()) {
-                    Some((of, range)) => Slice::Announce(of, range),
+                    Some((announcements, range)) => Slice::Announce(announcements, range),
                     None => {
                         Slice::Add(id, addresses.clone(), advance(done, addresses.len(), CHANGES_PER_SLICE))
                     }
                 };
-                (slice, *done >= addresses.len() && news.as_ref().is_none_or(FirstRound::is_complete))
+                (slice, *done >= addresses.len() && first_round.as_ref().is_none_or(FirstRound::is_complete))
             }
             Work::Remove(addresses, done) => {
                 let range = advance(done, addresses.len(), CHANGES_PER_SLICE);
@@ -293,15 +282,7 @@ impl Backlog {
                 }
                 (Slice::Announce(addresses.clone(), range), round_over && *rounds == 0)
             }
-            Work::Block(_)
-            | Work::Unblock(_)
-            | Work::SweepFirewall
-            | Work::RemoveInterface(_)
-            | Work::Notify(_) => {
-                let order = self.waiting.pop_front()?;
-                self.record_dequeued(&order);
-                return single_slice(id, order.work);
-            }
+            Work::Single(_) => return self.pop_single(),
         };
         let must_announce = matches!((&slice, &work), (Slice::Add(..), Work::Add(_, _, Some(_))));
         if finished {
@@ -312,42 +293,41 @@ impl Backlog {
         Some(slice)
     }
 
-    /// Updates the count of queued notifications after a job has left the queue.
-    fn record_dequeued(&mut self, done: &Job) {
-        if let Job { owner: Some(id), work: Work::Notify(_), .. } = done
-            && let Entry::Occupied(mut left) = self.notices.entry(*id)
+    /// Takes the first job, which must be a [`Work::Single`], and updates the count of queued notifications.
+    fn pop_single(&mut self) -> Option<Slice> {
+        let Work::Single(slice) = self.waiting.pop_front()?.work else { return None };
+        if let Slice::Notify(id, _) = &slice
+            && let Entry::Occupied(mut count) = self.notices.entry(*id)
         {
-            *left.get_mut() -= 1;
-            if *left.get() == 0 {
-                left.remove();
+            *count.get_mut() -= 1;
+            if *count.get() == 0 {
+                count.remove();
             }
         }
+        Some(slice)
     }
 
     /// Sets the first job aside if its instance waits for firewall rules. Returns whether it did.
-    fn set_aside(&mut self) -> bool {
-        let first = self.waiting.front().and_then(|order| order.owner);
-        let Some(held_up) = first.and_then(|id| self.suspended.get_mut(&id)) else { return false };
-        held_up.jobs.extend(self.waiting.pop_front());
+    fn park_suspended(&mut self) -> bool {
+        let first = self.waiting.front().and_then(|job| job.owner);
+        let Some(suspended) = first.and_then(|id| self.suspended.get_mut(&id)) else { return false };
+        suspended.jobs.extend(self.waiting.pop_front());
         true
     }
 
     /// Whether a job must wait for the suspended instances. A global job follows all earlier jobs, an
     /// addition follows suspended removals (which may be of the same address or route), and the notification
     /// of a sync group follows those of its members.
-    fn depends_on_suspended(&self, order: &Job) -> bool {
+    fn depends_on_suspended(&self, job: &Job) -> bool {
         let any = |is: fn(&Work) -> bool| {
-            self.suspended.values().flat_map(|held_up| &held_up.jobs).any(|order| is(&order.work))
+            self.suspended.values().flat_map(|suspended| &suspended.jobs).any(|job| is(&job.work))
         };
-        match (order.owner, &order.work) {
-            (None, Work::SweepFirewall) => false,
+        match (job.owner, &job.work) {
+            (None, Work::Single(Slice::SweepFirewall)) => false,
             (None, _) => !self.suspended.is_empty(),
             (Some(_), Work::Add(..)) => any(|work| matches!(work, Work::Remove(..))),
             (Some(_), Work::AddRouting(..)) => any(|work| matches!(work, Work::RemoveRouting(..))),
-            (Some(_), Work::Notify(notice)) if notice.subject == Subject::Group => {
-                any(|work| matches!(work, Work::Notify(_)))
-            }
-            (Some(_), _) => false,
+            (Some(_), work) => work.is_group_notice() && any(|work| work.notice().is_some()),
         }
     }
 }

@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use vrrpd_model::config::{Prefix, Rule, RuleAction, VirtualAddress};
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};
-use vrrpd_proto::vrrp::{Notice, NoticeKind, Reason, State};
+use vrrpd_proto::vrrp::{Notice, NoticeKind, Reason, State, Subject};
 
 use super::*;
 
@@ -191,11 +191,11 @@ fn a_group_is_notified_after_its_members() {
 #[test]
 fn routes_and_rules_are_added_after_addresses_and_removed_in_reverse() {
     let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
-    let places = HeldResources { addresses: addresses(1), routing: vec![rule; 20].into() };
+    let statics = HeldResources { addresses: addresses(1), routing: vec![rule; 20].into() };
     let mut backlog = Backlog::default();
-    backlog.add_statics(places.clone());
+    backlog.add_statics(statics.clone());
     assert_eq!(ranges(&mut backlog), [("add", 0..1), ("route", 0..16), ("route", 16..20)]);
-    backlog.remove_statics(places);
+    backlog.remove_statics(statics);
     assert_eq!(ranges(&mut backlog), [("unroute", 4..20), ("unroute", 0..4), ("remove", 0..1)]);
 }
 
@@ -261,8 +261,8 @@ fn suspended_instances_that_swap_addresses_remove_before_they_add() {
         for (id, until) in [(one, 1), (other, 2)] {
             backlog.push(id, Action::BlockPackets(addresses(1)));
             backlog.next();
-            let patience_ends = Instant::from_nanos(until);
-            backlog.suspend(id, FirewallTicket::default(), patience_ends);
+            let timeout_at = Instant::from_nanos(until);
+            backlog.suspend(id, FirewallTicket::default(), timeout_at);
         }
         backlog.push(one, Action::RemoveAddresses(addresses(1)));
         backlog.push(other, Action::RemoveAddresses(addresses(2)));

@@ -25,7 +25,7 @@ use crate::daemon::process::child::Child;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
-use crate::daemon::workers::etcd::cache::StoreCache;
+use crate::daemon::workers::etcd::cache::EtcdCache;
 
 /// Delay before a client process is started after one has crashed.
 const RESTART_DELAY: Duration = Duration::from_secs(1);
@@ -36,6 +36,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 const SHUTDOWN_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The running etcd client processes and their pending queries.
+#[derive(Default)]
 pub(super) struct EtcdClients {
     clients: Vec<Client>,
     /// Lease revocations that wait until the VIPs have been removed.
@@ -43,26 +44,12 @@ pub(super) struct EtcdClients {
     /// Unconfirmed revocations that also delete this node's fencing record. Peers would fence this node if
     /// the record remained.
     record_deletions: Vec<EtcdQuery>,
-    /// Failure responses for queries that no client process could send.
-    failed: VecDeque<QueryReply>,
+    /// Replies to etcd queries that [`Self::next`] has not returned yet.
+    replies: VecDeque<QueryReply>,
     /// No client process is started before this time.
     start_at: Instant,
     tokens: Tokens,
-    cache: StoreCache,
-}
-
-impl Default for EtcdClients {
-    fn default() -> Self {
-        Self {
-            clients: Vec::new(),
-            held_revocations: Vec::new(),
-            record_deletions: Vec::new(),
-            failed: VecDeque::new(),
-            start_at: Instant::ZERO,
-            tokens: Tokens::default(),
-            cache: StoreCache::default(),
-        }
-    }
+    cache: EtcdCache,
 }
 
 /// The etcd client process. It starts on demand and sends no heartbeats: a hang shows as an overdue query.
@@ -90,10 +77,10 @@ enum Purpose {
 }
 
 impl Purpose {
-    fn of(question: Query) -> Self {
-        match question {
+    fn of(query: &EtcdQuery) -> Self {
+        match query.question {
             Query::Probe(_) => Self::Probe,
-            _ if question.is_about_records() => Self::FencingRecords,
+            other if other.is_about_records() => Self::FencingRecords,
             _ => Self::Lease,
         }
     }
@@ -118,16 +105,16 @@ struct Client {
 }
 
 impl Client {
-    /// Starts a client process for `question`. Must be called within the tokio runtime.
-    fn start(question: &EtcdQuery) -> Self {
+    /// Starts a client process for `query`. Must be called within the tokio runtime.
+    fn start(query: &EtcdQuery) -> Self {
         let start = || {
             let mut process = Supervised::new(EtcdClient, ChildPidFile::default());
             process.try_start().map(|()| process)
         };
         Self {
-            takeover: question.takeover.clone(),
-            purpose: Purpose::of(question.question),
-            store: question.store.clone(),
+            takeover: query.takeover.clone(),
+            purpose: Purpose::of(query),
+            store: query.store.clone(),
             has_answered: false,
             starting: Some(blocking::spawn_or_run(start)),
             process: None,
@@ -152,7 +139,9 @@ impl Client {
             let started = starting.await;
             self.starting = None;
             let process = self.process.insert(started?);
-            self.waiting.drain(..).for_each(|question| process.send(&question));
+            for request in self.waiting.drain(..) {
+                process.send(&request);
+            }
         }
         match &mut self.process {
             Some(process) => Ok(process.next().await),
@@ -166,52 +155,51 @@ impl EtcdClients {
         &mut self.tokens
     }
 
-    pub(super) fn cache(&mut self) -> &mut StoreCache {
+    pub(super) fn cache(&mut self) -> &mut EtcdCache {
         &mut self.cache
     }
 
     /// Sends a query to etcd. A lease revocation is held back until [`Self::send_revocations`]. Must be
     /// called within the tokio runtime.
-    pub(super) fn query(&mut self, question: EtcdQuery) {
-        if matches!(question.question, Query::Release(_)) {
+    pub(super) fn query(&mut self, query: EtcdQuery) {
+        if matches!(query.question, Query::Release(_)) {
             // The engine repeats the revocation for as long as a VIP remains.
-            self.held_revocations.retain(|one| one.question != question.question);
-            self.held_revocations.push(question);
+            self.held_revocations.retain(|one| one.question != query.question);
+            self.held_revocations.push(query);
         } else {
-            self.send(question);
+            self.send(query);
         }
     }
 
     /// Sends the held-back lease revocations. To be called once all queued address removals are complete and
     /// verified.
     pub(super) fn send_revocations(&mut self) {
-        std::mem::take(&mut self.held_revocations).into_iter().for_each(|question| self.send(question));
+        for query in std::mem::take(&mut self.held_revocations) {
+            self.send(query);
+        }
     }
 
-    fn send(&mut self, question: EtcdQuery) {
-        let (now, id) = (kernel::now(), question.id);
-        if matches!(question.question, Query::Release(_)) {
-            self.record_deletions.retain(|one| one.question != question.question);
-            self.record_deletions.extend(question.mark.is_some().then(|| question.clone()));
+    fn send(&mut self, query: EtcdQuery) {
+        let now = kernel::now();
+        if matches!(query.question, Query::Release(_)) {
+            self.record_deletions.retain(|one| one.question != query.question);
+            self.record_deletions.extend(query.mark.is_some().then(|| query.clone()));
         }
-        let request = self.cache.request(question);
+        let request = self.cache.request(query);
         match self.client(now, &request.query) {
             Ok(client) => client.send(request),
-            Err(error) => {
-                let finding = Response::Failed(format!("no process can ask it: {error}"));
-                self.failed.push_back(QueryReply { query_id: id, sent: now, response: finding });
-            }
+            Err(error) => self.fail(vec![(request.query, now)], &format!("no process can ask it: {error}")),
         }
     }
 
-    fn client(&mut self, now: Instant, question: &EtcdQuery) -> io::Result<&mut Client> {
-        let (takeover, access) = (&question.takeover, &question.store.access);
+    fn client(&mut self, now: Instant, query: &EtcdQuery) -> io::Result<&mut Client> {
+        let (takeover, access) = (&query.takeover, &query.store.access);
         // Drop the clients with outdated access settings. Their pending queries stay unanswered, and they
         // exit by themselves.
         self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
         let is_overdue = |(query, sent): &(EtcdQuery, Instant)| now.since(*sent) >= query.timeouts.hang();
         let hangs = |client: &Client| client.unanswered.first().is_some_and(is_overdue);
-        let purpose = Purpose::of(question.question);
+        let purpose = Purpose::of(query);
         let is_match = |client: &Client| client.takeover == *takeover && client.purpose == purpose;
         if let Some(index) = self.clients.iter().position(is_match) {
             if !hangs(&self.clients[index]) {
@@ -226,15 +214,15 @@ impl EtcdClients {
         if now < self.start_at {
             return Err(io::Error::other("the last one has just died"));
         }
-        self.clients.push(Client::start(question));
+        self.clients.push(Client::start(query));
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
     /// Waits for the next response; never completes while no query is pending. Cancel-safe.
     pub(super) async fn next(&mut self) -> QueryReply {
         loop {
-            if let Some(answer) = self.failed.pop_front() {
-                return answer;
+            if let Some(reply) = self.replies.pop_front() {
+                return reply;
             }
             if self.clients.is_empty() {
                 return pending().await;
@@ -242,11 +230,7 @@ impl EtcdClients {
             let next = self.clients.iter_mut().map(|client| Box::pin(client.next()));
             let (event, index, _) = select_all(next).await;
             match event {
-                Ok(Event::Message(report)) => {
-                    if let Some(answer) = self.handle_report(index, report) {
-                        return answer;
-                    }
-                }
+                Ok(Event::Message(report)) => self.handle_report(index, report),
                 Ok(Event::Exited(exit)) => self.handle_exit(index, exit.status),
                 Ok(Event::Hung | Event::RestartDue) => {}
                 Err(error) => self.start_failed(index, &error),
@@ -254,58 +238,52 @@ impl EtcdClients {
         }
     }
 
-    /// Handles a message from an etcd client process. Returns the reply to a query if the message contains
-    /// one.
-    fn handle_report(&mut self, index: usize, report: Report) -> Option<QueryReply> {
-        let Client { takeover, store, unanswered: open, has_answered, .. } = &mut self.clients[index];
+    fn handle_report(&mut self, index: usize, report: Report) {
+        let Client { takeover, store, unanswered, has_answered, .. } = &mut self.clients[index];
         match report {
-            Report::Answer(answer, token) => {
+            Report::Answer(reply, token) => {
                 if let Some(token) = token {
                     self.tokens.record(takeover, token);
                 }
                 *has_answered = true;
-                open.retain(|(query, _)| query.id != answer.query_id);
-                if answer.response == Response::Free {
-                    self.record_deletions.retain(|one| one.id != answer.query_id);
+                unanswered.retain(|(query, _)| query.id != reply.query_id);
+                if reply.response == Response::Free {
+                    self.record_deletions.retain(|one| one.id != reply.query_id);
                 }
-                return Some(answer);
+                self.replies.push_back(reply);
             }
             Report::Resolved(name, addresses) => self.cache.record_addresses(takeover, name, addresses),
             Report::LoggedIn(password) => self.cache.record_password(takeover, store, password),
             Report::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
         }
-        None
     }
 
     /// Fails the pending requests. The next request tries to start the process again.
     fn start_failed(&mut self, index: usize, error: &io::Error) {
-        let Client { takeover, unanswered: open, .. } = self.clients.remove(index);
+        let Client { takeover, unanswered, .. } = self.clients.remove(index);
         shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);
         let reason = format!("cannot start the etcd client process: {}", shortage::describe(error));
-        self.fail(open, &reason);
+        self.fail(unanswered, &reason);
     }
 
     /// Handles the exit of an etcd client process, which exits by itself when it is idle or its credential
     /// files have changed.
     fn handle_exit(&mut self, index: usize, status: ExitStatus) {
-        let Client { takeover, unanswered: open, has_answered, .. } = self.clients.remove(index);
+        let Client { takeover, unanswered, has_answered, .. } = self.clients.remove(index);
         if !status.success() {
             warn!("({takeover}) the etcd client process has died: {status}");
             self.start_at = kernel::now() + RESTART_DELAY;
         } else if has_answered {
             // These queries were sent while it was exiting, so it never read them.
-            return open.into_iter().for_each(|(query, _)| self.send(query));
+            return unanswered.into_iter().for_each(|(query, _)| self.send(query));
         }
-        self.fail(open, "the etcd client process has died");
+        self.fail(unanswered, "the etcd client process has died");
     }
 
     fn fail(&mut self, queries: Vec<(EtcdQuery, Instant)>, reason: &str) {
         for (query, sent) in queries {
-            self.failed.push_back(QueryReply {
-                query_id: query.id,
-                sent,
-                response: Response::Failed(reason.to_owned()),
-            });
+            let response = Response::Failed(reason.to_owned());
+            self.replies.push_back(QueryReply { query_id: query.id, sent, response });
         }
     }
 
@@ -321,9 +299,9 @@ impl EtcdClients {
                 || !self.record_deletions.is_empty()
             {
                 sleep(SHUTDOWN_RETRY_INTERVAL).await;
-                std::mem::take(&mut self.record_deletions)
-                    .into_iter()
-                    .for_each(|question| self.send(question));
+                for query in std::mem::take(&mut self.record_deletions) {
+                    self.send(query);
+                }
             }
         };
         if timeout(limit, all).await.is_err() {
@@ -341,13 +319,9 @@ impl EtcdClients {
     /// Waits for the responses that decide when a peer can take over: revocations, and acquisitions that may
     /// yet be granted.
     async fn await_lease_responses(&mut self) {
-        let matters = |question: &Query| matches!(question, Query::Acquire(_) | Query::Release(_));
-        while self
-            .clients
-            .iter()
-            .flat_map(|client| &client.unanswered)
-            .any(|(query, _)| matters(&query.question))
-        {
+        let matters =
+            |(query, _): &(EtcdQuery, _)| matches!(query.question, Query::Acquire(_) | Query::Release(_));
+        while self.clients.iter().any(|client| client.unanswered.iter().any(matters)) {
             self.next().await;
         }
     }
@@ -362,7 +336,7 @@ mod tests {
 
     #[tokio::test]
     async fn shutdown_waits_only_for_responses_that_affect_peers() {
-        for (question, is_awaited) in [(Query::ReadHolder, false), (Query::Release(LeaseId(7)), true)] {
+        for (kind, is_awaited) in [(Query::ReadHolder, false), (Query::Release(LeaseId(7)), true)] {
             let (ttl, on_loss, access) = (Duration::from_secs(6), StoreLoss::Release, StoreAccess::default());
             let store = Arc::new(LeaseStore { servers: Vec::new(), hosts: Vec::new(), ttl, on_loss, access });
             let query = EtcdQuery {
@@ -370,7 +344,7 @@ mod tests {
                 store: store.clone(),
                 node: "192.0.2.1".to_owned(),
                 id: QueryId(1),
-                question,
+                question: kind,
                 mark: None,
                 timeouts: Timeouts::for_ttl(ttl),
             };
@@ -384,11 +358,11 @@ mod tests {
                 waiting: Vec::new(),
                 unanswered: vec![(query, kernel::now())],
             };
-            let mut stores = EtcdClients { clients: vec![client], ..EtcdClients::default() };
+            let mut clients = EtcdClients { clients: vec![client], ..EtcdClients::default() };
             assert_eq!(
-                timeout(SHUTDOWN_TIMEOUT / 2, stores.finish()).await.is_err(),
+                timeout(SHUTDOWN_TIMEOUT / 2, clients.finish()).await.is_err(),
                 is_awaited,
-                "{question:?}"
+                "{kind:?}"
             );
         }
     }

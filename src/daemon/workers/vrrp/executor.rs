@@ -22,10 +22,11 @@ use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions}
 use super::backlog::Backlog;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
-use super::job::Slice;
+use super::job::{Slice, address_key};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, select_fifos};
 use crate::daemon::process::context::Context;
+use crate::daemon::process::supervised::sleep_until;
 
 /// How long a VIP waits for its `no_accept` firewall rules: about as long as a BACKUP waits for a silent MASTER.
 const BLOCK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -50,7 +51,7 @@ pub(super) struct Executor {
     scripts: Runner,
     agents: Agents,
     etcd: EtcdClients,
-    hooks: Hooks,
+    notify_scripts: Hooks,
     fifos: FifoWriters,
     /// Notifications for which the supervisor must send mail.
     mails: Vec<(InstanceId, Notice)>,
@@ -93,7 +94,7 @@ impl Executor {
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
             etcd: EtcdClients::default(),
-            hooks: Hooks::new(permissions),
+            notify_scripts: Hooks::new(permissions),
             fifos: FifoWriters::default(),
             mails: Vec::new(),
             interface_errors: LogLimit::new(ERROR_LOG_INTERVAL),
@@ -112,7 +113,7 @@ impl Executor {
         permissions: ScriptPermissions,
         fifos: &[String],
     ) {
-        self.hooks.set_permissions(permissions.clone());
+        self.notify_scripts.set_permissions(permissions.clone());
         self.scripts.set_permissions(permissions);
         self.firewall.reconfigure(&model.global.firewall);
         self.promote_secondaries(before, Some(model));
@@ -169,8 +170,8 @@ impl Executor {
     }
 
     /// Handles a link or address event. The kernel may have removed routes along with an address.
-    pub(super) fn handle_link_event(&mut self, fact: &LinkChange, model: &Model) {
-        let change = match fact {
+    pub(super) fn handle_link_event(&mut self, event: &LinkChange, model: &Model) {
+        let change = match event {
             LinkChange::LinkGone(gone) => {
                 self.addresses.forget_interface(*gone);
                 AddressChange::Removed
@@ -206,7 +207,7 @@ impl Executor {
             }
             progress = self.firewall.progress() => {
                 progress.context("change the firewall")?;
-                self.resume_after_firewall();
+                self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
                 Outcome::Handled
             }
             () = self.own_interfaces.settings_changed() => Outcome::Handled,
@@ -221,8 +222,8 @@ impl Executor {
                 AgentEvent::Ended(id, result) => Outcome::Event(Event::AgentFinished(id, result)),
             },
             response = self.etcd.next() => Outcome::Event(Event::EtcdResponse(response)),
-            ended = self.hooks.next() => {
-                self.hooks.ended(kernel::now(), ended);
+            ended = self.notify_scripts.next() => {
+                self.notify_scripts.ended(kernel::now(), ended);
                 Outcome::Handled
             }
             () = self.fifos.writable() => {
@@ -249,7 +250,7 @@ impl Executor {
                 warn!("others remove our addresses again and again: {}", self.addresses.remover(interface));
             }
             // Not queued, because the instance cannot start without its interface.
-            Action::CreateInterface(make) => self.make_interface(&make),
+            Action::CreateInterface(make) => self.create_interface(&make),
             Action::RemoveInterface(own) => self.backlog.push_removal(own),
             Action::ReceiveBuffer(listen, bytes) => {
                 if let Err(error) = driver.sockets().set_receive_buffer(&listen, bytes) {
@@ -351,11 +352,6 @@ impl Executor {
         self.firewall.begin();
     }
 
-    /// Resumes the instances whose firewall rules have been installed.
-    fn resume_after_firewall(&mut self) {
-        self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
-    }
-
     /// Updates the set of VIPs that are defended against other hosts, once the address changes are complete.
     fn update_claim_filter(&mut self, engine: &Engine) {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
@@ -371,27 +367,27 @@ impl Executor {
         self.addresses_changed |= matches!(slice, Slice::Add(..) | Slice::Remove(..));
         match slice {
             Slice::Block(id, addresses) => {
-                let ordered = self.firewall.block(id, addresses);
-                self.backlog.suspend(id, ordered, kernel::now() + BLOCK_TIMEOUT);
+                let ticket = self.firewall.block(id, addresses);
+                self.backlog.suspend(id, ticket, kernel::now() + BLOCK_TIMEOUT);
             }
             Slice::Unblock(id, addresses) => drop(self.firewall.unblock(id, addresses)),
             Slice::SweepFirewall => self.firewall.sweep(),
-            Slice::Add(holder, addresses, range) => {
+            Slice::Add(owner, addresses, range) => {
                 let addresses = &addresses[range];
-                log_address_errors(addresses, &self.addresses.acquire(kernel::now(), holder, addresses));
+                log_address_errors(addresses, &self.addresses.acquire(kernel::now(), owner, addresses));
                 self.routing.record_own_address_change(AddressChange::Added);
             }
-            Slice::Remove(holder, addresses, range) => {
-                log_address_errors(&addresses, &self.addresses.release(holder, &addresses, range));
+            Slice::Remove(owner, addresses, range) => {
+                log_address_errors(&addresses, &self.addresses.release(owner, &addresses, range));
                 self.routing.record_own_address_change(AddressChange::Removed);
             }
-            Slice::AddRouting(holder, routing, range) => {
+            Slice::AddRouting(owner, routing, range) => {
                 let routing = &routing[range];
-                log_routing_errors(routing, &self.routing.add(kernel::now(), holder, routing));
+                log_routing_errors(routing, &self.routing.add(kernel::now(), owner, routing));
             }
-            Slice::RemoveRouting(holder, routing, range) => {
-                let (routing, to_come) = (&routing[range], self.backlog.pending_routing(holder));
-                log_routing_errors(routing, &self.routing.remove_or_replace(holder, routing, to_come));
+            Slice::RemoveRouting(owner, routing, range) => {
+                let (routing, pending) = (&routing[range], self.backlog.pending_routing(owner));
+                log_routing_errors(routing, &self.routing.remove_or_replace(owner, routing, pending));
             }
             Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
             Slice::RemoveInterface(own) => self.remove_interface(&own),
@@ -420,7 +416,7 @@ impl Executor {
         }
     }
 
-    fn make_interface(&mut self, make: &InterfaceRequest) {
+    fn create_interface(&mut self, make: &InterfaceRequest) {
         let OwnInterface { name, parent, .. } = &*make.interface;
         if let Err(error) = self.own_interfaces.make(make, &mut self.addresses)
             && !error.is_parent_missing()
@@ -449,12 +445,12 @@ impl Executor {
     /// Delivers a notification in keepalived's order: notify scripts, FIFOs, mail.
     fn notify(&mut self, id: InstanceId, notice: &Notice, states: &StateWriter) {
         let now = kernel::now();
-        self.hooks.notice(now, id, notice, self.etcd.tokens().for_hooks(&notice.name));
+        self.notify_scripts.notice(now, id, notice, self.etcd.tokens().for_hooks(&notice.name));
         if !self.hooks_wait(id) {
             // No notify script is configured for this change.
             states.record_hooks_started(id);
         }
-        self.start_hooks(now, states);
+        self.start_notify_scripts(now, states);
         if let Some(line) = fifo_line(notice) {
             self.fifos.write(&line);
         }
@@ -472,19 +468,21 @@ impl Executor {
     }
 
     /// Whether notify scripts of this instance are queued or running.
+    //=> has_notify_scripts
     pub(super) fn has_hooks(&self, id: InstanceId) -> bool {
-        self.hooks.has_scripts(id) || self.backlog.has_notice(id)
+        self.notify_scripts.has_scripts(id) || self.backlog.has_notice(id)
     }
 
     /// Whether notify scripts of this instance have yet to start.
+    //=> is_notify_pending
     pub(super) fn hooks_wait(&self, id: InstanceId) -> bool {
-        self.hooks.has_unstarted(id) || self.backlog.has_notice(id)
+        self.notify_scripts.has_unstarted(id) || self.backlog.has_notice(id)
     }
 
     /// Starts the notify scripts that are due. That is recorded first: a script's effect may get this process killed, and its
     /// replacement would run the script again.
-    fn start_hooks(&mut self, now: Instant, states: &StateWriter) {
-        self.hooks.due(now, |instance| {
+    fn start_notify_scripts(&mut self, now: Instant, states: &StateWriter) {
+        self.notify_scripts.due(now, |instance| {
             if !self.backlog.has_notice(instance) {
                 states.record_hooks_started(instance);
             }
@@ -498,6 +496,7 @@ impl Executor {
     }
 
     /// Whether the backlog is empty, including jobs that wait for firewall rules.
+    //=> is_backlog_empty
     pub(super) fn has_done_everything(&self) -> bool {
         self.backlog.is_empty()
     }
@@ -512,14 +511,10 @@ impl Executor {
         let retries = [self.routing.deadline(), self.addresses.retry_at()];
         let retries = retries.into_iter().filter(|_| self.may_retry());
         // Removals are verified only after the backlog is done.
-        let departed = self.addresses.deadline().filter(|_| !self.has_work());
-        let deadlines = [
-            self.hooks.deadline(),
-            departed,
-            self.backlog.firewall_timeout(),
-            self.own_interfaces.deadline(),
-        ];
-        deadlines.into_iter().chain(retries).flatten().min()
+        let verification = self.addresses.deadline().filter(|_| !self.has_work());
+        let timers =
+            [self.notify_scripts.deadline(), self.backlog.firewall_timeout(), self.own_interfaces.deadline()];
+        timers.into_iter().chain([verification]).chain(retries).flatten().min()
     }
 
     /// Whether rejected addresses and routes may be retried. A job in the backlog could be about to remove them.
@@ -529,7 +524,7 @@ impl Executor {
 
     /// Starts due notify scripts, handles timeouts, and retries the changes that `engine` still needs.
     fn handle_timers(&mut self, now: Instant, engine: &Engine, states: &StateWriter) {
-        self.start_hooks(now, states);
+        self.start_notify_scripts(now, states);
         if self.own_interfaces.deadline().is_some_and(|deadline| deadline <= now) {
             self.own_interfaces.enforce_settings(now);
         }
@@ -555,9 +550,7 @@ impl Executor {
             info!("address {} on interface {} is in place now", address.prefix, interface.get());
         }
         let is_added = |one: &&Announcement| {
-            added.iter().any(|placed| {
-                (placed.interface, placed.address.prefix.address()) == (one.interface, one.address)
-            })
+            added.iter().any(|placed| address_key(placed) == (one.interface, one.address))
         };
         let announcements: Vec<_> = engine.announced().filter(is_added).copied().collect();
         self.announce(&announcements, now);
@@ -576,7 +569,7 @@ impl Executor {
                 break;
             }
             self.firewall.progress().await?;
-            self.resume_after_firewall();
+            self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
         }
         self.verify_removals(kernel::now(), monitor);
         if keeps_firewall { Ok(()) } else { self.firewall.remove().await }
@@ -584,11 +577,11 @@ impl Executor {
 
     /// Runs the last notify scripts and flushes the FIFOs at shutdown, then kills all scripts that are still running.
     pub(super) async fn stop_scripts(&mut self, child_wait_time: Duration) {
-        let limit = self.hooks.stop(kernel::now(), child_wait_time);
-        let hooks = tokio::time::timeout(limit, finish_hooks(&mut self.hooks));
-        let (finished, ()) = tokio::join!(hooks, self.fifos.finish(FIFO_TIMEOUT));
+        let limit = self.notify_scripts.stop(kernel::now(), child_wait_time);
+        let notify_scripts = tokio::time::timeout(limit, finish_notify_scripts(&mut self.notify_scripts));
+        let (finished, ()) = tokio::join!(notify_scripts, self.fifos.finish(FIFO_TIMEOUT));
         if finished.is_err() {
-            self.hooks.kill_all();
+            self.notify_scripts.kill_all();
         }
         self.scripts.kill_all();
     }
@@ -610,20 +603,20 @@ fn is_release(action: &Action) -> bool {
 }
 
 /// Runs the notify scripts of the shutdown until all have exited.
-async fn finish_hooks(hooks: &mut Hooks) {
+async fn finish_notify_scripts(notify_scripts: &mut Hooks) {
     loop {
         // No adverts are due any more, so the scripts need not be started a few at a time.
         let now = kernel::now();
-        while hooks.deadline().is_some_and(|deadline| deadline <= now) {
-            hooks.due(now, |_| {});
+        while notify_scripts.deadline().is_some_and(|deadline| deadline <= now) {
+            notify_scripts.due(now, |_| {});
         }
-        if !hooks.is_stopping() {
+        if !notify_scripts.is_stopping() {
             return;
         }
-        let pause = hooks.deadline().map(|deadline| deadline.since(kernel::now()));
+        let deadline = notify_scripts.deadline();
         tokio::select! {
-            ended = hooks.next() => hooks.ended(kernel::now(), ended),
-            () = tokio::time::sleep(pause.unwrap_or_default()), if pause.is_some() => {}
+            ended = notify_scripts.next() => notify_scripts.ended(kernel::now(), ended),
+            () = sleep_until(deadline) => {}
         }
     }
 }

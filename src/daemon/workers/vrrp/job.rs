@@ -1,12 +1,15 @@
 //! The queued address, route and notification jobs, their progress, and the batches (slices) in which they
-//! are executed.
+//! are executed. A release of addresses or routes cancels the jobs that would add or announce them.
 
+use std::collections::HashSet;
+use std::net::IpAddr;
 use std::ops::Range;
 use std::sync::Arc;
 
 use vrrpd_model::config::OwnInterface;
+use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing};
+use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing, Subject};
 use vrrpd_sys::kernel::Holder;
 
 /// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
@@ -25,9 +28,8 @@ pub(super) struct Job {
 /// What a job does. Each `usize` counts the items that are already done.
 #[derive(Debug)]
 pub(super) enum Work {
-    Block(Arc<[InterfaceAddress]>),
-    Unblock(Arc<[InterfaceAddress]>),
-    SweepFirewall,
+    /// A job that is never split into several batches.
+    Single(Slice),
     /// Adds addresses. Includes their first round of announcements if that was queued directly afterwards.
     Add(Arc<[InterfaceAddress]>, usize, Option<FirstRound>),
     Remove(Arc<[InterfaceAddress]>, usize),
@@ -39,8 +41,17 @@ pub(super) enum Work {
         rounds: u32,
         done: usize,
     },
-    RemoveInterface(Arc<OwnInterface>),
-    Notify(Notice),
+}
+
+impl Work {
+    /// Returns the notification that the job delivers, if any.
+    pub(super) fn notice(&self) -> Option<&Notice> {
+        if let Self::Single(Slice::Notify(_, notice)) = self { Some(notice) } else { None }
+    }
+
+    pub(super) fn is_group_notice(&self) -> bool {
+        self.notice().is_some_and(|notice| notice.subject == Subject::Group)
+    }
 }
 
 /// The first round of gratuitous ARPs or neighbour advertisements, which is sent in batches as the addresses
@@ -60,9 +71,7 @@ impl FirstRound {
     pub(super) fn next(&mut self, addresses: &[InterfaceAddress], done: usize) -> Range<usize> {
         let from = self.sent;
         for placed in addresses.get(self.matched..done).unwrap_or_default() {
-            let is_next = |next: &Announcement| {
-                next.interface == placed.interface && next.address == placed.address.prefix.address()
-            };
+            let is_next = |next: &Announcement| (next.interface, next.address) == address_key(placed);
             self.sent += usize::from(self.announcements.get(self.sent).is_some_and(is_next));
         }
         self.matched = done;
@@ -104,18 +113,64 @@ pub(super) enum Slice {
     Notify(InstanceId, Notice),
 }
 
-/// Converts a job that is never split into a single batch of work. Returns `None` for other jobs.
-pub(super) fn single_slice(id: Option<InstanceId>, work: Work) -> Option<Slice> {
-    match work {
-        Work::Block(addresses) => id.map(|id| Slice::Block(id, addresses)),
-        Work::Unblock(addresses) => id.map(|id| Slice::Unblock(id, addresses)),
-        Work::Notify(notice) => id.map(|id| Slice::Notify(id, notice)),
-        Work::SweepFirewall => Some(Slice::SweepFirewall),
-        Work::RemoveInterface(own) => Some(Slice::RemoveInterface(own)),
-        Work::Add(..)
-        | Work::Remove(..)
-        | Work::AddRouting(..)
-        | Work::RemoveRouting(..)
-        | Work::Announce { .. } => None,
+/// The addresses, or the routes and rules, that an instance is releasing.
+pub(super) enum Released<'a> {
+    Addresses(HashSet<(IfIndex, IpAddr)>),
+    /// Routes and rules, in the order in which they were added.
+    Routing(&'a [Routing]),
+}
+
+impl<'a> Released<'a> {
+    pub(super) fn addresses(released: &[InterfaceAddress]) -> Self {
+        Self::Addresses(released.iter().map(address_key).collect())
     }
+
+    /// Removes the additions and announcements of the released items from `work`. Returns whether any work is
+    /// left.
+    pub(super) fn cancel_in(&self, work: &mut Work) -> bool {
+        match (self, work) {
+            (Self::Addresses(released), Work::Add(addresses, done, first_round)) => {
+                let announced = first_round.as_ref().map_or(*done, |first_round| first_round.matched);
+                if !addresses[announced..].iter().any(|one| released.contains(&address_key(one))) {
+                    return true;
+                }
+                let stays = |one: &&InterfaceAddress| !released.contains(&address_key(one));
+                let before = addresses[announced..*done].iter().filter(stays).count();
+                *addresses = addresses[announced..].iter().filter(stays).cloned().collect();
+                *done = before;
+                if let Some(round) = first_round {
+                    let unsent = round.announcements[round.sent..].iter().copied();
+                    let announcements =
+                        unsent.filter(|one| !released.contains(&(one.interface, one.address))).collect();
+                    *round = FirstRound { announcements, sent: 0, matched: 0 };
+                }
+                !addresses.is_empty()
+            }
+            (Self::Addresses(released), Work::Announce { addresses, done, .. }) => {
+                let stays = |one: &&Announcement| !released.contains(&(one.interface, one.address));
+                if !addresses.iter().all(|one| stays(&one)) {
+                    *done = addresses[..*done].iter().filter(stays).count();
+                    *addresses = addresses.iter().filter(stays).copied().collect();
+                }
+                !addresses.is_empty()
+            }
+            (Self::Routing(released), Work::AddRouting(routing, done)) => {
+                let mut released = released.iter().peekable();
+                let stays: Vec<bool> =
+                    routing.iter().map(|one| released.next_if_eq(&one).is_none()).collect();
+                if stays.contains(&false) {
+                    let left = routing.iter().zip(&stays).filter(|(_, stays)| **stays);
+                    *routing = left.map(|(one, _)| one.clone()).collect();
+                    *done = stays[..*done].iter().filter(|stays| **stays).count();
+                }
+                !routing.is_empty()
+            }
+            _ => true,
+        }
+    }
+}
+
+/// The identity of an address in the backlog: its interface and its IP address.
+pub(super) fn address_key(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
+    (placed.interface, placed.address.prefix.address())
 }

@@ -5,7 +5,6 @@
 mod auto_priority;
 mod backlog;
 mod burst;
-mod cancel;
 mod driver;
 mod etcd_clients;
 mod executor;
@@ -24,4 +23,4 @@ mod tokens;
 mod watches;
 mod worker;
 
-pub(in crate::daemon) use worker::run;
+pub(crate) use worker::run;

@@ -1,14 +1,7 @@
 //! Messages that wait for the supervisor, which may be busy. Messages of one kind are merged, so the queue is
 //! bounded.
 
-use std::collections::{HashMap, VecDeque};
-
-use vrrpd_control::{InstanceTransition, StatusBatch};
-use vrrpd_model::config::{InstanceKey, Test};
-use vrrpd_model::units::IfName;
-use vrrpd_proto::engine::{AdminOverride, InstanceId, OperatorReply, Unmanaged};
-use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState};
-use vrrpd_sys::kernel::ChangedSetting;
+use std::mem::discriminant;
 
 use crate::daemon::ipc::vrrp::{FromVrrp, MAX_SEEN_INTERFACES};
 
@@ -20,112 +13,74 @@ const MAX_CHANGES: usize = 16_384;
 
 /// The messages that have not been sent to the supervisor yet.
 #[derive(Debug, Default)]
-pub(super) struct Outbox {
-    ready: bool,
-    reloaded: bool,
-    not_reloaded: Option<String>,
-    reload_wanted: bool,
-    settings: Option<Vec<ChangedSetting>>,
-    memories: HashMap<InstanceKey, ReplayState>,
-    notices: VecDeque<(InstanceId, Notice)>,
-    proven: Vec<Test>,
-    changes: VecDeque<InstanceTransition>,
-    rejections: VecDeque<Rejection>,
-    duties: Option<Vec<(InstanceKey, AdminOverride)>>,
-    unmanaged: Option<Unmanaged>,
-    steered: Vec<(u32, OperatorReply)>,
-    instances: VecDeque<StatusBatch>,
-    interfaces: VecDeque<IfName>,
-}
+pub(super) struct Outbox(Vec<FromVrrp>);
 
 impl Outbox {
-    /// Queues a message, merging it with a queued message of the same kind or replacing that.
-    pub(super) fn put(&mut self, report: FromVrrp) {
-        match report {
-            // A startup failure is sent directly, before the outbox exists.
-            FromVrrp::StartFailed(_) => {}
-            FromVrrp::Ready => self.ready = true,
-            FromVrrp::Reloaded => self.reloaded = true,
-            FromVrrp::ReloadFailed(reason) => self.not_reloaded = Some(reason),
-            FromVrrp::ReloadRequested => self.reload_wanted = true,
-            FromVrrp::Settings(settings) => self.settings = Some(settings),
-            FromVrrp::ReplayStates(memories) => self.memories.extend(memories),
-            FromVrrp::Proven(proven) => self.proven.extend(proven),
-            FromVrrp::Duties(duties) => self.duties = Some(duties),
-            FromVrrp::Unmanaged(services) => self.unmanaged = Some(services),
-            FromVrrp::CommandResults(steered) => self.steered.extend(steered),
-            FromVrrp::Instances(slice) => {
-                self.instances.retain(|queued| queued.first != slice.first);
-                self.instances.push_back(slice);
-            }
-            FromVrrp::Interfaces(names) => {
-                self.interfaces.extend(names);
-                let excess = self.interfaces.len().saturating_sub(MAX_SEEN_INTERFACES);
-                self.interfaces.drain(..excess);
-            }
-            FromVrrp::Changes(changes) => {
-                self.changes.extend(changes);
-                let excess = self.changes.len().saturating_sub(MAX_CHANGES);
-                self.changes.drain(..excess);
-            }
-            FromVrrp::Rejections(rejections) => {
-                self.rejections.extend(rejections);
-                let excess = self.rejections.len().saturating_sub(MAX_NOTICES);
-                self.rejections.drain(..excess);
-            }
-            FromVrrp::Notices(notices) => {
-                self.notices.extend(notices);
-                let excess = self.notices.len().saturating_sub(MAX_NOTICES);
-                self.notices.drain(..excess);
-            }
+    /// Queues a message for the supervisor, merging it with a queued message of the same kind or replacing that.
+    pub(super) fn put(&mut self, mut message: FromVrrp) {
+        let is_same_kind = |queued: &FromVrrp| match (queued, &message) {
+            (FromVrrp::Instances(old), FromVrrp::Instances(new)) => old.first == new.first,
+            _ => discriminant(queued) == discriminant(&message),
+        };
+        if let Some(index) = self.0.iter().position(is_same_kind) {
+            let mut queued = self.0.remove(index);
+            merge(&mut queued, message);
+            message = queued;
         }
+        match &mut message {
+            FromVrrp::Interfaces(names) => keep_newest(names, MAX_SEEN_INTERFACES),
+            FromVrrp::Changes(changes) => keep_newest(changes, MAX_CHANGES),
+            FromVrrp::Rejections(rejections) => keep_newest(rejections, MAX_NOTICES),
+            FromVrrp::Notices(notices) => keep_newest(notices, MAX_NOTICES),
+            _ => {}
+        }
+        self.0.push(message);
     }
 
-    /// Takes the next message. State that a replacement process needs is sent before messages that trigger
-    /// new commands.
+    /// Takes the next message to send to the supervisor.
     pub(super) fn take(&mut self) -> Option<FromVrrp> {
-        if let Some(settings) = self.settings.take() {
-            return Some(FromVrrp::Settings(settings));
-        }
-        if !self.memories.is_empty() {
-            return Some(FromVrrp::ReplayStates(self.memories.drain().collect()));
-        }
-        if !self.proven.is_empty() {
-            return Some(FromVrrp::Proven(std::mem::take(&mut self.proven)));
-        }
-        if !self.notices.is_empty() {
-            return Some(FromVrrp::Notices(std::mem::take(&mut self.notices).into()));
-        }
-        if !self.changes.is_empty() {
-            return Some(FromVrrp::Changes(std::mem::take(&mut self.changes).into()));
-        }
-        if !self.rejections.is_empty() {
-            return Some(FromVrrp::Rejections(std::mem::take(&mut self.rejections).into()));
-        }
-        if !self.interfaces.is_empty() {
-            return Some(FromVrrp::Interfaces(std::mem::take(&mut self.interfaces).into()));
-        }
-        if let Some(duties) = self.duties.take() {
-            return Some(FromVrrp::Duties(duties));
-        }
-        if let Some(services) = self.unmanaged.take() {
-            return Some(FromVrrp::Unmanaged(services));
-        }
-        if !self.steered.is_empty() {
-            return Some(FromVrrp::CommandResults(std::mem::take(&mut self.steered)));
-        }
-        if let Some(slice) = self.instances.pop_front() {
-            return Some(FromVrrp::Instances(slice));
-        }
-        if let Some(reason) = self.not_reloaded.take() {
-            return Some(FromVrrp::ReloadFailed(reason));
-        }
-        let pending = [
-            (&mut self.ready, FromVrrp::Ready),
-            (&mut self.reloaded, FromVrrp::Reloaded),
-            (&mut self.reload_wanted, FromVrrp::ReloadRequested),
-        ];
-        pending.into_iter().find_map(|(queued, report)| std::mem::take(queued).then_some(report))
+        let index = (0..self.0.len()).min_by_key(|index| rank(&self.0[*index]))?;
+        Some(self.0.remove(index))
+    }
+}
+
+/// Combines two messages of the same kind: lists of events are appended, and a newer state replaces the queued one.
+fn merge(queued: &mut FromVrrp, message: FromVrrp) {
+    match (queued, message) {
+        (FromVrrp::ReplayStates(old), FromVrrp::ReplayStates(new)) => old.extend(new),
+        (FromVrrp::Proven(old), FromVrrp::Proven(new)) => old.extend(new),
+        (FromVrrp::Notices(old), FromVrrp::Notices(new)) => old.extend(new),
+        (FromVrrp::Changes(old), FromVrrp::Changes(new)) => old.extend(new),
+        (FromVrrp::Rejections(old), FromVrrp::Rejections(new)) => old.extend(new),
+        (FromVrrp::Interfaces(old), FromVrrp::Interfaces(new)) => old.extend(new),
+        (FromVrrp::CommandResults(old), FromVrrp::CommandResults(new)) => old.extend(new),
+        (queued, message) => *queued = message,
+    }
+}
+
+fn keep_newest<T>(items: &mut Vec<T>, max: usize) {
+    items.drain(..items.len().saturating_sub(max));
+}
+
+/// Returns the position of a message in the sending order. State that a replacement VRRP process needs is sent
+/// before messages that trigger new commands.
+fn rank(message: &FromVrrp) -> u8 {
+    match message {
+        FromVrrp::Settings(_) => 0,
+        FromVrrp::ReplayStates(_) => 1,
+        FromVrrp::Proven(_) => 2,
+        FromVrrp::Notices(_) => 3,
+        FromVrrp::Changes(_) => 4,
+        FromVrrp::Rejections(_) => 5,
+        FromVrrp::Interfaces(_) => 6,
+        FromVrrp::Duties(_) => 7,
+        FromVrrp::Unmanaged(_) => 8,
+        FromVrrp::CommandResults(_) => 9,
+        FromVrrp::Instances(_) => 10,
+        FromVrrp::ReloadFailed(_) | FromVrrp::StartFailed(_) => 11,
+        FromVrrp::Ready => 12,
+        FromVrrp::Reloaded => 13,
+        FromVrrp::ReloadRequested => 14,
     }
 }
 
@@ -133,6 +88,7 @@ impl Outbox {
 mod tests {
     use vrrpd_model::config::VrrpInstance;
     use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+    use vrrpd_proto::vrrp::ReplayState;
 
     use super::*;
 
@@ -143,7 +99,7 @@ mod tests {
         let mut outbox = Outbox::default();
         outbox.put(FromVrrp::Ready);
         for _ in 0..100_000 {
-            outbox.put(FromVrrp::ReplayStates(vec![(key.clone(), ReplayState::default())]));
+            outbox.put(FromVrrp::ReplayStates([(key.clone(), ReplayState::default())].into()));
             outbox.put(FromVrrp::ReloadRequested);
         }
         outbox.put(FromVrrp::Reloaded);

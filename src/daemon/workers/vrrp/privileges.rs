@@ -12,7 +12,7 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// Drops all capabilities that `config` does not need. Must run before any thread starts, because
 /// capabilities are per thread.
-pub(in crate::daemon) fn drop_unneeded<S>(config: &WorkerConfig<S>) {
+pub(crate) fn drop_unneeded<S>(config: &WorkerConfig<S>) {
     let runs_anything =
         config.permissions.run_anything() || !config.model.without_servers().takeovers.is_empty();
     if runs_anything && get_no_new_privs().unwrap_or(true) {

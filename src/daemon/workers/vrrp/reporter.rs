@@ -1,5 +1,7 @@
 //! Collects what the supervisor must know about the VRRP process, and sends it without ever blocking.
 
+use std::collections::HashMap;
+
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
 use vrrpd_control::{AdvertDelays, CheckStatus, GlobalStatus, Identity, InstanceTransition, StatusBatch};
@@ -52,26 +54,18 @@ impl Reporter {
             vrrp::Action::Reject(rejection) if engine.model().global.snmp.traps => {
                 self.rejections.push(rejection.clone());
             }
-            vrrp::Action::Notify(Notice {
-                name,
-                kind: NoticeKind::Entered(state),
-                subject: Subject::Instance(_),
-                reason,
-                ..
-            }) => {
-                let (name, at) = (name.clone(), kernel::now());
-                self.changes.push((
-                    *id,
-                    InstanceTransition { name, identity: None, at, state: *state, reason: *reason },
-                ));
+            vrrp::Action::Notify(notice @ Notice { subject: Subject::Instance(_), .. }) => {
+                let NoticeKind::Entered(state) = notice.kind else { return };
+                let (name, at, reason) = (notice.name.clone(), kernel::now(), notice.reason);
+                self.changes.push((*id, InstanceTransition { name, identity: None, at, state, reason }));
                 self.replay_changed.insert(*id);
             }
             _ => {}
         }
     }
 
-    pub(super) fn queue(&mut self, report: FromVrrp) {
-        self.outbox.put(report);
+    pub(super) fn queue(&mut self, message: FromVrrp) {
+        self.outbox.put(message);
     }
 
     /// Queues the confirmation of a reload, with the replay protection state of all instances.
@@ -87,15 +81,15 @@ impl Reporter {
         if !proven.is_empty() {
             self.queue(FromVrrp::Proven(proven));
         }
-        if let Some(duties) = engine.take_admin_states() {
-            self.queue(FromVrrp::Duties(duties));
+        if let Some(admin_states) = engine.take_admin_states() {
+            self.queue(FromVrrp::Duties(admin_states));
         }
         if let Some(services) = engine.take_unmanaged() {
             self.queue(FromVrrp::Unmanaged(services));
         }
-        let answers = engine.take_replies();
-        if !answers.is_empty() {
-            self.queue(FromVrrp::CommandResults(answers));
+        let replies = engine.take_replies();
+        if !replies.is_empty() {
+            self.queue(FromVrrp::CommandResults(replies));
         }
         if !self.changes.is_empty() {
             // Identified only now: a reload starts new instances before their identities are set.
@@ -118,7 +112,7 @@ impl Reporter {
             let state = self.replay_changed.contains(&id).then(|| instance.replay_state())?;
             (state != ReplayState::default()).then(|| (instance.settings().key(), state))
         };
-        let states: Vec<_> = engine.ids().zip(engine.instances()).filter_map(changed).collect();
+        let states: HashMap<_, _> = engine.ids().zip(engine.instances()).filter_map(changed).collect();
         self.replay_changed.clear();
         if !states.is_empty() {
             self.queue(FromVrrp::ReplayStates(states));
@@ -131,11 +125,11 @@ impl Reporter {
         first: usize,
         engine: &Engine,
         delays: AdvertDelays,
-        has_hooks: impl Fn(InstanceId) -> bool,
+        has_scripts: impl Fn(InstanceId) -> bool,
     ) {
         let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
         for (id, (_, status, _)) in engine.ids().skip(first).zip(&mut instances) {
-            status.has_hooks = has_hooks(id);
+            status.has_hooks = has_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
         let overall = is_last.then(|| GlobalStatus {
@@ -152,10 +146,10 @@ impl Reporter {
     /// Sends queued messages until the socket is full.
     pub(super) fn send(&mut self) {
         while !self.sender.is_waiting()
-            && let Some(report) = self.outbox.take()
+            && let Some(message) = self.outbox.take()
         {
             // If the supervisor has exited, the receiving half of the channel reports that.
-            if let Err(error) = self.sender.send(&report) {
+            if let Err(error) = self.sender.send(&message) {
                 debug!("the supervisor does not hear us: {error}");
             }
         }
@@ -176,10 +170,9 @@ impl Reporter {
 }
 
 fn check_status(check: &ScriptMonitor) -> CheckStatus {
-    let passes = check.has_result().then(|| check.state() == ScriptState::Up);
     CheckStatus {
         name: check.settings().name.clone(),
-        passes,
+        passes: check.has_result().then(|| check.state() == ScriptState::Up),
         counts: check.state() != ScriptState::Unproven,
         kills: check.kills(),
     }

@@ -6,10 +6,8 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::vrrp::Subject;
 
-use super::cancel::address_key;
-use super::job::{Job, Work};
+use super::job::{Job, Work, address_key};
 
 /// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
 #[derive(Debug, Default)]
@@ -34,7 +32,7 @@ impl RoundRobin {
 
     /// Ends the turn of the instance whose job is first in `waiting`. A global job keeps its position.
     pub(super) fn end_turn(&mut self, waiting: &mut VecDeque<Job>) {
-        if let Some(id) = waiting.front().and_then(|order| order.owner) {
+        if let Some(id) = waiting.front().and_then(|job| job.owner) {
             self.served.insert(id);
             self.defer(waiting);
         }
@@ -42,7 +40,7 @@ impl RoundRobin {
 
     /// Defers the first job in `waiting` or starts a new round, if that job may not run now. Returns whether
     /// it did either.
-    pub(super) fn give_way(&mut self, waiting: &mut VecDeque<Job>) -> bool {
+    pub(super) fn skip_blocked(&mut self, waiting: &mut VecDeque<Job>) -> bool {
         match waiting.front() {
             _ if self.served.is_empty() => return false,
             Some(first) if self.has_had_turn(first) => self.defer(waiting),
@@ -55,37 +53,38 @@ impl RoundRobin {
     /// Starts a new round: moves the deferred jobs back to the front of `waiting`.
     pub(super) fn start_round(&mut self, waiting: &mut VecDeque<Job>) {
         self.served.clear();
-        self.deferred.drain(..).rev().for_each(|order| waiting.push_front(order));
+        for job in self.deferred.drain(..).rev() {
+            waiting.push_front(job);
+        }
     }
 
     fn defer(&mut self, waiting: &mut VecDeque<Job>) {
-        let Some(order) = waiting.pop_front() else { return };
-        if let Work::Remove(addresses, _) = &order.work
-            && self.removal_jobs.insert(order.sequence)
+        let Some(job) = waiting.pop_front() else { return };
+        if let Work::Remove(addresses, _) = &job.work
+            && self.removal_jobs.insert(job.sequence)
         {
             self.removed_addresses.extend(addresses.iter().map(address_key));
         }
-        self.deferred.push(order);
+        self.deferred.push(job);
     }
 
     /// Whether the job's instance has had its turn. A sync group's notification is always deferred, because
     /// it must follow those of its members.
-    fn has_had_turn(&self, order: &Job) -> bool {
-        let is_of_a_group = matches!(&order.work, Work::Notify(notice) if notice.subject == Subject::Group);
-        order.owner.is_some_and(|id| self.served.contains(&id) || is_of_a_group)
+    fn has_had_turn(&self, job: &Job) -> bool {
+        job.owner.is_some_and(|id| self.served.contains(&id) || job.work.is_group_notice())
     }
 
     /// Whether a job must follow all deferred jobs. A global job must, and so must the addition of something
     /// whose removal is deferred: a reload may move it from one instance to another.
-    fn depends_on_deferred(&self, order: &Job) -> bool {
-        match (order.owner, &order.work) {
+    fn depends_on_deferred(&self, job: &Job) -> bool {
+        match (job.owner, &job.work) {
             (None, _) => true,
             (Some(_), Work::Add(addresses, ..)) => {
                 !self.removed_addresses.is_empty()
                     && addresses.iter().any(|one| self.removed_addresses.contains(&address_key(one)))
             }
             (Some(_), Work::AddRouting(..)) => {
-                self.deferred.iter().any(|order| matches!(order.work, Work::RemoveRouting(..)))
+                self.deferred.iter().any(|job| matches!(job.work, Work::RemoveRouting(..)))
             }
             (Some(_), _) => false,
         }

@@ -6,7 +6,7 @@ use tracing::warn;
 use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
 use vrrpd_proto::takeover::services::CallId;
-use vrrpd_proto::vrrp::{self, Notice, NoticeKind, State, Subject};
+use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use vrrpd_sys::kernel;
 use vrrpd_sys::script::Agents;
 
@@ -45,10 +45,8 @@ impl SavedState {
     /// The saved BFD session states. They apply until the BFD process sends current ones, so that a restart moves no VIP.
     pub(super) fn resume_sessions(&self) -> Vec<Event<'static>> {
         let sent = kernel::now();
-        self.states
-            .sessions()
-            .map(|(name, up)| Event::Bfd(SessionUpdate { name: name.to_owned(), up, sent }))
-            .collect()
+        let event = |(name, up): (&str, _)| Event::Bfd(SessionUpdate { name: name.to_owned(), up, sent });
+        self.states.sessions().map(event).collect()
     }
 
     /// Returns the saved state of the `vrrp_takeover` blocks. The agents that the previous process left
@@ -87,9 +85,9 @@ impl SavedState {
     }
 
     /// Saves the states of all instances. A reload starts new instances before the state file has records for them.
-    pub(super) fn save_instances(&self, engine: &Engine, hooks_wait: impl Fn(InstanceId) -> bool) {
+    pub(super) fn save_instances(&self, engine: &Engine, notify_pending: impl Fn(InstanceId) -> bool) {
         for (id, instance) in engine.ids().zip(engine.instances()) {
-            self.states.record_state(id, instance.reported_state(), hooks_wait(id));
+            self.states.record_state(id, instance.reported_state(), notify_pending(id));
             if let Some(at) = instance.last_advert() {
                 self.states.record_advert(id, at);
             }
@@ -98,14 +96,11 @@ impl SavedState {
 
     /// Saves the state change that `action` notifies, if there is one.
     pub(super) fn record(&self, action: &Action) {
-        if let Action::Vrrp(id, vrrp::Action::Notify(Notice { kind, subject: Subject::Instance(_), .. })) =
-            action
-        {
-            match kind {
-                NoticeKind::Entered(state) => self.states.record_state(*id, *state, true),
-                NoticeKind::Stopped => self.states.record_state(*id, State::Init, false),
-                _ => {}
-            }
+        let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
+        match (&notice.subject, &notice.kind) {
+            (Subject::Instance(_), NoticeKind::Entered(state)) => self.states.record_state(*id, *state, true),
+            (Subject::Instance(_), NoticeKind::Stopped) => self.states.record_state(*id, State::Init, false),
+            _ => {}
         }
     }
 

@@ -43,17 +43,15 @@ pub(super) struct TakeoverFile {
 impl TakeoverFile {
     /// Reads the file if the previous VRRP process has kept it up to date, and removes it otherwise.
     pub(super) fn open(path: Option<RunFile>, is_current: bool) -> Self {
-        let content = match &path {
-            Some(path) if is_current => read(path).unwrap_or_else(|error| {
-                warn!("Ignoring {path}, so the failure counts of services start at 0: {error}");
-                Content::default()
-            }),
-            Some(path) => {
-                path.remove();
-                Content::default()
-            }
-            None => Content::default(),
-        };
+        let mut content = Content::default();
+        match &path {
+            Some(path) if is_current => match read(path) {
+                Ok(saved) => content = saved,
+                Err(error) => warn!("Ignoring {path}, so the failure counts of services start at 0: {error}"),
+            },
+            Some(path) => path.remove(),
+            None => {}
+        }
         Self { path, content: Content { format: FORMAT, ..content }, is_written: true, has_warned: false }
     }
 

@@ -27,18 +27,11 @@ impl Watches {
     /// Starts watching what `model` tracks. Also returns the initial values, which the engine needs before it
     /// starts.
     pub(super) fn start(model: &Model) -> (Self, Vec<Event<'static>>) {
-        Self::with_files(model, FileWatch::start(&model.track_files))
-    }
-
-    fn with_files(
-        model: &Model,
-        (files, numbers): (FileWatch, Vec<FileUpdate>),
-    ) -> (Self, Vec<Event<'static>>) {
+        let (files, values) = FileWatch::start(&model.track_files);
         let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
-        let events = numbers.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
-        let linkbeats = Linkbeats::new(&model.linkbeats);
-        let (next_beat, answers) = (kernel::now() + POLL_INTERVAL, VecDeque::new());
-        (Self { files, processes, linkbeats, next_poll: next_beat, polled: answers }, events.collect())
+        let events = values.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
+        let (linkbeats, next_poll) = (Linkbeats::new(&model.linkbeats), kernel::now() + POLL_INTERVAL);
+        (Self { files, processes, linkbeats, next_poll, polled: VecDeque::new() }, events.collect())
     }
 
     /// Switches to a new configuration whose tracked files have already been read. Returns the initial values
@@ -46,33 +39,32 @@ impl Watches {
     pub(super) fn restart(
         &mut self,
         model: &Model,
-        files: (FileWatch, Vec<FileUpdate>),
+        (files, mut values): (FileWatch, Vec<FileUpdate>),
     ) -> Vec<Event<'static>> {
         // Files that are already watched have reported values that are newer than those read during the
         // reload.
-        let (watch, mut numbers) = files;
-        numbers.retain(|fact| !self.files.follows(&fact.path));
-        let (begun, mut events) = Self::with_files(model, (watch, numbers));
-        self.files = begun.files;
-        self.processes = begun.processes;
-        events.extend(self.linkbeats.set(&model.linkbeats).into_iter().map(of_link));
-        events
+        values.retain(|update| !self.files.follows(&update.path));
+        let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
+        self.files = files;
+        self.processes = processes;
+        let events = values.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
+        events.chain(self.linkbeats.set(&model.linkbeats).into_iter().map(of_link)).collect()
     }
 
     /// Converts a link or address event for the engine, applying the polled state of `linkbeat` interfaces.
-    pub(super) fn link_event(&mut self, fact: LinkChange) -> Event<'static> {
-        of_link(self.linkbeats.apply(fact))
+    pub(super) fn link_event(&mut self, change: LinkChange) -> Event<'static> {
+        of_link(self.linkbeats.apply(change))
     }
 
     /// Waits for the next change of a tracked file, process or polled link. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<'static> {
         loop {
-            if let Some(fact) = self.polled.pop_front() {
-                return of_link(fact);
+            if let Some(change) = self.polled.pop_front() {
+                return of_link(change);
             }
             tokio::select! {
-                fact = self.files.next() => return of_file(fact),
-                fact = self.processes.next() => return of_processes(fact),
+                change = self.files.next() => return of_file(change),
+                change = self.processes.next() => return of_processes(change),
                 () = kernel::sleep_until(self.next_poll), if !self.linkbeats.is_empty() => {
                     self.next_poll = kernel::now() + POLL_INTERVAL;
                     self.polled.extend(self.linkbeats.poll());
@@ -90,8 +82,8 @@ fn of_processes(ProcessCount { block: of, count }: ProcessCount) -> Event<'stati
     Event::Processes { of, count }
 }
 
-fn of_link(fact: LinkChange) -> Event<'static> {
-    match fact {
+fn of_link(change: LinkChange) -> Event<'static> {
+    match change {
         LinkChange::Link(link) => Event::Link(link),
         LinkChange::LinkGone(index) => Event::LinkGone(index),
         LinkChange::Address(address) => Event::Address(address),

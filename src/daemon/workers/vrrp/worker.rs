@@ -51,7 +51,7 @@ const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
-pub(in crate::daemon) fn run(name: ProgramName, log: &LogSettings) -> Exit {
+pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("worker", name, log, |log| work(log.map(LogHandle::defer)))
 }
 
@@ -59,15 +59,16 @@ async fn work(log: Option<DeferredLog>) -> io::Result<()> {
     let mut descriptors = os::receive_descriptors(io::stdin())?;
     // A third descriptor is passed only during an upgrade.
     let rollback = if descriptors.len() > 2 { descriptors.pop().map(Rollback::new) } else { None };
-    let [sessions, alarm]: [OwnedFd; 2] = descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
-    let (sessions, alarm) = (Listener::new(sessions)?, HangTimer::new(alarm));
+    let [sessions, hang_timer]: [OwnedFd; 2] =
+        descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
+    let (sessions, hang_timer) = (Listener::new(sessions)?, HangTimer::new(hang_timer));
     let socket = role::supervisor()?;
     let mut error_socket = socket.try_clone()?;
     let (mut receiver, sender) = channel::open::<ToVrrp, FromVrrp>(socket)?;
     let Some(ToVrrp::Run(start)) = receiver.next().await.context("hear the supervisor")? else {
         return Err(supervisor_exited());
     };
-    let mut worker = Worker::start(start, sender, log, sessions, alarm).await.inspect_err(|error| {
+    let mut worker = Worker::start(start, sender, log, sessions, hang_timer).await.inspect_err(|error| {
         // Nothing else has been sent yet. The write fails only if the supervisor has exited.
         drop(channel::write(&mut error_socket, &FromVrrp::StartFailed(error.to_string())));
     })?;
@@ -126,30 +127,30 @@ impl Worker {
         sender: Sender<FromVrrp>,
         log: Option<DeferredLog>,
         sessions: Listener,
-        alarm: HangTimer,
+        hang_timer: HangTimer,
     ) -> io::Result<Self> {
-        let Start { config, past, settings, proven, duties, unmanaged, balanced, takeover_file, is_stopping } =
-            start;
-        let (mut config, fingerprints) = config.unpack_after(&Default::default());
-        config.model.without_servers_mut().trust(&proven);
+        let (mut config, fingerprints) = start.config.unpack_after(&Default::default());
+        // The serialized configuration must be freed before the heap is trimmed.
+        drop(start.config);
+        config.model.without_servers_mut().trust(&start.proven);
         os::apply_scheduling("vrrp", &config.model.global().process.of_worker());
         privileges::drop_unneeded(&config);
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
-        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos } = config;
         let model = model.into_without_servers();
         let own_removals = OwnRemovals::default();
-        let (monitor, facts) =
+        let (monitor, links) =
             LinkMonitor::start(own_removals.clone()).await.context("read the links of this host")?;
         monitor.set_receive_buffer(&model.global.netlink);
         let states = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
-        let saved = SavedState::new(states.with_hang_timer(alarm), takeover_file);
+        let saved = SavedState::new(states.with_hang_timer(hang_timer), start.takeover_file);
         let mut addresses = Addresses::new(own_removals).context("ask the kernel for addresses")?;
         addresses.check_permission().context("change addresses, which takes CAP_NET_ADMIN")?;
         let sockets = VrrpSockets::new().context("open a socket for adverts, which takes CAP_NET_RAW")?;
-        let executor = Executor::new(addresses, settings, &model, permissions, &fifos)?;
+        let executor = Executor::new(addresses, start.settings, &model, permissions, &fifos)?;
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
-        engine.set_virtual_services(pools);
+        engine.set_virtual_services(virtual_servers);
         let mut worker = Self {
             driver: Driver::new(engine, sockets, log)?,
             executor,
@@ -171,13 +172,13 @@ impl Worker {
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
         worker.saved.arrange(engine);
         worker.handle_all(worker.saved.resume_sessions());
-        for fact in facts {
-            worker.handle_link_event(fact);
+        for change in links {
+            worker.handle_link_event(change);
         }
         let interfaces = worker.driver.engine().model().own_interfaces();
         let rules = worker.executor.firewall().guard_all(&interfaces);
         // A previous process's firewall table must stay until the rules for the resumed VIPs are queued as well.
-        if past.is_empty() {
+        if start.past.is_empty() {
             let installed = worker.executor.firewall().wait_for(rules);
             let installed = tokio::time::timeout(reload::FIREWALL_TIMEOUT, installed).await;
             installed.unwrap_or(Ok(())).context("set up the firewall")?;
@@ -185,16 +186,14 @@ impl Worker {
         worker.create_interfaces(&interfaces);
         worker.handle_all(tracked);
         worker.check_clocks();
-        worker.handle_all([
-            Event::AdminStates(duties),
-            Event::Unmanaged(unmanaged),
-            Event::Balanced(balanced),
-        ]);
+        worker.handle(Event::AdminStates(start.duties));
+        worker.handle(Event::Unmanaged(start.unmanaged));
+        worker.handle(Event::Balanced(start.balanced));
         worker.resume_takeovers();
-        if is_stopping {
+        if start.is_stopping {
             worker.handle(Event::ShuttingDown);
         }
-        worker.handle(Event::Start(&past));
+        worker.handle(Event::Start(&start.past));
         worker.enable_flood_filter();
         if !worker.driver.engine().model().global.process.without_vrrp {
             worker.executor.sweep_firewall();
@@ -247,7 +246,7 @@ impl Worker {
                 message = receiver.next(), if !self.is_orphaned => message.context("hear the supervisor").map(Wake::Message),
                 states = self.sessions.next() => Ok(Wake::Sessions(states)),
                 config = self.reloader.unpacked() => Ok(Wake::Unpacked(config.map(Box::new))),
-                fact = self.monitor.next() => fact.context("follow links and addresses").map(Wake::Link),
+                change = self.monitor.next() => change.context("follow links and addresses").map(Wake::Link),
                 outcome = self.executor.next() => Ok(match outcome? {
                     Outcome::Event(event) => Wake::Event(event),
                     Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
@@ -278,7 +277,7 @@ impl Worker {
         match wake {
             Wake::Turn => {}
             Wake::Event(event) => self.handle(event),
-            Wake::Link(fact) => self.handle_link_events(fact),
+            Wake::Link(change) => self.handle_link_events(change),
             Wake::Sessions(sessions) => {
                 for session in sessions {
                     self.saved.states().record_session(&session.name, session.up);
@@ -340,25 +339,25 @@ impl Worker {
         let until = kernel::now() + NETLINK_BUDGET;
         self.handle_link_event(first);
         while kernel::now() < until
-            && let Some(fact) = self.monitor.try_next()
+            && let Some(change) = self.monitor.try_next()
         {
-            self.handle_link_event(fact);
+            self.handle_link_event(change);
         }
     }
 
-    fn handle_link_event(&mut self, fact: LinkChange) {
+    fn handle_link_event(&mut self, change: LinkChange) {
         let engine = self.driver.engine();
-        if let LinkChange::Link(link) = &fact
+        if let LinkChange::Link(link) = &change
             && !engine.has_interface(&link.name)
         {
             self.reporter.queue(FromVrrp::Interfaces(vec![link.name.clone()]));
         }
-        self.executor.handle_link_event(&fact, engine.model());
-        let removed = match &fact {
+        self.executor.handle_link_event(&change, engine.model());
+        let removed = match &change {
             LinkChange::AddressGone(gone) | LinkChange::AddressSwept(gone) => Some(*gone),
             LinkChange::Link(_) | LinkChange::LinkGone(_) | LinkChange::Address(_) => None,
         };
-        let event = self.watches.link_event(fact);
+        let event = self.watches.link_event(change);
         self.handle(event);
         if let Some(gone) = removed
             && self.driver.engine().lacks_virtual_address(gone.interface, gone.address)
@@ -401,8 +400,9 @@ impl Worker {
     }
 
     fn check_clocks(&mut self) {
-        let events = self.driver.clock_events();
-        self.handle_all(events);
+        for event in self.driver.clock_events() {
+            self.handle(event);
+        }
     }
 
     fn handle_all<'a>(&mut self, events: impl IntoIterator<Item = Event<'a>>) {
@@ -436,25 +436,20 @@ impl Worker {
     }
 
     fn reload(&mut self, unpacked: Unpacked) {
-        let Unpacked {
-            config: WorkerConfig { model, virtual_servers: pools, permissions, fifos },
-            identities,
-            files,
-            ..
-        } = unpacked;
+        let WorkerConfig { model, virtual_servers, permissions, fifos } = unpacked.config;
         let model = model.into_without_servers();
         let running = self.driver.engine().model();
         release_units(&running.takeovers, &model.takeovers);
         self.executor.reload(running, &model, permissions, &fifos);
         self.monitor.set_receive_buffer(&model.global.netlink);
-        let tracked = self.watches.restart(&model, files);
+        let tracked = self.watches.restart(&model, unpacked.files);
         self.handle_all(tracked);
         self.create_interfaces(&model.own_interfaces());
         self.driver.sockets().set_local_vrids(None);
-        self.driver.engine_mut().set_virtual_services(pools);
+        self.driver.engine_mut().set_virtual_services(virtual_servers);
         self.handle(Event::Reload(Box::new(model)));
         let engine = self.driver.engine();
-        self.reporter.set_identities(engine, identities);
+        self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.hooks_wait(id));
     }
@@ -469,8 +464,8 @@ impl Worker {
     /// Creates the VMAC and ipvlan interfaces of a configuration before its instances start.
     fn create_interfaces(&mut self, interfaces: &[OwnInterface]) {
         self.handle(Event::Prepare(interfaces));
-        while let Some(fact) = self.monitor.try_next() {
-            self.handle_link_event(fact);
+        while let Some(change) = self.monitor.try_next() {
+            self.handle_link_event(change);
         }
     }
 

@@ -90,12 +90,8 @@ impl ReadResult {
         let unusable = model.instances.iter().filter(|instance| instance.authentication_unusable);
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
-        let config = LoadedConfig {
-            model: SplitModel::new(BaseModel::new(model)),
-            pools: PackedServers::new(),
-            permissions,
-            envelope,
-        };
+        let model = SplitModel::new(BaseModel::new(model));
+        let config = LoadedConfig { model, pools: PackedServers::new(), permissions, envelope };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
@@ -158,11 +154,8 @@ impl ReadResult {
 
     fn breaks_authentication(&self, running: &VrrpInstance) -> bool {
         let running_key = running.key();
-        !running.authentication_unusable
-            && self
-                .unusable_authentication
-                .iter()
-                .any(|(name, key)| *name == running.name || *key == running_key)
+        let is_same = |(name, key): &(String, InstanceKey)| *name == running.name || *key == running_key;
+        !running.authentication_unusable && self.unusable_authentication.iter().any(is_same)
     }
 
     /// Adds the virtual servers to the configuration, taking the unchanged ones from `running`.

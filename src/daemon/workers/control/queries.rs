@@ -1,0 +1,164 @@
+//! Status queries of the control process. Instance queries go to the VRRP process and virtual server queries to the
+//! checker process. They are independent, because the checker process may be busy or absent.
+//!
+//! The VRRP process responds in small batches so that no advert is delayed. All batches are requested at
+//! once, because a round trip takes a millisecond or more on a busy host and 4,000 instances need about 60
+//! batches.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use tokio::time::Instant;
+use vrrpd_control::{ControlService, StatusBatch, StatusQuery};
+use vrrpd_proto::balancer::{StatusCursor, StatusPage};
+
+use crate::daemon::ipc::control::FromControl;
+
+/// Time after which a status query counts as lost, because the VRRP or checker process has died.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The instance status queries that are in progress.
+#[derive(Debug, Default)]
+pub(super) struct InstanceQueries {
+    all: Option<FullQuery>,
+    named: Vec<StatusQuery>,
+}
+
+/// A query for the status of all instances.
+#[derive(Debug)]
+struct FullQuery {
+    started: Instant,
+    /// When the last response arrived. The timeout counts from here, because thousands of instances take a
+    /// while.
+    last_response: Instant,
+    /// The first instance index of each batch that has not arrived yet.
+    awaited: BTreeSet<usize>,
+}
+
+impl InstanceQueries {
+    /// Starts a query for all `count` instances unless one is in progress. Returns the requests to send.
+    pub(super) fn query_all(&mut self, count: usize) -> Vec<FromControl> {
+        if self.all.as_ref().is_some_and(|query| query.last_response.elapsed() <= QUERY_TIMEOUT) {
+            return Vec::new();
+        }
+        let awaited: BTreeSet<_> = (0..=count).step_by(StatusBatch::MAX_INSTANCES).collect();
+        let requests = awaited.iter().copied().map(FromControl::Instances).collect();
+        self.all = Some(FullQuery { started: Instant::now(), last_response: Instant::now(), awaited });
+        requests
+    }
+
+    /// Starts a status query for the instances that clients have named. Returns the requests to send.
+    pub(super) fn query(&mut self, named: Vec<StatusQuery>) -> Vec<FromControl> {
+        let indexes: BTreeSet<_> = named.iter().map(|one| batch_start(one.index)).collect();
+        self.named.retain(|one| !one.is_cancelled());
+        self.named.extend(named);
+        indexes.into_iter().map(FromControl::Instances).collect()
+    }
+
+    /// Records a response. Returns a follow-up request if one is needed.
+    pub(super) fn record(&mut self, mut batch: StatusBatch, service: &ControlService) -> Option<FromControl> {
+        service.update(|cache| cache.use_described_names(&mut batch));
+        for one in self.named.extract_if(.., |one| batch_start(one.index) == batch.first) {
+            one.complete(&batch);
+        }
+        let StatusBatch { first, instances, overall, .. } = batch;
+        let is_last = overall.is_some();
+        service.update(|cache| {
+            cache.set_statuses(instances);
+            if let Some(overall) = overall {
+                cache.set_global_status(overall);
+            }
+        });
+        let query = self.all.as_mut()?;
+        query.last_response = Instant::now();
+        if !query.awaited.remove(&first) || !query.awaited.is_empty() {
+            return None;
+        }
+        if is_last {
+            service.instances_polled(query.started);
+            self.all = None;
+            return None;
+        }
+        // The VRRP process has more instances than expected, because a reload is in progress.
+        let next = first + StatusBatch::MAX_INSTANCES;
+        query.awaited.insert(next);
+        Some(FromControl::Instances(next))
+    }
+}
+
+/// Returns the first index of the status batch that contains the instance at `index`.
+fn batch_start(index: usize) -> usize {
+    index / StatusBatch::MAX_INSTANCES * StatusBatch::MAX_INSTANCES
+}
+
+/// The virtual server status query that is in progress, if any.
+#[derive(Debug, Default)]
+pub(super) struct ServerQuery(Option<Step>);
+
+#[derive(Debug)]
+struct Step {
+    /// When the first part was requested.
+    started: Instant,
+    requested_at: Instant,
+    from: StatusCursor,
+}
+
+impl ServerQuery {
+    /// Starts a query unless one is in progress. Returns the request to send.
+    pub(super) fn begin(&mut self) -> Option<FromControl> {
+        if self.0.as_ref().is_some_and(|step| step.requested_at.elapsed() < QUERY_TIMEOUT) {
+            return None;
+        }
+        Some(self.request(Instant::now(), StatusCursor::default()))
+    }
+
+    fn request(&mut self, started: Instant, from: StatusCursor) -> FromControl {
+        self.0 = Some(Step { started, requested_at: Instant::now(), from });
+        FromControl::Servers(from)
+    }
+
+    /// Records a response. Returns the request for the next part, if there is one.
+    pub(super) fn record(&mut self, page: StatusPage, service: &ControlService) -> Option<FromControl> {
+        // Ignore responses to an earlier query.
+        let step = self.0.take_if(|step| step.from == page.requested)?;
+        let next = service.update(|cache| cache.virtual_servers.add_part(page));
+        if next.is_none() {
+            service.servers_polled(step.started);
+        }
+        next.map(|next| self.request(step.started, next))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_control::GlobalStatus;
+
+    use super::*;
+
+    fn indexes(requests: impl IntoIterator<Item = FromControl>) -> Vec<usize> {
+        let index = |request| if let FromControl::Instances(index) = request { Some(index) } else { None };
+        requests.into_iter().filter_map(index).collect()
+    }
+
+    #[test]
+    fn all_batches_are_requested_at_once_and_those_added_by_a_reload_afterwards() {
+        let (mut queries, service) = (InstanceQueries::default(), ControlService::default());
+        let record = |queries: &mut InstanceQueries, first, is_last: bool| {
+            let batch = StatusBatch {
+                first,
+                instances: Vec::new(),
+                identities: Vec::new(),
+                overall: is_last.then(GlobalStatus::default),
+            };
+            indexes(queries.record(batch, &service))
+        };
+        assert_eq!(indexes(queries.query_all(128)), [0, 64, 128]);
+        assert_eq!(indexes(queries.query_all(128)), [0_usize; 0], "a query is already in progress");
+        assert_eq!(record(&mut queries, 0, false), [0_usize; 0]);
+        assert_eq!(record(&mut queries, 64, false), [0_usize; 0]);
+        assert_eq!(record(&mut queries, 128, false), [192]);
+        assert_eq!(indexes(queries.query_all(128)), [0_usize; 0], "the query is still in progress");
+        assert_eq!(record(&mut queries, 192, true), [0_usize; 0]);
+        assert_eq!(indexes(queries.query_all(0)), [0]);
+    }
+}
