@@ -23,12 +23,11 @@ use super::process::run_files::RunFile;
 use super::process::{shm_owner, signals};
 use super::supervisor::recovery::Predecessor;
 use super::supervisor::reload::Reader;
-use super::supervisor::upgrade::{InheritedState, PreparedConfig};
+use super::supervisor::upgrade::InheritedState;
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
-use super::workers::config_reader::{CommandLine, LoadedConfig, ReadRequest, ReadResult};
+use super::workers::config_reader::{CommandLine, ReadRequest, ReadResult};
 use super::{dumps, init};
 use crate::cli::Options;
-use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::background::{self, Caller};
 use crate::exit::Exit;
 
@@ -130,20 +129,18 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
         let Some(read_again) = read_configuration(options)? else { return Ok(()) };
         read_result = read_again;
     }
-    let LoadedConfig { model, pools, permissions, envelope } = read_result.for_start()?;
-    let model = model.unpack();
+    let config = read_result.for_start()?;
     if options.dump_conf {
-        dumps::log_configuration(model.without_servers(), handle);
+        dumps::log_configuration(config.model.unpack().without_servers(), handle);
     }
     // An upgrade returns to this directory, so that relative paths name the same files.
     let directory = std::env::current_dir().ok();
     let caller = if options.dont_fork { Caller::default() } else { to_background()? }.with_log(handle);
     pid_files.write_daemon_pid();
     run_supervisor(options, || {
-        let mut fifos = FifoFiles::new(options.umask.or(model.global().process.umask));
-        let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
+        let fifos = FifoFiles::new(options.umask.or(config.model.global().process.umask));
         let (log, inherited) = (handle.cloned(), None);
-        Ok(Startup { logs, log, directory, config, envelope, fifos, pid_files, caller, inherited })
+        Ok(Startup { logs, log, directory, config, fifos, pid_files, caller, inherited })
     })
 }
 
@@ -190,15 +187,14 @@ fn resume_after_exec(
     for line in &prepared.warnings {
         warn!("{line}");
     }
-    let PreparedConfig { model, pools, permissions, envelope, .. } = prepared;
-    let logs = configure_logs(options, handle, &model.global().place);
-    os::prepare_supervisor(&model.global().process, options.umask);
+    let config = prepared.config;
+    let logs = configure_logs(options, handle, &config.model.global().place);
+    os::prepare_supervisor(&config.model.global().process, options.umask);
     run_supervisor(options, || {
-        let mut fifos = FifoFiles::new(options.umask.or(model.global().process.umask));
+        let mut fifos = FifoFiles::new(options.umask.or(config.model.global().process.umask));
         inherited.restore_fifos(&mut fifos)?;
-        let config = WorkerConfig::new(model, pools, permissions, &mut fifos);
         let (log, inherited, caller) = (handle.cloned(), Some(inherited), Caller::default());
-        Ok(Startup { logs, log, directory, config, envelope, fifos, pid_files, caller, inherited })
+        Ok(Startup { logs, log, directory, config, fifos, pid_files, caller, inherited })
     })
 }
 

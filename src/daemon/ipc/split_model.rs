@@ -4,8 +4,10 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 use vrrpd_config::BaseModel;
 use vrrpd_model::config::{GlobalDefs, Model, NotifyScripts, Test, VrrpInstance};
+use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::state_file::build_hash;
 use crate::daemon::process::packed::{PackedList, unpack};
@@ -26,10 +28,11 @@ impl SplitModel {
         Self { base: model, instances, has_own_interfaces }
     }
 
-    /// Deserializes the instances.
-    pub(crate) fn unpack(mut self) -> BaseModel {
-        self.base.without_servers_mut().instances = self.instances.unpack();
-        self.base
+    /// Returns the configuration with its VRRP instances deserialized.
+    pub(crate) fn unpack(&self) -> BaseModel {
+        let mut model = self.base.clone();
+        model.without_servers_mut().instances = self.instances.unpack();
+        model
     }
 
     pub(crate) fn global(&self) -> &GlobalDefs {
@@ -46,14 +49,19 @@ impl SplitModel {
         self.base.without_servers_mut().trust(proven);
     }
 
-    /// Whether an instance needs a VMAC or ipvlan interface, whose name must still be chosen.
-    pub(super) fn has_own_interfaces(&self) -> bool {
-        self.has_own_interfaces
-    }
-
-    /// Returns the model without instances, and the instances.
-    pub(super) fn into_parts(self) -> (BaseModel, Instances) {
-        (self.base, self.instances)
+    /// Chooses the names of the VMAC and ipvlan interfaces, and returns the configuration without its VRRP instances,
+    /// and the instances. The instances are deserialized only if one of them needs such an interface.
+    pub(super) fn choose_interface_names(self) -> (BaseModel, Instances) {
+        let Self { mut base, mut instances, has_own_interfaces } = self;
+        if has_own_interfaces {
+            let model = base.without_servers_mut();
+            model.instances = instances.unpack();
+            if let Err(error) = kernel::choose_names(model) {
+                warn!("names of VMACs are not checked against this host: {error}");
+            }
+            instances = Instances::take(model);
+        }
+        (base, instances)
     }
 }
 
@@ -64,7 +72,7 @@ pub(super) struct Instances(PackedList<VrrpInstance>);
 
 impl Instances {
     /// Moves the instances out of `model`.
-    pub(super) fn take(model: &mut Model) -> Self {
+    fn take(model: &mut Model) -> Self {
         Self(PackedList::of(std::mem::take(&mut model.instances)))
     }
 

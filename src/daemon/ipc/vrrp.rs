@@ -11,13 +11,11 @@ use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint};
 use vrrpd_control::{Description, InstanceTransition, StatusBatch};
 use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::config::{
-    Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance, VrrpTakeover,
-};
+use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged};
 use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState, ResumeState};
-use vrrpd_sys::kernel::{self, ChangedSetting};
+use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -90,37 +88,6 @@ impl<S> WorkerConfig<S> {
 }
 
 impl WorkerConfig {
-    /// Chooses the names of the VMAC interfaces in `model`, and creates its notify FIFOs.
-    pub(crate) fn new(
-        mut model: BaseModel,
-        pools: PackedServers,
-        permissions: ScriptPermissions,
-        fifos: &mut FifoFiles,
-    ) -> Self {
-        if let Err(error) = kernel::choose_names(model.without_servers_mut()) {
-            warn!("names of VMACs are not checked against this host: {error}");
-        }
-        let has_instances = !model.without_servers().instances.is_empty();
-        Self::with_names(model, has_instances, pools, permissions, fifos)
-    }
-
-    /// Creates the notify FIFOs of a model whose interface names are final. Its instances may have been split off.
-    fn with_names(
-        model: BaseModel,
-        has_instances: bool,
-        pools: PackedServers,
-        permissions: ScriptPermissions,
-        fifos: &mut FifoFiles,
-    ) -> Self {
-        permissions.log();
-        let Model { global, statics, bfd_instances, .. } = model.without_servers();
-        if !has_instances && *statics == Statics::default() && pools.is_empty() && bfd_instances.is_empty() {
-            warn!("there is nothing to do: no vrrp_instance is to run");
-        }
-        let fifos = fifos.prepare(&global.fifos, &permissions);
-        Self { model, virtual_servers: pools, permissions, fifos }
-    }
-
     /// Serializes the virtual servers of a complete `model`. They get no fingerprints.
     pub(crate) fn from_model(model: Model, permissions: ScriptPermissions, fifos: Vec<String>) -> Self {
         let virtual_servers = model.virtual_servers.iter().map(|one| PackedServer::new(one, None)).collect();
@@ -178,7 +145,7 @@ pub(crate) struct StoredConfig {
     pub(crate) longest_stop: Duration,
     /// The part of the configuration that the VRRP process needs.
     pub(crate) config: PackedConfig,
-    pools: PackedServers,
+    servers: PackedServers,
 }
 
 /// The serialized configuration of the VRRP worker.
@@ -225,45 +192,36 @@ impl PackedConfig {
 }
 
 impl StoredConfig {
-    pub(crate) fn new(mut config: WorkerConfig) -> Self {
-        let instances = Instances::take(config.model.without_servers_mut());
-        Self::with_instances(config, instances)
-    }
-
-    /// Prepares a reloaded configuration like [`WorkerConfig::new`]. The instances are decoded only to choose VMAC names.
-    pub(crate) fn for_reload(
+    /// Prepares a configuration to run: chooses the names of its VMAC interfaces and creates its notify FIFOs.
+    pub(crate) fn new(
         model: SplitModel,
-        pools: PackedServers,
+        servers: PackedServers,
         permissions: ScriptPermissions,
         fifos: &mut FifoFiles,
     ) -> Self {
-        if model.has_own_interfaces() {
-            return Self::new(WorkerConfig::new(model.unpack(), pools, permissions, fifos));
+        let (model, instances) = model.choose_interface_names();
+        permissions.log();
+        let Model { global, statics, bfd_instances, takeovers, .. } = model.without_servers();
+        let has_vrrp = !instances.is_empty() || *statics != Statics::default();
+        if !has_vrrp && servers.is_empty() && bfd_instances.is_empty() {
+            warn!("there is nothing to do: no vrrp_instance is to run");
         }
-        let (base, instances) = model.into_parts();
-        let config = WorkerConfig::with_names(base, !instances.is_empty(), pools, permissions, fifos);
-        Self::with_instances(config, instances)
+        let (fifos, global) = (fifos.prepare(&global.fifos, &permissions), global.clone());
+        let longest_stop = takeovers.iter().map(|one| one.longest_stop() + one.longest_farewell()).sum();
+        let virtual_servers = servers.iter().map(|server| server.service.clone()).collect();
+        let rest = Packed::of(&WorkerConfig { model, virtual_servers, permissions, fifos });
+        Self { global, longest_stop, config: PackedConfig { rest, instances }, servers }
     }
 
-    fn with_instances(config: WorkerConfig, instances: Instances) -> Self {
-        let services: Vec<Service> = config.services().cloned().collect();
-        let WorkerConfig { model, virtual_servers: pools, permissions, fifos } = config;
-        let config = WorkerConfig { model, virtual_servers: services, permissions, fifos };
-        let longest = |one: &VrrpTakeover| one.longest_stop() + one.longest_farewell();
-        let longest_stop = config.model.without_servers().takeovers.iter().map(longest).sum();
-        let global = config.model.global().clone();
-        Self { global, longest_stop, config: PackedConfig { rest: Packed::of(&config), instances }, pools }
-    }
-
-    /// The serialized virtual servers.
-    pub(crate) fn pools(&self) -> &PackedServers {
-        &self.pools
+    /// Returns the serialized virtual servers of the running configuration.
+    pub(crate) fn servers(&self) -> &PackedServers {
+        &self.servers
     }
 
     /// Deserializes the configuration, except for the virtual servers.
     pub(crate) fn unpack(&self) -> WorkerConfig {
         let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
-        WorkerConfig { model, virtual_servers: self.pools.clone(), permissions, fifos }
+        WorkerConfig { model, virtual_servers: self.servers.clone(), permissions, fifos }
     }
 }
 

@@ -25,6 +25,7 @@ use super::upgrade::{
     Handover, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
 };
 use crate::cli::Options;
+use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{FromVrrp, Start, StoredConfig, ToVrrp, WorkerConfig};
 use crate::daemon::process::background::Caller;
 use crate::daemon::process::exec::InheritableFds;
@@ -55,8 +56,7 @@ pub(crate) struct Startup {
     pub(crate) log: Option<LogHandle>,
     /// The working directory at startup, against which relative paths on the command line are resolved.
     pub(crate) directory: Option<PathBuf>,
-    pub(crate) config: WorkerConfig,
-    pub(crate) envelope: Envelope,
+    pub(crate) config: LoadedConfig,
     pub(crate) fifos: FifoFiles,
     pub(crate) pid_files: PidFiles,
     pub(crate) caller: Caller,
@@ -94,7 +94,10 @@ pub(crate) struct Supervisor<'a> {
 impl<'a> Supervisor<'a> {
     /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
     pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
-        let Startup { logs, mut config, mut fifos, mut pid_files, mut inherited, .. } = startup;
+        let Startup { logs, mut fifos, mut pid_files, mut inherited, .. } = startup;
+        let LoadedConfig { model, servers, permissions, envelope } = startup.config;
+        let stored = StoredConfig::new(model, servers, permissions, &mut fifos);
+        let mut config = stored.unpack();
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
         let handover = previous.map(InheritedState::handover);
@@ -133,9 +136,9 @@ impl<'a> Supervisor<'a> {
             service: ServiceStatus::new()?,
             children: Children::new(vrrp, checker, bfd, control, is_table_filled),
             reload: Reload::new(model, handover),
-            mailer: Mailer::start(startup.envelope),
+            mailer: Mailer::start(envelope),
             alerts: Alerts::new(model.global.mail.faults),
-            config: StoredConfig::new(config),
+            config: stored,
             upgrade: Upgrade::new(inherited, startup.directory),
             commands,
             recovery,
@@ -516,11 +519,11 @@ impl<'a> Supervisor<'a> {
 
     /// Prepares email, the FIFOs and the inventory for a new configuration, and sends it to the VRRP process.
     fn send_reload(&mut self, loaded: LoadedConfig) {
-        let LoadedConfig { mut model, pools, permissions, envelope } = loaded;
+        let LoadedConfig { mut model, servers, permissions, envelope } = loaded;
         self.recovery.apply_proven_checks(&mut model);
         self.mailer.reload(envelope);
         self.alerts.set_faults(model.global().mail.faults);
-        let config = StoredConfig::for_reload(model, pools, permissions, &mut self.fifos);
+        let config = StoredConfig::new(model, servers, permissions, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
         self.children.vrrp_mut().send(&ToVrrp::Reload(config.config.clone()));
@@ -656,8 +659,9 @@ impl<'a> Supervisor<'a> {
         open.pid_files = [descriptors.add(daemon)?, descriptors.add(vrrp)?];
         open.command_socket = self.commands.socket().map(|socket| descriptors.add(socket)).transpose()?;
         self.children.hand_over(open, &mut descriptors)?;
-        let WorkerConfig { model, virtual_servers: pools, permissions, .. } = self.config.unpack();
-        let running = PreparedConfig { model, pools, permissions, envelope, warnings: Vec::new() };
+        let WorkerConfig { model, virtual_servers: servers, permissions, .. } = self.config.unpack();
+        let config = LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope };
+        let running = PreparedConfig { config, warnings: Vec::new() };
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }
 

@@ -79,12 +79,15 @@ fn write_to(file: &File, models: Vec<Model>, settings: &[ChangedSetting]) -> io:
 mod tests {
     use std::sync::Arc;
 
+    use vrrpd_config::BaseModel;
     use vrrpd_model::config::VrrpInstance;
     use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+    use vrrpd_sys::notify::FifoFiles;
     use vrrpd_sys::script::ScriptPermissions;
 
     use super::*;
-    use crate::daemon::ipc::vrrp::{StoredConfig, WorkerConfig};
+    use crate::daemon::ipc::split_model::SplitModel;
+    use crate::daemon::ipc::vrrp::StoredConfig;
 
     #[test]
     fn appended_entries_are_read_despite_a_truncated_last_one() {
@@ -97,7 +100,8 @@ mod tests {
         let model = |instances: &[_]| Model { instances: instances.to_vec(), ..Model::default() };
         let packed = |model: Model| {
             let permissions = ScriptPermissions::of(&model);
-            StoredConfig::new(WorkerConfig::from_model(model, permissions, Vec::new())).config
+            let model = SplitModel::new(BaseModel::new(model));
+            StoredConfig::new(model, Vec::new(), permissions, &mut FifoFiles::new(None)).config
         };
         let (old, new) = (instance("old", 1), instance("new", 2));
         let before = model(std::slice::from_ref(&old));

@@ -155,7 +155,7 @@ impl Reload {
         self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
         let marker = self.marker.take();
         let running = || current.config.vrrp_model().instances;
-        let config = result?.for_reload(&current.global.place, current.pools(), running)?;
+        let config = result?.for_reload(&current.global.place, current.servers(), running)?;
         self.stage = Stage::StoppingFifoScripts(Box::new(config));
         self.marker = marker;
         Ok(())

@@ -15,7 +15,6 @@ mod state;
 pub(super) use handover::{CheckerState, Handover, OpenBfd, OpenFifo, OpenFiles, SavedInstance};
 pub(super) use inherited::InheritedBfd;
 pub(crate) use inherited::InheritedState;
-pub(super) use preflight::NewBinary;
-pub(crate) use preflight::PreparedConfig;
 pub use preflight::{CANDIDATE_ROLE, run_candidate};
+pub(super) use preflight::{NewBinary, PreparedConfig};
 pub(super) use state::{Step, Upgrade, UpgradeError};

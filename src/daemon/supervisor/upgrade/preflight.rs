@@ -19,13 +19,9 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
-use vrrpd_config::BaseModel;
-use vrrpd_sys::notify::Envelope;
-use vrrpd_sys::script::ScriptPermissions;
 
 use super::handover::{Handover, HandoverError, VERSION};
 use crate::cli::{self, Action, ProgramName};
-use crate::daemon::ipc::vrrp::PackedServers;
 use crate::daemon::process::exec;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
 use crate::exit::Exit;
@@ -68,10 +64,7 @@ struct CheckResult {
 /// A configuration that is passed across `execve`. Only the binary that has serialized it can deserialize it.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct PreparedConfig {
-    pub(crate) model: BaseModel,
-    pub(crate) pools: PackedServers,
-    pub(crate) permissions: ScriptPermissions,
-    pub(crate) envelope: Envelope,
+    pub(crate) config: LoadedConfig,
     /// Warnings about the configuration, which the new binary logs.
     pub(crate) warnings: Vec<String>,
 }
@@ -277,9 +270,8 @@ fn prepare(
             let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
             Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
         })?;
-    let LoadedConfig { model, pools, permissions, envelope } = config;
-    let model = model.unpack();
+    let model = config.model.unpack();
     let keys: HashSet<_> = model.without_servers().instances.iter().map(|instance| instance.key()).collect();
     let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
-    Ok((PreparedConfig { model, pools, permissions, envelope, warnings }, drops_instances))
+    Ok((PreparedConfig { config, warnings }, drops_instances))
 }

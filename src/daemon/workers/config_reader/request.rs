@@ -69,7 +69,7 @@ impl ReadRequest {
         // A copy for `config_save_dir` must be complete.
         let running = current.filter(|current| current.global.reload.copies.is_none());
         let fingerprints =
-            running.iter().flat_map(|running| running.pools()).map(|one| one.fingerprint).collect();
+            running.iter().flat_map(|running| running.servers()).map(|one| one.fingerprint).collect();
         Self {
             command_line: CommandLine::of(options),
             reload: Some(number),

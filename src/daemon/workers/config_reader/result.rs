@@ -19,7 +19,7 @@ use crate::exit::Exit;
 pub(crate) struct LoadedConfig {
     /// The configuration without its virtual servers.
     pub(crate) model: SplitModel,
-    pub(crate) pools: PackedServers,
+    pub(crate) servers: PackedServers,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
 }
@@ -91,7 +91,7 @@ impl ReadResult {
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
         let model = SplitModel::new(BaseModel::new(model));
-        let config = LoadedConfig { model, pools: PackedServers::new(), permissions, envelope };
+        let config = LoadedConfig { model, servers: PackedServers::new(), permissions, envelope };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
@@ -164,7 +164,7 @@ impl ReadResult {
             Server::New(server) => server,
             Server::Unchanged(index) => running[index as usize].clone(),
         };
-        LoadedConfig { pools: self.servers.into_iter().map(resolve).collect(), ..self.config }
+        LoadedConfig { servers: self.servers.into_iter().map(resolve).collect(), ..self.config }
     }
 
     fn log(&self) {
