@@ -604,7 +604,7 @@ impl<'a> Supervisor<'a> {
             Some(Step::Reload) => self.start_reload(),
             Some(Step::Execute(binary)) => {
                 let source = self.switch_to(&binary).await;
-                return Err(UpgradeError::Execute { version: binary.version().to_owned(), source });
+                return Err(UpgradeError::Execute { version: binary.version, source });
             }
         }
         Ok(())
@@ -631,7 +631,7 @@ impl<'a> Supervisor<'a> {
 
     /// Pauses the supervisor's work and executes the new binary. If that fails, resumes the work and returns the error.
     async fn switch_to(&mut self, binary: &NewBinary) -> io::Error {
-        info!("{} takes over", binary.version());
+        info!("{} takes over", binary.version);
         systemd::reloading();
         let envelope = Envelope::new(&self.config.global);
         // The new binary restarts the FIFO scripts. Unread lines stay in the FIFOs.

@@ -1,6 +1,5 @@
 //! Runs `startup_script` before the workers start and `shutdown_script` after they have stopped.
 
-use std::future::Future;
 use std::io;
 use std::process::ExitStatus;
 use std::time::Duration;

@@ -112,11 +112,8 @@ impl VrrpProcess {
     }
 
     /// Decides what follows an exit of the process. `may_restart` is false with `--dont-respawn`.
-    pub(crate) fn handle_exit(
-        &mut self,
-        ChildExit { status, lifetime }: ChildExit,
-        may_restart: bool,
-    ) -> AfterExit {
+    pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
+        let ChildExit { status, lifetime } = exit;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }

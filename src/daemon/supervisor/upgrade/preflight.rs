@@ -74,18 +74,12 @@ pub(crate) struct PreparedConfig {
 pub(crate) struct NewBinary {
     /// The file that was checked. Its path may name another one by the time it is executed.
     pub(super) file: File,
-    pub(super) version: String,
+    pub(crate) version: String,
     /// The [`PreparedConfig`] that the binary has produced.
     pub(super) config: File,
     /// The binary's configuration no longer has some of the running instances.
     pub(super) drops_instances: bool,
     pub(super) supports_rollback_process: bool,
-}
-
-impl NewBinary {
-    pub(crate) fn version(&self) -> &str {
-        &self.version
-    }
 }
 
 /// Why the installed binary has failed the preflight check. `details` is empty, or has its exit status and error output.

@@ -23,14 +23,10 @@ pub(super) struct Scopes {
 }
 
 impl Scopes {
-    /// Determines the interface and VRF of all BFD sessions of a new configuration.
-    pub(super) fn reload(
-        &mut self,
-        now: Instant,
-        configured: BTreeMap<String, IfName>,
-        sessions: &mut Sessions,
-    ) {
-        self.configured = configured;
+    /// Determines the interface and VRF of all BFD sessions of a new configuration. `names` holds the
+    /// configured interface of each session.
+    pub(super) fn reload(&mut self, now: Instant, names: BTreeMap<String, IfName>, sessions: &mut Sessions) {
+        self.configured = names;
         self.errors.clear();
         self.resolve(now, 0..sessions.all().len(), sessions);
     }

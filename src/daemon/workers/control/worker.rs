@@ -1,7 +1,6 @@
 //! The event loop of the control process: caches the supervisor's updates, requests fresh status for clients,
 //! and exits when idle.
 
-use std::future::pending;
 use std::io;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
@@ -132,7 +131,7 @@ pub(super) async fn serve(
                 requests = queries.query(named);
                 continue;
             }
-            () = wants_connection(agent.as_ref()) => {
+            Some(()) = OptionFuture::from(agent.as_ref().map(MasterAgent::wants_connection)) => {
                 requests.push(FromControl::Connect(Peer::MasterAgent));
                 continue;
             }
@@ -175,13 +174,6 @@ pub(super) async fn serve(
                 return Ok(());
             }
         }
-    }
-}
-
-async fn wants_connection(agent: Option<&MasterAgent>) {
-    match agent {
-        Some(agent) => agent.wants_connection().await,
-        None => pending().await,
     }
 }
 
