@@ -7,7 +7,7 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::os::unix::process::parent_id;
 use std::path::Path;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
@@ -92,9 +92,9 @@ impl ReadRequest {
     /// complete, and the reload would then stop the instances that are missing from it.
     pub(crate) fn wait_for_writers(&self) {
         let deadline = Instant::now() + SETTLE_TIMEOUT;
+        let remaining = || deadline.saturating_duration_since(Instant::now());
         while self.is_reload()
-            && let Some(delay) =
-                settle_delay(self.command_line.file(), deadline.saturating_duration_since(Instant::now()))
+            && let Some(delay) = settle_delay(self.command_line.file(), SystemTime::now, remaining())
         {
             thread::sleep(delay);
         }
@@ -173,9 +173,9 @@ fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: 
 }
 
 /// Returns how much longer to wait for a recently modified file to settle, at most `limit`.
-fn settle_delay(file: &Path, limit: Duration) -> Option<Duration> {
+fn settle_delay(file: &Path, clock: impl Fn() -> SystemTime, limit: Duration) -> Option<Duration> {
     let metadata = fs::metadata(file).ok().filter(Metadata::is_file)?;
-    let age = metadata.modified().ok()?.elapsed().ok()?;
+    let age = clock().duration_since(metadata.modified().ok()?).ok()?;
     let is_closed = age < SETTLE_TIME && fs::File::open(file).is_ok_and(|file| os::has_no_writer(&file));
     let required = if is_closed { SETTLE_TIME_CLOSED } else { SETTLE_TIME };
     required.checked_sub(age).map(|delay| delay.min(limit)).filter(|delay| !delay.is_zero())
@@ -213,7 +213,6 @@ fn write_private(path: &Path, content: &[u8]) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use std::time::SystemTime;
 
     use super::*;
 
@@ -221,17 +220,23 @@ mod tests {
     fn only_a_file_that_was_written_just_now_is_waited_for() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("daemon.conf");
-        let waits = |limit| settle_delay(&path, limit).is_some();
+        let now = SystemTime::now();
+        let waits = |limit| settle_delay(&path, || now, limit).is_some();
         assert!(!waits(SETTLE_TIMEOUT), "the file does not exist");
         let file = fs::File::create(&path).unwrap();
         for (age, expected) in [(SETTLE_TIME * 2, false), (Duration::ZERO, true)] {
-            file.set_modified(SystemTime::now() - age).unwrap();
+            file.set_modified(now - age).unwrap();
             assert_eq!(waits(SETTLE_TIMEOUT), expected, "{age:?}");
         }
         assert!(!waits(Duration::ZERO), "the timeout has passed");
-        file.set_modified(SystemTime::now() - SETTLE_TIME_CLOSED * 2).unwrap();
+        file.set_modified(now - SETTLE_TIME_CLOSED * 2).unwrap();
         assert!(waits(SETTLE_TIMEOUT), "the file is still open for writing");
         drop(file);
-        assert!(!waits(SETTLE_TIMEOUT), "the file is closed");
+        // A child process of a concurrent test holds the descriptor from its fork until its exec.
+        let deadline = Instant::now() + Duration::from_secs(30);
+        while waits(SETTLE_TIMEOUT) {
+            assert!(Instant::now() < deadline, "the file is closed");
+            thread::yield_now();
+        }
     }
 }

@@ -90,7 +90,10 @@ fn a_long_ttl_tolerates_slow_responses() {
 
 #[test]
 fn the_error_of_a_running_member_is_reported_rather_than_that_of_a_dead_one() {
-    let dead = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap();
+    // A bound socket that does not listen refuses connections, and keeps other tests from reusing its port.
+    let socket = socket2::Socket::new(socket2::Domain::IPV4, socket2::Type::STREAM, None).unwrap();
+    socket.bind(&SocketAddr::from((Ipv4Addr::LOCALHOST, 0)).into()).unwrap();
+    let dead = socket.local_addr().unwrap().as_socket().unwrap();
     let running = server(503, r#"{"error":"etcdserver: no leader"}"#);
     let error = transport(&[running, dead]).post(RANGE, "{}", None).unwrap_err().to_string();
     assert_eq!(error, format!("{running}: etcdserver: no leader"));

@@ -329,6 +329,7 @@ impl EtcdClients {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
     use vrrpd_model::config::{StoreAccess, StoreLoss};
     use vrrpd_proto::takeover::lease::{LeaseId, QueryId, Timeouts};
 
@@ -359,11 +360,12 @@ mod tests {
                 unanswered: vec![(query, kernel::now())],
             };
             let mut clients = EtcdClients { clients: vec![client], ..EtcdClients::default() };
-            assert_eq!(
-                timeout(SHUTDOWN_TIMEOUT / 2, clients.finish()).await.is_err(),
-                is_awaited,
-                "{kind:?}"
-            );
+            let (started, mut finish) = (kernel::now(), Box::pin(clients.finish()));
+            assert_eq!(finish.as_mut().now_or_never().is_none(), is_awaited, "{kind:?}");
+            if is_awaited {
+                finish.await;
+                assert!(kernel::now().since(started) >= SHUTDOWN_TIMEOUT / 2);
+            }
         }
     }
 }
