@@ -35,11 +35,11 @@ impl Config {
 /// A message from the supervisor to the BFD process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum ToBfd {
-    /// Apply this configuration. This is also the first message.
+    /// Tells the BFD process to apply this configuration. It is also the first message to a new process.
     Run(Box<Config>),
-    /// Command to write a dump file.
+    /// Tells the BFD process to write a dump file.
     Dump(Dump),
-    /// Send AdminDown to all neighbours and exit.
+    /// Tells the BFD process to send AdminDown to all neighbours and exit.
     Stop,
 }
 

@@ -10,21 +10,22 @@ use tracing::warn;
 use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_sys::os;
 
-/// Maximum number of sessions in one message.
+/// Maximum number of BFD session states in one datagram.
 pub(crate) const MAX_SESSIONS_PER_MESSAGE: usize = 500;
-/// Upper estimate of the bytes that one session takes in a message.
+/// Upper estimate of the bytes that one BFD session state takes in a datagram.
 const BYTES_PER_SESSION: usize = 64;
 
 /// The subscriber's end of the socket on which the BFD process publishes session states.
 pub(crate) struct Listener(Option<UnixDatagram>);
 
 impl Listener {
-    /// Creates a listener from the socket that the supervisor passed on standard input. See [`Self::new`].
+    /// Creates the receiver for BFD session states from the socket that the supervisor passed on standard
+    /// input. See [`Self::new`].
     pub(crate) fn from_stdin() -> io::Result<Self> {
         Self::new(os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
     }
 
-    /// Wraps `socket` and requests the current state of all sessions. Must be called within the tokio
+    /// Wraps `socket` and requests the current state of all BFD sessions. Must be called within the tokio
     /// runtime.
     pub(crate) fn new(socket: OwnedFd) -> io::Result<Self> {
         let socket = StdUnixDatagram::from(socket);
@@ -36,7 +37,7 @@ impl Listener {
         Ok(Self(Some(UnixDatagram::from_std(socket)?)))
     }
 
-    /// Waits for the next batch of session states. Cancel-safe.
+    /// Waits for the next batch of BFD session states. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Vec<SessionUpdate> {
         loop {
             let Some(socket) = &self.0 else { return pending().await };

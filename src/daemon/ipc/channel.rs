@@ -95,7 +95,7 @@ impl<In: DeserializeOwned> Receiver<In> {
         }
     }
 
-    /// Decodes the first message in the buffer, if it is complete.
+    /// Decodes and removes the first message in the receive buffer, if all its bytes have arrived.
     fn take(&mut self) -> io::Result<Option<In>> {
         let Some((prefix, rest)) = self.buffer.split_first_chunk::<PREFIX_LEN>() else { return Ok(None) };
         let len = body_len(*prefix)?;

@@ -53,7 +53,7 @@ pub(crate) struct UndoLog {
 pub(crate) enum ToChecker {
     /// The first message to a new checker process, with its initial state.
     Run(Start),
-    /// Apply this configuration.
+    /// Tells the checker process to apply a reloaded configuration.
     Reload(Packed<WorkerConfig>),
     /// Whether the instance named in `lvs_sync_daemon` is now MASTER.
     IsMaster(bool),
@@ -64,14 +64,14 @@ pub(crate) enum ToChecker {
     QueryRealServer(u32, String, String),
     /// Requests a page of virtual server status, starting at this cursor.
     QueryServers(StatusCursor),
-    /// Command to write a dump file.
+    /// Tells the checker process to write a dump file.
     Dump(Dump),
-    /// Remove the virtual servers and exit.
+    /// Tells the checker process to remove the virtual servers from IPVS and exit.
     Stop,
-    /// The configuration needs no checker process: remove what the previous one left in the kernel, as a
-    /// reload would, then exit.
+    /// The configuration needs no health checks any more, so the process must remove what its predecessor
+    /// left in the kernel, as a reload would, then exit.
     RemoveAll,
-    /// Exit and leave the IPVS table in place (`-I`).
+    /// Tells the checker process to exit and leave the IPVS table in place (`-I`).
     Leave,
 }
 
@@ -96,8 +96,8 @@ pub(crate) enum FromChecker {
     Mail(Alert),
     /// The original IPVS connection timeouts, sent before they are changed.
     Timeouts(Timeouts),
-    /// These `MISC_CHECK` commands, which keepalived would have disabled, have succeeded for the first time,
-    /// so their results are no longer ignored.
+    /// Lists `MISC_CHECK` commands that have just succeeded for the first time. keepalived would have
+    /// disabled them; vrrpd ignores their results only until that first success.
     Proven(Vec<Command>),
     /// The initial quorum of every virtual server has been reported.
     QuorumReported,

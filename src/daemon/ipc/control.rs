@@ -17,9 +17,9 @@ pub(crate) struct Start {
     pub(crate) is_local: bool,
     /// A description of the running configuration that contains no secrets.
     pub(crate) description: Description,
-    /// The recent state changes.
+    /// The recent state changes of VRRP instances.
     pub(crate) history: History,
-    /// The status of the daemon itself.
+    /// The daemon's own status: its reloads and the number of VRRP process restarts.
     pub(crate) daemon: DaemonStatus,
     /// The current problems of all BFD sessions.
     pub(crate) bfd_problems: Vec<BfdProblem>,
@@ -50,7 +50,7 @@ impl From<io::Error> for ConnectError {
 pub(crate) enum ToControl {
     /// The first message to a new control process, with its initial state.
     Start(Start),
-    /// A reload has applied this configuration.
+    /// A description of the configuration that a reload has just applied.
     Configuration(Description),
     /// The status of the daemon has changed.
     Daemon(DaemonStatus),

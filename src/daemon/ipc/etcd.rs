@@ -37,6 +37,6 @@ pub(crate) enum Report {
     Resolved(String, Vec<IpAddr>),
     /// etcd has accepted this password.
     LoggedIn(String),
-    /// A problem that has not made a query fail yet, for the log.
+    /// A warning for the log, about a problem that has not made an etcd query fail yet.
     Warning(String),
 }

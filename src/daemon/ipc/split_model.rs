@@ -71,7 +71,7 @@ impl SplitModel {
 pub(super) struct Instances(PackedList<VrrpInstance>);
 
 impl Instances {
-    /// Moves the instances out of `model`.
+    /// Moves the VRRP instances out of `model` and serializes them.
     fn take(model: &mut Model) -> Self {
         Self(PackedList::of(std::mem::take(&mut model.instances)))
     }
@@ -80,7 +80,6 @@ impl Instances {
         self.0.iter().next().is_none()
     }
 
-    /// Deserializes all instances.
     pub(super) fn unpack(&self) -> Vec<Arc<VrrpInstance>> {
         self.unpack_or_reuse(std::iter::repeat(None))
     }
@@ -118,7 +117,7 @@ impl Instances {
         self.0.iter().zip(running).map(|(bytes, running)| running.unwrap_or_else(|| new(bytes))).collect()
     }
 
-    /// Deserializes only the instances that are not in `before`.
+    /// Deserializes only the VRRP instances that are not in `before`.
     pub(super) fn new_after(&self, before: &Self) -> Vec<Arc<VrrpInstance>> {
         let mut running = FxHashSet::default();
         running.reserve(before.0.iter().count());

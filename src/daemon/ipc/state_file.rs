@@ -59,12 +59,13 @@ impl StateFile {
         Ok(Self { file, path: None, host_id })
     }
 
-    /// Duplicates the file descriptor, for passing it to a worker.
+    /// Duplicates the state file's descriptor, for passing it to a worker.
     pub(crate) fn share(&self) -> io::Result<OwnedFd> {
         Ok(self.file.try_clone()?.into())
     }
 
-    /// Replaces the contents with `records`, for the next worker. No worker may be running.
+    /// Replaces the contents of the state file with `records`, for the next VRRP process. None may be
+    /// running.
     pub(crate) fn fill(&self, records: &Records) -> io::Result<()> {
         self.file.write_all_at(&records.to_bytes(self.host_id), 0)
     }
@@ -79,7 +80,7 @@ impl StateFile {
         last_heartbeat(&self.file)
     }
 
-    /// Reads the current records from the file.
+    /// Reads the current records from the state file.
     pub(crate) fn records(&self) -> Records {
         read_records(&self.file, self.host_id).unwrap_or_default()
     }
@@ -154,9 +155,9 @@ impl StateWriter {
         Self { hang_timer: Some(timer), ..self }
     }
 
-    /// Lays out one record for each instance, BFD session, service and lease, and keeps the values that the
-    /// file already has. `left` lists the services that were removed from the configuration but may still
-    /// run, each with the name of its `vrrp_takeover` block.
+    /// Lays out the state file with one record for each VRRP instance, BFD session, service and lease, and
+    /// keeps the values that the file already has. `left` lists the services that were removed from the
+    /// configuration but may still run, each with the name of its `vrrp_takeover` block.
     ///
     /// # Errors
     ///
@@ -259,9 +260,9 @@ impl StateWriter {
         self.store(self.services.get(name), 2, condition_word(condition));
     }
 
-    /// Returns the services that were removed from these `vrrp_takeover` blocks and that the previous process
-    /// could not stop. Must be called before the first [`Self::arrange`], which drops the records that it is
-    /// not given.
+    /// Returns the services that were removed from these `vrrp_takeover` blocks and that the previous VRRP
+    /// process could not stop. Must be called before the first [`Self::arrange`], which drops the records
+    /// that it is not given.
     pub(crate) fn left_by_predecessor<'a>(
         &self,
         takeovers: impl Iterator<Item = &'a str>,
@@ -287,7 +288,7 @@ impl StateWriter {
         &self.left_running
     }
 
-    /// The recorded leases, which may still exist in etcd.
+    /// Returns the leases in the state file, which may still exist in etcd.
     pub(crate) fn leases(&self) -> impl Iterator<Item = SavedLease> {
         self.leases.iter().filter_map(|(name, offset)| {
             let [id, until] = [1, 4].map(|index| self.words[offset + index].load(Ordering::Acquire));
@@ -330,7 +331,8 @@ impl StateWriter {
         }
     }
 
-    /// Writes the heartbeat. A time in the future announces a long operation that lasts until then.
+    /// Writes the current time to shared memory as this worker's heartbeat. Passing a future time suspends
+    /// the supervisor's hang detection until then.
     #[inline]
     pub(crate) fn heartbeat(&self, now: Instant) {
         self.words[HEARTBEAT].store(now.as_nanos(), Ordering::Release);

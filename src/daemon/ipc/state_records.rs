@@ -21,9 +21,9 @@ use crate::daemon::process::run_files::RunFile;
 pub(crate) const HEADER_WORDS: usize = 4;
 /// The first 8 bytes of the state file: the program name and the format version.
 pub(crate) const MAGIC: u64 = u64::from_be_bytes(*b"vrrpd\0\0\x01");
-/// Index of the heartbeat time in the header.
+/// Word index of the heartbeat time in the state file's header.
 pub(crate) const HEARTBEAT: usize = 2;
-/// Index of the record count in the header.
+/// Word index of the record count in the state file's header.
 pub(crate) const COUNT: usize = 3;
 /// Length of a state file record in 64-bit words. An instance's record has its key hash, the time of its last
 /// advert, and its state.
@@ -43,8 +43,8 @@ const SERVICE: u64 = 16;
 /// Record type of a service that was removed from the configuration but has not stopped. The record holds the
 /// name hashes of its `vrrp_takeover` block and of the service.
 pub(crate) const LEFT_RUNNING: u64 = 66;
-/// A marker record: the VRRP process keeps the file with the `vrrp_takeover` state up to date. Release
-/// 788821e drops this record, which marks that file as stale.
+/// A marker record: the VRRP process keeps the file with the `vrrp_takeover` state up to date. The older
+/// release 788821e does not preserve this record, so its absence marks that file as stale.
 pub(crate) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(crate) const LEASE: u64 = 64;
@@ -80,8 +80,8 @@ pub(crate) struct Records {
 }
 
 impl Records {
-    /// Reads the file that a dead daemon left. Returns no records unless it is intact and from this boot and
-    /// network namespace.
+    /// Reads the state file that a dead daemon left. Returns no records unless it is intact and from this
+    /// boot and network namespace.
     pub(crate) fn read_leftover(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         let bytes = file.read().inspect_err(|error| warn!("ignoring {file}: {error}")).unwrap_or_default();
@@ -131,9 +131,8 @@ impl Records {
 
     /// Returns the records for a VRRP process that resumes the `past` instance states.
     ///
-    ///  Leases are always kept, because peers
-    /// must wait for a lease that is neither renewed nor revoked. Removed services that may still run are
-    /// kept too.
+    /// Records of etcd leases are always kept, because peers must wait for a lease that is neither renewed
+    /// nor revoked. Removed services that may still run are kept too.
     pub(crate) fn resumed(&self, past: &[ResumeState]) -> Self {
         let record = |past: &ResumeState| {
             let ResumeState { key, state, last_advert, hooks_wait, .. } = past;
@@ -143,7 +142,7 @@ impl Records {
         Self { instances, sessions: FxHashMap::default(), services: FxHashMap::default(), ..self.clone() }
     }
 
-    /// The record of the instance with this key.
+    /// Returns the saved state of the VRRP instance with this key.
     pub(crate) fn instance(&self, key: &InstanceKey) -> Option<&Record> {
         self.instances.get(&build_hash(key))
     }

@@ -126,7 +126,7 @@ impl WorkerConfig {
     }
 }
 
-/// Selects the paths in `created` whose FIFO settings match `filter`.
+/// Returns the notify FIFO paths in `created` whose settings match `filter`.
 pub(crate) fn select_fifos(
     global: &GlobalDefs,
     created: &[String],
@@ -157,7 +157,8 @@ pub(crate) struct PackedConfig {
 }
 
 impl PackedConfig {
-    /// Deserializes the configuration, sharing the instances found in `running`. Also returns the instances' fingerprints.
+    /// Deserializes the configuration, reusing the VRRP instances whose hashes are in `running`. Also returns
+    /// the hash of each instance.
     pub(crate) fn unpack_after(
         &self,
         running: &FxHashMap<u64, Arc<VrrpInstance>>,
@@ -262,39 +263,39 @@ pub(crate) enum ToVrrp {
     /// Confirms an upgrade. If the supervisor dies from now on, the VRRP process shuts down cleanly instead
     /// of leaving the VIPs to the rollback process.
     ConfirmUpgrade,
-    /// Apply this configuration.
+    /// Tells the VRRP process to apply a reloaded configuration.
     Reload(PackedConfig),
     /// The current status of the virtual servers, for instances that depend on them.
     Balanced(IpvsStatus),
-    /// Command to write a dump file.
+    /// Tells the VRRP process to write a dump file.
     Dump(Dump),
     /// Requests the status of a batch of instances, starting at this index in configuration order.
     QueryInstances(usize),
     /// An operator command. The response is [`FromVrrp::CommandResults`].
     Command(OperatorCommand),
-    /// Release all VIPs and exit.
+    /// Tells the VRRP process to release all VIPs and exit.
     Stop,
 }
 
 /// A message from the VRRP process to the supervisor.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum FromVrrp {
-    /// Startup has failed, for this reason.
+    /// The VRRP process has failed to start, for this reason.
     StartFailed(String),
-    /// Startup is complete.
+    /// The VRRP process has completed its startup.
     Ready,
     /// A [`ToVrrp::Reload`] has been applied.
     Reloaded,
     /// A reload has failed for this reason, and the old configuration stays in effect.
     ReloadFailed(String),
-    /// Replay protection state of these instances, for a replacement process. Their VRRP states are in the
-    /// state file.
+    /// The replay protection state of these VRRP instances, which the supervisor keeps for a replacement VRRP
+    /// process.
     ReplayStates(HashMap<InstanceKey, ReplayState>),
-    /// All kernel settings that are currently changed.
+    /// All sysctls that the VRRP process has changed and not yet restored.
     Settings(Vec<ChangedSetting>),
     /// These track scripts, which were ignored until their first success, have succeeded.
     Proven(Vec<Test>),
-    /// Notifications for which the supervisor sends mail.
+    /// Events of VRRP instances for which the supervisor sends email alerts.
     Notices(Vec<(InstanceId, Notice)>),
     /// State changes of instances.
     Changes(Vec<InstanceTransition>),

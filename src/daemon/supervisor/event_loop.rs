@@ -356,7 +356,7 @@ impl<'a> Supervisor<'a> {
         self.children.dump(dump, !self.options.without_vrrp);
     }
 
-    /// Pings the watchdog and updates the status line, unless the VRRP process hangs.
+    /// Pings systemd's watchdog and updates the text of `systemctl status`, unless the VRRP process hangs.
     fn notify_systemd(&mut self) {
         if self.children.vrrp_mut().kill_if_hung() {
             return;
@@ -559,7 +559,8 @@ impl<'a> Supervisor<'a> {
         self.start_queued_reload();
     }
 
-    /// Makes the configuration that the VRRP process has confirmed the running one.
+    /// Completes a reload after the VRRP process has confirmed it: the new configuration becomes the running
+    /// one.
     fn complete_reload(&mut self) {
         let Some(config) = self.reload.take_applying() else { return };
         let old_privileges = self.config.config.capabilities();
@@ -592,8 +593,8 @@ impl<'a> Supervisor<'a> {
 
     // Upgrade.
 
-    /// Takes the next step of a requested upgrade, unless that would interrupt something. Does not return if the new binary
-    /// is executed.
+    /// Takes the next step of a requested upgrade, unless a reload, a process start or an operator command is
+    /// in progress. Does not return if the new binary is executed.
     async fn advance_upgrade(&mut self) -> Result<(), UpgradeError> {
         if !self.reload.is_idle() || self.children.is_busy() || self.commands.is_busy() {
             return Ok(());
@@ -617,7 +618,7 @@ impl<'a> Supervisor<'a> {
         self.start_queued_reload();
     }
 
-    /// Collects the state for the next binary, without descriptors.
+    /// Collects the state that an upgrade passes to the new binary, except for the file descriptors.
     fn handover(&self) -> Handover {
         let model = self.config.unpack().into_model();
         let mut handover = Handover::new(&model, self.pid_files.paths());
@@ -665,7 +666,8 @@ impl<'a> Supervisor<'a> {
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }
 
-    /// Executes the previous binary again if an upgrade to this one is unconfirmed. Returns if not, or if that fails.
+    /// Rolls an unconfirmed upgrade back by executing the previous binary. Returns if there is no such
+    /// upgrade or the `execve` fails.
     async fn roll_back(&mut self, reason: &str) {
         if self.upgrade.inherited().is_none_or(|inherited| inherited.is_rollback()) {
             return;

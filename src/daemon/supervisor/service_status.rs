@@ -29,7 +29,7 @@ impl ServiceStatus {
         Ok(Self { watchdog_at, status_at: None, timer: DeadlineTimer::new()?, status: String::new() })
     }
 
-    /// Schedules an update of the status line.
+    /// Schedules an update of the status line that `systemctl status` shows.
     pub(super) fn states_changed(&mut self) {
         if systemd::started_us() {
             self.status_at.get_or_insert(kernel::now() + STATUS_DELAY);
@@ -53,7 +53,7 @@ impl ServiceStatus {
         }
     }
 
-    /// Sends the status line if it has changed.
+    /// Sends systemd the status line if it has changed.
     pub(super) fn show(&mut self, status: String) {
         if status != self.status {
             systemd::status(&status);

@@ -33,7 +33,7 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Interval between checks whether a newly started BFD process is ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
-/// What each BFD process receives at its start.
+/// The log settings and file descriptors with which the supervisor starts each BFD process.
 struct Kind {
     log: LogSettings,
     /// The three descriptors of the session store, then the sockets to the VRRP process and the checker process.
@@ -71,7 +71,7 @@ pub(crate) struct SessionSockets {
 }
 
 impl BfdProcess {
-    /// Prepares to run the sessions of `model`, without starting a process.
+    /// Prepares to run the BFD sessions of `model`, without starting a process.
     pub(crate) fn new(
         log: LogSettings,
         model: &Model,
@@ -94,7 +94,7 @@ impl BfdProcess {
         Ok((bfd, SessionSockets { vrrp: vrrp.into(), checker: checker.into() }))
     }
 
-    /// Applies a reloaded configuration, starting or stopping the process as needed.
+    /// Applies a reloaded configuration, starting or stopping the BFD process as needed.
     pub(super) fn configure(&mut self, model: &Model) {
         self.config = Config::of(model).filter(|_| !self.is_disabled);
         // Sent even if the sessions are unchanged: an instance that has begun to track one needs its state.
@@ -106,7 +106,8 @@ impl BfdProcess {
         }
     }
 
-    /// Starts the active process if one is needed. The standby follows once that is ready.
+    /// Starts the active BFD process if sessions are configured. The standby process is started once the
+    /// active one is ready.
     pub(super) fn start(&mut self) {
         self.process.cancel_restart();
         if !self.process.is_running()
@@ -126,7 +127,8 @@ impl BfdProcess {
         config.is_some() && process.is_running() && !process.has_standby() && !process.is_restart_pending()
     }
 
-    /// Keeps the processes running until the active one reports the problems of its sessions. Cancel-safe.
+    /// Supervises the BFD processes, and returns when the active one reports a new list of session problems.
+    /// Cancel-safe.
     pub(super) async fn next(&mut self) -> Problems {
         loop {
             if let Some(problems) = self.step().await {
@@ -162,8 +164,9 @@ impl BfdProcess {
         None
     }
 
-    /// After an upgrade, kills the previous binary's process as soon as the new one is ready to take over, so that neighbors
-    /// notice nothing. If there is no new process, closing the socket makes the old one shut its sessions down.
+    /// After an upgrade, kills the previous binary's BFD process as soon as the new one is ready to take
+    /// over, so that neighbors notice nothing. If there is no new process, closing the socket makes the old
+    /// one shut its sessions down.
     fn replace_previous(&mut self) {
         let is_running = self.process.is_running();
         let is_due = !is_running || self.process.last_heartbeat().is_some();
@@ -176,7 +179,8 @@ impl BfdProcess {
         tokio::spawn(blocking::run(move || waitpid(pid, None)));
     }
 
-    /// Keeps the session store and the active process's socket open for the next binary. The process keeps running.
+    /// Keeps the BFD session store and the socket to the active BFD process open across the `execve` of an
+    /// upgrade. That process keeps running.
     pub(super) fn hand_over(&self, descriptors: &mut InheritableFds) -> io::Result<OpenBfd> {
         let [memory, inlet, outlet, ..] = &self.process.kind().descriptors;
         let session_store = [descriptors.add(memory)?, descriptors.add(inlet)?, descriptors.add(outlet)?];
@@ -191,13 +195,14 @@ impl BfdProcess {
         self.process.kill_standby().await;
     }
 
-    /// Kills both processes without notifying the neighbors, so that another process can resume the sessions.
+    /// Kills the active and the standby BFD process without notifying the neighbors, so that another process
+    /// can resume the sessions.
     pub(super) async fn kill(&mut self) {
         self.process.kill_standby().await;
         self.process.kill_and_wait(drop).await;
     }
 
-    /// Asks the process to shut its sessions down, and waits for its exit.
+    /// Tells the BFD process to shut its sessions down, and waits for its exit.
     pub(super) async fn stop(&mut self) {
         self.config = None;
         self.process.kill_standby().await;

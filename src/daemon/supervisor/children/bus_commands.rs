@@ -24,14 +24,14 @@ pub(crate) struct BusCommands {
 }
 
 impl BusCommands {
-    /// Queues a command, unless it is already queued or the queue is full.
+    /// Queues a D-Bus command, unless it is already queued or the queue is full.
     pub(crate) fn add(&mut self, command: BusCommand) {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.insert(command);
         }
     }
 
-    /// Waits until the next batch may run, and returns it. Cancel-safe.
+    /// Waits until the next batch of D-Bus commands may run, and returns it. Cancel-safe.
     pub(crate) async fn due(&mut self) -> BTreeSet<BusCommand> {
         if self.waiting.is_empty() {
             return std::future::pending().await;

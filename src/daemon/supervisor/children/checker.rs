@@ -43,7 +43,7 @@ const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What each checker process receives at its start.
+/// The log settings and the BFD socket with which the supervisor starts each checker process.
 struct Kind {
     log: LogSettings,
     /// The socket on which the BFD process publishes session states.
@@ -69,18 +69,20 @@ pub(crate) struct CheckerProcess {
     config: Option<Packed<WorkerConfig>>,
     /// The configuration has neither virtual servers nor `lvs_sync_daemon`, so the process has no status to report.
     is_idle: bool,
-    /// The configuration that the IPVS table was last filled from. A restarted process begins with it and then reloads, so
-    /// that it removes the entries that have left the configuration meanwhile.
+    /// The configuration that the IPVS table was last filled from. A restarted checker process starts with
+    /// this configuration and then reloads, in order to remove the entries that have left the configuration
+    /// meanwhile.
     applied: Option<Packed<WorkerConfig>>,
-    /// `-I`: the process leaves the IPVS table in place when it exits.
+    /// `-I`: the checker process leaves the IPVS table in place when it exits.
     keeps_table: bool,
     marks: FirewallMarks,
-    /// A process has filled the IPVS table and has not emptied it, so the next one must not apply `lvs_flush`.
+    /// A checker process has filled the IPVS table and has not emptied it, so its replacement must not apply
+    /// `lvs_flush`.
     has_filled_table: bool,
     /// The initial quorum state of some virtual servers has not been reported, so a restarted checker process
     /// must report it.
     quorum_pending: bool,
-    /// The process has failed, and [`CheckerEvent::Failed`] has not been returned yet.
+    /// The checker process has crashed or hung, and [`CheckerEvent::Failed`] has not been returned yet.
     has_failed: bool,
     /// Pid of a checker process whose supervisor was killed. The first new process waits for its exit.
     orphan: Option<i32>,
@@ -91,15 +93,15 @@ pub(crate) struct CheckerProcess {
     sync_instance: Option<InstanceKey>,
     /// Whether `sync_instance` is MASTER.
     is_master: bool,
-    /// Why the process cannot use IPVS.
+    /// Why the checker process cannot use IPVS.
     error: Option<String>,
     overrides: ServerOverrides,
     /// `MISC_CHECK` commands that were ignored until their first success and have succeeded, kept for the
     /// next checker process.
     proven: HashSet<Command>,
-    /// Ids of the `vrrpd server` commands that the process has not answered yet.
+    /// Ids of the `vrrpd server` commands that the checker process has not answered yet.
     pending_commands: Vec<u32>,
-    /// Ids of the commands that were pending when the process exited.
+    /// IDs of the `vrrpd server` commands that were unanswered when the checker process exited.
     lost_commands: Vec<u32>,
     /// The most recent [`FromChecker::LastStatus`].
     last_status: Option<StatusPage>,
@@ -110,7 +112,8 @@ pub(super) enum CheckerEvent {
     Mail(Alert),
     /// Which virtual servers are in the IPVS table. Instances must not attract traffic for the others.
     Balanced(IpvsStatus),
-    /// The process has crashed, hung or failed to start. This matters only if the IPVS table has never been filled.
+    /// The checker process has crashed, hung or failed to start. This matters only if the IPVS table has
+    /// never been filled.
     Failed(Unserved),
     /// A message to forward to the control process.
     Forward(Box<ToControl>),
@@ -119,8 +122,8 @@ pub(super) enum CheckerEvent {
 }
 
 impl CheckerProcess {
-    /// Prepares to run `config`, without starting a process. Reads the server overrides and the undo log that a previous
-    /// daemon has left.
+    /// Prepares to run the health checks of `config`, without starting the checker process. Reads the server
+    /// overrides and the undo log that a previous daemon has left.
     pub(crate) fn new(
         log: LogSettings,
         config: &WorkerConfig,
@@ -187,8 +190,8 @@ impl CheckerProcess {
         !self.overrides.all().is_empty() && self.overrides.retain_configured(&self.model())
     }
 
-    /// Writes the IPVS undo log. It names the configured `nftables_ipvs` table, which will exist by the time
-    /// the log is read.
+    /// Writes the IPVS undo log. The log names the configured `nftables_ipvs` table in advance, so that the
+    /// table is removed even after a crash just after its creation.
     fn write_undo_log(&self) {
         let marks = self.marks.table.clone().or(self.undo.marks_table.clone());
         self.undo_log.write(&UndoLog { marks_table: marks, ..self.undo.clone() });
@@ -251,7 +254,7 @@ impl CheckerProcess {
         !self.pending_commands.is_empty()
     }
 
-    /// Applies a reloaded configuration, starting the process if it is needed now.
+    /// Applies a reloaded configuration, starting the checker process if it is needed now.
     pub(super) fn configure(&mut self, config: &WorkerConfig) {
         let dropped_overrides = self.set_config(config);
         if !self.process.is_running() {
@@ -267,7 +270,8 @@ impl CheckerProcess {
         }
     }
 
-    /// Notifies the process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
+    /// Notifies the checker process if the instance that `lvs_sync_daemon` follows has entered or left
+    /// MASTER.
     pub(super) fn update_sync_role(&mut self, states: &StateFile) {
         let Some(instance) = &self.sync_instance else { return };
         let is_master =
@@ -277,7 +281,7 @@ impl CheckerProcess {
         }
     }
 
-    /// Starts the process if none is running and there is something to balance or to clean up.
+    /// Starts the checker process if none is running and there is something to balance or to clean up.
     pub(super) fn start(&mut self) {
         if self.process.is_running() {
             return;
@@ -407,7 +411,7 @@ impl CheckerProcess {
         self.process.send(&ToChecker::Dump(dump));
     }
 
-    /// Asks the process to exit, and to empty the IPVS table unless `keep_table` is set.
+    /// Tells the checker process to exit, and to empty the IPVS table unless `keep_table` is set.
     pub(super) fn begin_stop(&mut self, keep_table: bool) {
         if keep_table {
             self.config = None;
@@ -420,7 +424,8 @@ impl CheckerProcess {
         }
     }
 
-    /// Waits for the exit after [`Self::begin_stop`]. If the process fails, one more is started to clean up.
+    /// Waits for the exit of the checker process after [`Self::begin_stop`]. If the process fails, one more
+    /// is started to clean up.
     ///
     /// Returns the status that the virtual servers had before their removal, if SNMP traps need it.
     pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<StatusPage> {
@@ -460,7 +465,8 @@ impl CheckerProcess {
         is_clean
     }
 
-    /// Kills the process for an upgrade. The IPVS table stays as it is, and the next process takes it over.
+    /// Kills the checker process for an upgrade. The IPVS table stays as it is, and the next process takes it
+    /// over.
     pub(super) async fn kill(&mut self) {
         self.process.kill_and_wait(drop).await;
     }
@@ -469,7 +475,7 @@ impl CheckerProcess {
         self.process.pid_file()
     }
 
-    /// Returns the state that an upgrade hands over.
+    /// Returns the checker process's state, which an upgrade passes to the new binary.
     pub(super) fn save(&self) -> CheckerState {
         CheckerState {
             has_filled_table: self.has_filled_table,
@@ -480,7 +486,8 @@ impl CheckerProcess {
         }
     }
 
-    /// Restores the state that the previous binary has handed over. `config` is the configuration that runs from now on.
+    /// Restores the checker process's state that the previous binary has handed over. `config` is the
+    /// configuration that runs from now on.
     pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &Handover) {
         let CheckerState { has_filled_table, quorum_pending, undo, marks, proven } = handover.checker.clone();
         self.proven = proven.into_iter().collect();

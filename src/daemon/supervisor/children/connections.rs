@@ -73,12 +73,14 @@ impl Connections {
         });
     }
 
-    /// Cancels the attempts in progress, because the process that requested them has exited.
+    /// Cancels the connection attempts in progress, because the control process that requested them has
+    /// exited.
     pub(crate) fn cancel(&mut self) {
         self.attempts = JoinSet::new();
     }
 
-    /// Waits for the end of an attempt, and returns the socket to pass to the control process. Cancel-safe.
+    /// Waits for the end of an attempt to connect to AgentX or D-Bus, and returns the socket to pass to the
+    /// control process. Cancel-safe.
     pub(crate) async fn next_connection(&mut self) -> (Peer, io::Result<OwnedFd>) {
         while let Some(joined) = self.attempts.join_next().await {
             if let Ok((peer, result)) = joined {
@@ -99,7 +101,8 @@ impl Connections {
         Ok(theirs.into_std()?.into())
     }
 
-    /// Waits until the relays have forwarded the last messages of a control process that has exited.
+    /// Waits until the D-Bus relay tasks have forwarded the last messages of a control process that has
+    /// exited.
     pub(crate) async fn finish(&mut self) {
         while self.relays.join_next().await.is_some() {}
     }

@@ -34,11 +34,12 @@ use crate::daemon::workers::control::EmbeddedServer;
 /// Time for the control process to send its shutdown signals and traps.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// What each control process receives at its start.
+/// The log settings and sockets with which the supervisor starts each control process.
 struct Kind {
     log: LogSettings,
     listeners: Listeners,
-    /// The other end of the latest process's standard output, through which sockets are passed to it.
+    /// The Unix socket over which the supervisor passes descriptors to the control process, which has the
+    /// other end as its standard output.
     fd_channel: Option<UnixStream>,
 }
 
@@ -64,7 +65,7 @@ pub(crate) struct ControlProcess {
     /// The server that handles status requests inside the supervisor while the control process cannot be
     /// forked.
     embedded: Option<EmbeddedServer>,
-    /// The process must run even without clients, because it serves SNMP or D-Bus.
+    /// The control process must run even without clients, because it serves SNMP or D-Bus.
     is_permanent: bool,
     connections: Connections,
     bus_commands: BusCommands,
@@ -152,7 +153,8 @@ impl ControlProcess {
         }
     }
 
-    /// Passes a requested connection to the process, or the reason why it could not be made.
+    /// Passes a requested AgentX or D-Bus connection to the control process, or the reason why it could not
+    /// be made.
     fn pass_connection(&mut self, peer: Peer, connection: io::Result<OwnedFd>) {
         let result = connection.and_then(|socket| {
             let channel = self.process.kind().fd_channel.as_ref().ok_or(io::ErrorKind::NotConnected)?;
@@ -161,7 +163,7 @@ impl ControlProcess {
         self.send(&ToControl::Connection(peer, result.map_err(Into::into)));
     }
 
-    /// Adds state changes of instances to the history and forwards them.
+    /// Adds state changes of instances to the history and forwards them to the control process.
     pub(super) fn record_changes(&mut self, changes: Vec<InstanceTransition>) {
         self.history.add(&changes);
         self.send(&ToControl::Changes(changes));
@@ -258,7 +260,8 @@ impl ControlProcess {
         }
     }
 
-    /// Kills the process for an upgrade. The sockets stay open, so clients wait for the next process.
+    /// Kills the control process for an upgrade. The listening sockets stay open, so clients wait for the
+    /// next process.
     pub(super) async fn kill(&mut self) {
         self.connections.cancel();
         self.process.kill_and_wait(drop).await;

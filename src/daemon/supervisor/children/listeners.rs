@@ -30,7 +30,8 @@ pub(crate) struct Listeners {
 }
 
 impl Listeners {
-    /// Creates the set with the local socket at `path`. `sockets` are those that an upgrade has handed over, if any.
+    /// Creates the status and metrics listeners, with the Unix socket at `path`. `sockets` are those that an
+    /// upgrade has handed over, if any.
     pub(crate) fn new(path: PathBuf, sockets: Vec<OwnedFd>) -> Self {
         let mut listeners = Self { path, ..Self::default() };
         for socket in sockets.into_iter().map(Socket::from) {
@@ -97,12 +98,12 @@ impl Listeners {
         self.local.is_none() && self.remote.is_empty()
     }
 
-    /// Returns the local socket, if it is open.
     pub(crate) fn local(&self) -> Option<BorrowedFd<'_>> {
         self.local.as_ref().map(AsFd::as_fd)
     }
 
-    /// Stops watching for clients, and returns all sockets for the process that will accept them, the local one first.
+    /// Stops watching for clients, and returns the listening sockets for the control process, the Unix socket
+    /// first.
     pub(crate) fn sockets(&mut self) -> Vec<BorrowedFd<'_>> {
         self.watcher = None;
         self.local().into_iter().chain(self.remote.iter().map(|(_, socket)| socket.as_fd())).collect()
@@ -118,7 +119,7 @@ impl Listeners {
     }
 }
 
-/// Creates the local socket, to which every user may connect.
+/// Creates the Unix socket for status requests, to which every user may connect.
 fn listen(path: &Path) -> io::Result<UnixListener> {
     if let Some(directory) = path.parent() {
         match fs::DirBuilder::new().mode(0o755).create(directory) {

@@ -25,7 +25,7 @@ pub(crate) struct Children {
     checker: CheckerProcess,
     bfd: BfdProcess,
     control: ControlProcess,
-    /// The availability of virtual servers as it was last sent to the VRRP process.
+    /// Which virtual servers are in the IPVS table, as last sent to the VRRP process.
     balanced: IpvsStatus,
 }
 
@@ -75,17 +75,15 @@ impl Children {
         &mut self.control
     }
 
-    /// Returns the availability of virtual servers that a new VRRP process starts with.
+    /// Returns which virtual servers are in the IPVS table, for a new VRRP process.
     pub(crate) fn balanced(&self) -> IpvsStatus {
         self.balanced.clone()
     }
 
-    /// Starts the BFD process if the configuration needs it.
     pub(crate) fn start_bfd(&mut self) {
         self.bfd.start();
     }
 
-    /// Starts the checker process if the configuration needs it.
     pub(crate) fn start_checker(&mut self) {
         self.checker.start();
     }
@@ -140,7 +138,8 @@ impl Children {
         }
     }
 
-    /// Waits for one event of any child. Returns `None` if it has been handled here. Cancel-safe.
+    /// Waits for one event of any child. Returns `None` if the event was only forwarded to another child.
+    /// Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<ChildrenEvent> {
         tokio::select! {
             biased;
@@ -256,8 +255,8 @@ impl Children {
         self.checker.begin_stop(keep_table);
     }
 
-    /// Stops the BFD process and waits for the checker process. Call this after the VRRP process has stopped: it tracks BFD
-    /// sessions, and would otherwise run its notify scripts for their end.
+    /// Stops the BFD process and waits for the checker process. The VRRP process must have stopped before, or
+    /// it would run notify scripts for the BFD sessions that go down.
     pub(crate) async fn finish_stop(&mut self, send_mail: impl FnMut(Alert)) {
         self.bfd.stop().await;
         if let Some(last_status) = self.checker.finish_stop(send_mail).await {

@@ -37,8 +37,8 @@ pub(crate) enum OverrideError {
 }
 
 impl ServerOverrides {
-    /// Loads the overrides that a previous daemon has left. A damaged file is ignored, because using a
-    /// drained server is better than using none.
+    /// Loads the real server overrides that a previous daemon has left. A damaged file is ignored, because
+    /// using a drained server is better than using none.
     pub(crate) fn load(file: Option<RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         let read = || -> io::Result<_> {
@@ -122,7 +122,8 @@ impl ServerOverrides {
         has_dropped
     }
 
-    /// Writes the file, or removes it if there are no overrides. It is on a tmpfs, so no `fsync` is needed.
+    /// Writes the file of real server overrides, or removes it if there are no overrides. It is on a tmpfs,
+    /// so no `fsync` is needed.
     fn write(&self, overrides: &[RealServerOverride]) -> io::Result<()> {
         let file = self
             .file

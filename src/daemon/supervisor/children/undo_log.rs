@@ -20,12 +20,13 @@ struct StoredUndoLog {
     log: UndoLog,
 }
 
-/// The undo log's file; `None` if no tmpfs is available.
+/// The file that records the original IPVS settings; `None` if no tmpfs is available.
 #[derive(Debug)]
 pub(super) struct UndoLogFile(Option<RunFile>);
 
 impl UndoLogFile {
-    /// Opens the undo log, and returns what a dead daemon has recorded in this boot and network namespace.
+    /// Opens the undo log of IPVS settings, and returns what a dead daemon has recorded in this boot and
+    /// network namespace.
     pub(super) fn open(file: Option<RunFile>) -> (Self, UndoLog) {
         let log = file.as_ref().map(read).transpose();
         let log = log.inspect_err(|error| {

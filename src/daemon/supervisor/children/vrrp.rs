@@ -28,13 +28,14 @@ use crate::exit::Exit;
 /// Time that the VRRP process gets at shutdown beyond the timeouts of its notify scripts.
 const STOP_GRACE: Duration = Duration::from_secs(1);
 
-/// What each VRRP process receives at its start.
+/// The log settings, state file and descriptors with which the supervisor starts each VRRP process.
 struct Kind {
     log: LogSettings,
     states: Arc<StateFile>,
     /// The socket on which the BFD process publishes session states.
     sessions: OwnedFd,
-    /// Triggers the heartbeat check. The process postpones it with each heartbeat, so an idle supervisor never wakes up.
+    /// The timer for the hang check. The VRRP process postpones the timer with each heartbeat, so an idle
+    /// supervisor never wakes up.
     check_timer: DeadlineTimer,
     /// The socket to the rollback process while an upgrade is unconfirmed.
     rollback: Option<OwnedFd>,
@@ -66,7 +67,7 @@ impl WorkerKind for Kind {
 /// The supervised VRRP process.
 pub(crate) struct VrrpProcess {
     process: Supervised<Kind>,
-    /// The process has been killed on purpose, so its exit is not a crash.
+    /// The VRRP process has been killed on purpose, so its exit is not a crash.
     is_being_replaced: bool,
     /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
     has_been_ready: bool,
@@ -111,7 +112,8 @@ impl VrrpProcess {
         })
     }
 
-    /// Decides what follows an exit of the process. `may_restart` is false with `--dont-respawn`.
+    /// Decides whether and how to restart the VRRP process after it has exited. `may_restart` is false with
+    /// `--dont-respawn`.
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
         if std::mem::take(&mut self.is_being_replaced) {
@@ -150,14 +152,16 @@ impl VrrpProcess {
         AfterExit::Release(Ok(()))
     }
 
-    /// Kills the process so that a new one starts with privileges that this one has dropped.
+    /// Kills the VRRP process after a reload that needs capabilities which it has dropped. Its replacement
+    /// keeps them.
     pub(crate) fn replace(&mut self) {
         info!("Another worker takes over, with the privileges that the configuration needs now");
         self.is_being_replaced = true;
         self.process.kill();
     }
 
-    /// Confirms an upgrade: the process no longer leaves the VIPs to the rollback process if the supervisor dies.
+    /// Confirms an upgrade: the VRRP process no longer leaves the VIPs to the rollback process if the
+    /// supervisor dies.
     pub(crate) fn confirm_upgrade(&mut self) {
         self.process.send(&ToVrrp::ConfirmUpgrade);
         self.process.kind_mut().rollback = None;
@@ -168,7 +172,7 @@ impl VrrpProcess {
         self.has_been_ready
     }
 
-    /// Whether a process exists. There is none while a delayed restart is pending.
+    /// Whether a VRRP process exists. There is none while a delayed restart is pending.
     pub(crate) fn is_running(&self) -> bool {
         self.process.is_running()
     }
@@ -186,26 +190,28 @@ impl VrrpProcess {
         self.process.send(message);
     }
 
-    /// Kills the process if its heartbeat is overdue, and returns whether it was.
+    /// Kills the VRRP process if its heartbeat is overdue, and returns whether it was.
     pub(crate) fn kill_if_hung(&mut self) -> bool {
         self.process.kill_if_hung()
     }
 
-    /// Waits for the next event. Cancel-safe.
+    /// Waits for a message from the VRRP process, its exit, or the end of its restart delay. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
         self.has_been_ready |= matches!(event, Event::Message(FromVrrp::Ready));
         event
     }
 
-    /// Keeps the state file and the process's socket open for the next binary. The process keeps running.
+    /// Keeps the state file and the socket to the VRRP process open across the `execve` of an upgrade. That
+    /// process keeps running.
     pub(super) fn hand_over(&self, open: &mut OpenFiles, descriptors: &mut InheritableFds) -> io::Result<()> {
         open.states = descriptors.add(self.states().share()?)?;
         open.worker = self.process.hand_over(descriptors)?;
         Ok(())
     }
 
-    /// Asks the process to stop, and kills it if it takes much longer than `expected`. Returns whether it stopped cleanly.
+    /// Tells the VRRP process to stop, and kills it if it takes much longer than `expected`. Returns whether
+    /// it stopped cleanly.
     pub(crate) async fn stop(&mut self, expected: Duration, mut on_message: impl FnMut(FromVrrp)) -> bool {
         let limit = expected + STOP_GRACE;
         systemd::extend_timeout(limit + KILL_TIMEOUT);
@@ -217,10 +223,11 @@ impl VrrpProcess {
         false
     }
 
-    /// Asks the process to stop, and waits for as long as it sends heartbeats. Returns whether it stopped cleanly.
+    /// Tells the VRRP process to stop, and waits for as long as it sends heartbeats. Returns whether it
+    /// stopped cleanly.
     ///
-    /// No fixed timeout would cover a service start in progress, probes, and services that a reload has removed. The process
-    /// enforces the timeout of each action itself.
+    /// No fixed timeout would cover a service start in progress, probes, and services that a reload has
+    /// removed. The process enforces the timeout of each action itself.
     pub(crate) async fn stop_unless_hung(
         &mut self,
         expected: Duration,

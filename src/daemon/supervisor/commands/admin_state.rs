@@ -22,15 +22,15 @@ use vrrpd_proto::vrrp::AdminState;
 use super::socket::CommandId;
 use crate::cli::Options;
 
-/// Directory of the state file for a daemon whose VRRP pid file is under `/run`.
+/// Directory of the maintenance file for a daemon whose VRRP pid file is under `/run`.
 const DIRECTORY: &str = "/var/lib/vrrpd";
 const NAME: &str = "maintenance";
-/// Version of the file format.
+/// Format version of the maintenance file.
 const FORMAT: u32 = 1;
-/// Upper bound of the bytes that one instance takes in the file.
+/// Upper bound of the bytes that one VRRP instance takes in the maintenance file.
 const BYTES_PER_INSTANCE: usize = 1024;
 
-/// The JSON format of the file, which other versions also read.
+/// The JSON format of the maintenance file, which other versions also read.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 struct AdminFile {
     #[serde(rename = "form")]
@@ -68,13 +68,13 @@ pub(crate) struct AdminStore {
     unmanaged: Unmanaged,
     /// Incremented with each change, so that an older state never overwrites a newer one.
     version: u64,
-    /// The version that is on disk. The lock also serializes the writes.
+    /// The change counter of the administrative state that is on disk. The lock also serializes the writes.
     saved_version: Arc<Mutex<u64>>,
     writes: JoinSet<(AfterWrite, io::Result<()>)>,
 }
 
 impl AdminStore {
-    /// Loads the state of the daemon with this VRRP pid file.
+    /// Loads the maintenance file of the daemon with this VRRP pid file.
     pub(crate) fn load(pid_file: &Path) -> Self {
         let file = state_path(pid_file);
         // A node that wrongly leaves maintenance is better than a VIP that no node holds.
@@ -145,7 +145,7 @@ impl AdminStore {
         }));
     }
 
-    /// Waits until a write has succeeded or failed. Cancel-safe.
+    /// Waits until a write of the maintenance file has succeeded or failed. Cancel-safe.
     pub(crate) async fn next_write(&mut self) -> (AfterWrite, io::Result<()>) {
         match self.writes.join_next().await {
             Some(Ok(done)) => done,
@@ -154,19 +154,19 @@ impl AdminStore {
         }
     }
 
-    /// Whether a write is in progress.
+    /// Whether a write of the maintenance file is in progress.
     pub(crate) fn is_writing(&self) -> bool {
         !self.writes.is_empty()
     }
 
-    /// Returns the path of the file.
+    /// Returns the path of the maintenance file.
     pub(crate) fn file(&self) -> &Path {
         &self.file
     }
 }
 
-/// Returns the path of the state file, which must be on a disk: next to the VRRP pid file, or in `/var/lib`
-/// if that is under `/run`.
+/// Returns the path of the maintenance file, which must survive a reboot. It is next to the VRRP pid file, or
+/// in `/var/lib` if the pid file is under `/run`.
 fn state_path(pid_file: &Path) -> PathBuf {
     if pid_file == Path::new(Options::VRRP_PID_FILE) {
         return Path::new(DIRECTORY).join(NAME);
@@ -180,7 +180,6 @@ fn state_path(pid_file: &Path) -> PathBuf {
     PathBuf::from(directory).join(NAME)
 }
 
-/// Returns the kernel's boot id.
 fn boot_id() -> String {
     let id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     id.trim().to_owned()

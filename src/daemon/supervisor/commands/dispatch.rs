@@ -72,17 +72,18 @@ impl Commands {
         self.socket.socket()
     }
 
-    /// Whether a command or a write is in progress that an upgrade would interrupt.
+    /// Whether an operator command or a write of the maintenance file is in progress that an upgrade would
+    /// interrupt.
     pub(crate) fn is_busy(&self) -> bool {
         !self.awaiting_vrrp.is_empty() || self.admin_state.is_writing()
     }
 
-    /// Sends the reply to a command.
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
         self.socket.reply(id, outcome);
     }
 
-    /// Waits for a command or for the end of a write. Returns `None` if the supervisor has nothing to do. Cancel-safe.
+    /// Waits for an operator command or for the end of a write of the maintenance file. Returns `None` if the
+    /// supervisor has nothing to do. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Request> {
         tokio::select! {
             biased;
@@ -204,8 +205,8 @@ impl Commands {
         &mut self.admin_state
     }
 
-    /// Defers the reply to a `vrrpd reload` command until the current reload ends if `is_covered`, or else
-    /// until the next reload ends.
+    /// Defers the reply to a `vrrpd reload` command. `is_covered` means that the current reload has yet to
+    /// read the file, and so answers the command. Otherwise the next reload does.
     pub(crate) fn await_reload(&mut self, id: CommandId, is_covered: bool) {
         if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
     }

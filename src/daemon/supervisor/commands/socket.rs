@@ -91,8 +91,8 @@ pub(crate) struct CommandSocket {
 }
 
 impl CommandSocket {
-    /// Creates the socket's state without listening yet. `socket` is the one that an upgrade has handed over,
-    /// if any.
+    /// Prepares the command socket without listening yet. `socket` is the listener that an upgrade has handed
+    /// over, if any.
     pub(crate) fn new(path: PathBuf, socket: Option<OwnedFd>) -> Self {
         let (sender, receiver) = mpsc::channel(MAX_CONNECTIONS);
         Self {
@@ -107,8 +107,8 @@ impl CommandSocket {
         }
     }
 
-    /// Opens, reopens or closes the socket according to `control` and `control_group`. Requires a tokio
-    /// runtime.
+    /// Opens, reopens or closes the command socket according to `control` and `control_group`. Requires a
+    /// tokio runtime.
     pub(crate) fn configure(&mut self, global: &GlobalDefs) {
         if matches!(self.path.try_exists(), Ok(false)) {
             // No client can connect to a socket whose file has been removed.
@@ -236,8 +236,8 @@ async fn receive(stream: &mut UnixStream, gid: Option<u32>) -> Result<Received, 
     Ok(Received { command, by, connection })
 }
 
-/// Checks the peer credentials, which are those of the process that connected, even if it has passed the
-/// connection on.
+/// Checks whether a client may send operator commands. The kernel reports the credentials of the process that
+/// called `connect`, even if another process holds the socket now.
 async fn authorize(stream: &UnixStream, gid: Option<u32>) -> Result<Requester, Outcome> {
     let denied = || Outcome::refused(RefusalReason::NotPermitted, "this user may not steer the daemon");
     let credentials = stream.peer_cred().map_err(|_| denied())?;

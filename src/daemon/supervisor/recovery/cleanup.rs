@@ -19,7 +19,8 @@ pub(crate) struct KernelEntries {
 }
 
 impl KernelEntries {
-    /// Returns the entries of `model` that exist only in MASTER state, and its firewall table.
+    /// Returns the addresses, routes and rules of `model` that exist only in MASTER state, and its firewall
+    /// table.
     pub(crate) fn virtual_of(model: &Model) -> Self {
         let firewall = (!model.global.process.without_vrrp).then(|| model.global.firewall.clone());
         let mut entries = Self { firewall, ..Self::default() };
@@ -32,7 +33,7 @@ impl KernelEntries {
         entries
     }
 
-    /// Returns all entries of `model`, including the static ones.
+    /// Returns all addresses, routes and rules of `model`, including the static ones.
     pub(crate) fn all_of(model: &Model) -> Self {
         let mut entries = Self::virtual_of(model);
         for address in &model.statics.addresses {
@@ -42,7 +43,7 @@ impl KernelEntries {
         entries
     }
 
-    /// Drops the entries that `other` has too.
+    /// Drops the addresses, routes, rules and firewall table that `other` also contains.
     pub(crate) fn except(mut self, other: &Self) -> Self {
         self.addresses.retain(|address| !other.addresses.contains(address));
         self.routing.retain(|routing| !other.routing.contains(routing));

@@ -25,7 +25,8 @@ use crate::daemon::systemd;
 /// Time for a worker without a supervisor to remove its VIPs, unless it has services to stop. Its notify scripts may take longer.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The states and the inventory that a killed daemon has left; empty if there was none.
+/// The VRRP states and the list of added kernel entries that a killed daemon has left; empty if there was
+/// none.
 #[derive(Debug, Default)]
 pub(crate) struct Predecessor {
     records: Records,
@@ -105,7 +106,8 @@ fn wait_for_worker(states: &RunFile) {
     warn!("{states} is still in use by the worker of the previous daemon");
 }
 
-/// Kills the worker that writes this state file, which is its standard output.
+/// Kills the VRRP process that writes this state file. The process is found by having the file as its
+/// standard output.
 fn kill_worker(states: &File) {
     let inode = |file: fs::Metadata| (file.dev(), file.ino());
     let Ok(wanted) = states.metadata().map(inode) else { return };

@@ -30,7 +30,8 @@ pub(crate) struct Recovery {
     replay_states: FxHashMap<InstanceKey, ReplayState>,
     /// The sysctls that have been changed and must be restored.
     settings: Vec<ChangedSetting>,
-    /// Health checks that were ignored until their first success. They stay in effect after a restart or a reload.
+    /// Track scripts that were ignored until their first success and have succeeded. A restart or a reload
+    /// must not ignore them again.
     proven: Vec<Test>,
     /// The original value of the sysctl that `disable_local_igmp` changes.
     local_igmp: LocalIgmp,
@@ -77,7 +78,8 @@ impl Recovery {
         }
     }
 
-    /// Returns the instances of a killed daemon that the first VRRP process resumes.
+    /// Returns the VRRP instances that a killed daemon left in MASTER and that the first VRRP process
+    /// resumes.
     pub(crate) fn take_resumed(&mut self) -> Vec<ResumeState> {
         std::mem::take(&mut self.resumed)
     }
@@ -182,14 +184,14 @@ impl Recovery {
         parts.map(|(count, state)| format!("{count} {state}")).collect::<Vec<_>>().join(", ")
     }
 
-    /// Replaces the inventory with what these configurations may add to the kernel.
+    /// Replaces the crash recovery inventory with what these configurations may add to the kernel.
     pub(crate) fn write_inventory(&self, models: Vec<Model>) {
         if let Some(file) = &self.inventory {
             Inventory::write(file, models, &self.settings);
         }
     }
 
-    /// Appends to the inventory what a reload from `old` to `new` may add to the kernel.
+    /// Appends to the crash recovery inventory what a reload from `old` to `new` may add to the kernel.
     pub(crate) fn extend_inventory(&self, old: &PackedConfig, new: &PackedConfig) {
         if let Some(file) = &self.inventory {
             Inventory::append(file, new.differences(old), &self.settings);

@@ -40,7 +40,7 @@ impl KnownInterfaces {
         self.seen.drain(..self.seen.len().saturating_sub(MAX_SEEN_INTERFACES));
     }
 
-    /// All known names, each once, in no particular order.
+    /// Returns the names of all configured and previously seen interfaces, each once, in no particular order.
     pub(super) fn names(&self) -> Vec<IfName> {
         let names: HashSet<_> = self.configured.iter().chain(&self.seen).collect();
         names.into_iter().cloned().collect()

@@ -37,7 +37,7 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
-    /// Returns the reason for the log, unless the problems of the configuration have already been logged and say it all.
+    /// Returns why the configuration was not used, or `None` if its errors have already been logged.
     pub(crate) fn reason(&self) -> Option<String> {
         (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())
     }
@@ -58,7 +58,7 @@ pub(crate) struct Reader {
 }
 
 impl Reader {
-    /// Starts the process. Requires a tokio runtime.
+    /// Starts the configuration reader process. Requires a tokio runtime.
     pub(crate) fn start(request: &ReadRequest) -> Result<Self, ReadError> {
         let (child, socket) = Role::ConfigReader
             .start(|mut command, _| command.stdout(Stdio::null()).kill_on_drop(true).spawn())?;
@@ -70,18 +70,19 @@ impl Reader {
         Ok(Self { child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
     }
 
-    /// Whether the process has begun to read, and may therefore miss a change that is made now.
+    /// Whether the reader process has begun to read the configuration, and may therefore miss an edit made
+    /// now.
     pub(super) fn has_begun(&self) -> bool {
         self.progress.is_some()
     }
 
-    /// Shortens the deadline because another reload is waiting.
+    /// Shortens the configuration reader's timeout because another reload is waiting.
     pub(super) fn hurry(&mut self) {
         self.is_superseded = true;
         self.deadline = self.deadline.min(Instant::now() + SUPERSEDED_TIMEOUT);
     }
 
-    /// Waits for the result. Cancel-safe.
+    /// Waits for the result of the configuration reader process. Cancel-safe.
     pub(crate) async fn result(&mut self) -> Result<ReadResult, ReadError> {
         loop {
             let message = async {

@@ -66,7 +66,8 @@ pub(crate) enum ReloadEvent {
 }
 
 impl Reload {
-    /// Creates the idle state for a daemon that runs `model`, after an upgrade if there is a `handover`.
+    /// Creates the reload state machine for a daemon that runs `model`, after an upgrade if there is a
+    /// `handover`.
     pub(crate) fn new(model: &Model, handover: Option<&Handover>) -> Self {
         Self {
             stage: Stage::Idle,
@@ -128,7 +129,7 @@ impl Reload {
         std::mem::take(&mut self.is_queued)
     }
 
-    /// Waits for the next step. Cancel-safe.
+    /// Waits until a scheduled reload is due or the reload in progress can advance. Cancel-safe.
     pub(crate) async fn next(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         tokio::select! {
             biased;
@@ -171,7 +172,8 @@ impl Reload {
         if let Stage::Applying(config) = &self.stage { Some(config) } else { None }
     }
 
-    /// Ends the reload and returns its configuration, if that has been sent to the VRRP process.
+    /// Ends the reload and returns its configuration. Does nothing unless the configuration has been sent to
+    /// the VRRP process.
     pub(crate) fn take_applying(&mut self) -> Option<StoredConfig> {
         self.applying()?;
         self.marker = None;
@@ -209,7 +211,7 @@ impl Reload {
 }
 
 impl Stage {
-    /// Waits until the stage is complete, and leaves `Idle` in its place. Cancel-safe.
+    /// Waits until the current stage of the reload is complete, and leaves `Idle` in its place. Cancel-safe.
     async fn finished(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         match self {
             Self::Idle | Self::Applying(_) => return pending().await,

@@ -5,17 +5,17 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// A gap between adverts that is long enough to end the search.
+/// An upgrade replaces the VRRP process in the first gap between adverts that is at least this long.
 const SUFFICIENT_GAP: Duration = Duration::from_millis(700);
-/// Maximum time to wait for a gap.
+/// Maximum time that an upgrade waits for a gap between adverts.
 const MAX_WAIT: Duration = Duration::from_secs(1);
-/// Maximum number of upcoming adverts that are considered.
+/// Maximum number of upcoming adverts that are examined when an upgrade looks for a gap between them.
 const MAX_ADVERTS: usize = 10_000;
 /// Time allowed for a due advert to be sent.
 const LEEWAY: Duration = Duration::from_millis(5);
 
-/// Returns how long to wait from `now` for the best gap. `masters` has the time of the last advert and the
-/// advert interval of each MASTER.
+/// Returns how long to wait from `now` for the longest gap between adverts. `masters` has the time of the
+/// last advert and the advert interval of each MASTER.
 pub(super) fn delay(now: Instant, masters: &[(Instant, Duration)]) -> Duration {
     let end = now + MAX_WAIT + SUFFICIENT_GAP;
     let mut due: Vec<Instant> = Vec::new();

@@ -71,7 +71,7 @@ pub(crate) struct Handover {
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.
 #[derive(Debug, Default, Serialize, Deserialize)]
 pub(crate) struct OpenFiles {
-    /// The binary that takes over.
+    /// The open executable of the version that the upgrade switches to.
     #[serde(rename = "successor")]
     pub(super) new_binary: RawFd,
     /// The binary that has run so far, for a rollback.
@@ -120,7 +120,7 @@ pub(crate) struct OpenBfd {
 }
 
 impl OpenFiles {
-    /// Returns the numbers of all descriptors.
+    /// Returns the numbers of all file descriptors that stay open across the upgrade.
     pub(super) fn all(&self) -> impl Iterator<Item = RawFd> {
         let Self {
             new_binary,
@@ -146,7 +146,7 @@ impl OpenFiles {
     }
 }
 
-/// The state of one VRRP instance in a handover.
+/// The state of one VRRP instance that an upgrade passes to the new binary.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct SavedInstance {
     pub(crate) instance: InstanceKey,
@@ -164,7 +164,7 @@ pub(crate) struct OpenFifo {
     pub(crate) made: bool,
 }
 
-/// The state of the checker process, apart from the IPVS table, in a handover.
+/// The state of the checker process, apart from the IPVS table, that an upgrade passes to the new binary.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct CheckerState {
     /// A checker process has filled the IPVS table.
@@ -183,7 +183,7 @@ pub(crate) struct CheckerState {
     pub(crate) proven: Vec<Command>,
 }
 
-/// Why a handover cannot be used.
+/// Why the new binary cannot use the state that the old binary has passed to it in an upgrade.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandoverError {
     #[error("what the running daemon hands over cannot be read: {0}")]
@@ -199,7 +199,8 @@ pub(crate) enum HandoverError {
 }
 
 impl Handover {
-    /// Creates a handover with the configuration only. Each part of the supervisor then adds its state and descriptors.
+    /// Creates the state that an upgrade passes to the new binary, at first with only the configuration. Each
+    /// part of the supervisor then adds its state and descriptors.
     pub(crate) fn new(model: &Model, pid_files: &PidPaths) -> Self {
         let mut stored = kernel_part(model.clone());
         stored.global.balancing = model.global.balancing.clone();
@@ -233,9 +234,9 @@ impl Handover {
         exec::handover_file(&serde_json::to_vec(self)?)
     }
 
-    /// Parses a handover, which another version may have written.
+    /// Parses the state passed across an upgrade, which another version may have written.
     pub(super) fn read(text: &[u8]) -> Result<Self, HandoverError> {
-        /// The fields that every format has.
+        /// The fields that every version of the upgrade handover format has.
         #[derive(Deserialize)]
         struct Header {
             form: u32,

@@ -1,4 +1,5 @@
-//! The new binary's side of an upgrade: the state and descriptors that it has inherited, and the way back to the old binary.
+//! The new binary's side of an upgrade: the state and descriptors that it has inherited, and the rollback to
+//! the old binary.
 
 use std::collections::HashMap;
 use std::convert::Infallible;
@@ -30,7 +31,7 @@ use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::supervised::KILL_TIMEOUT;
 use crate::daemon::process::{exec, signals};
 
-/// The handover from the previous binary, with the descriptors that it refers to.
+/// The state and the open file descriptors that the previous binary has passed to this one in an upgrade.
 pub(crate) struct InheritedState {
     handover: Handover,
     /// The handover as it was received. It may have fields that this version does not know and a rollback must return.
@@ -48,8 +49,8 @@ pub(crate) struct InheritedBfd {
 }
 
 impl InheritedState {
-    /// Takes over the handover on standard input, if this binary was executed by an upgrade or a rollback. Call this before
-    /// any file is opened.
+    /// Reads the previous binary's state from standard input, if this binary was executed by an upgrade or a
+    /// rollback. Call this before any file is opened.
     pub(crate) fn receive() -> Result<Option<Self>, HandoverError> {
         let Some(text) = exec::read_handover_from_stdin() else { return Ok(None) };
         let handover = Handover::read(&text)?;
@@ -77,7 +78,7 @@ impl InheritedState {
         postcard::from_bytes(&read_whole(&file.into())?).map_err(io::Error::other)
     }
 
-    /// Returns the pid files, which are still locked.
+    /// Returns the pid files inherited in an upgrade, which are still locked.
     pub(crate) fn pid_files(&self, options: &Options) -> io::Result<PidFiles> {
         let open = &self.handover.open;
         let [daemon, vrrp] = open.pid_files;

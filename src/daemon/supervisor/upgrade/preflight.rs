@@ -72,7 +72,8 @@ pub(crate) struct PreparedConfig {
 /// A binary that has passed the preflight check.
 #[derive(Debug)]
 pub(crate) struct NewBinary {
-    /// The file that was checked. Its path may name another one by the time it is executed.
+    /// The open executable that passed the check. It is executed by descriptor, because its path may name
+    /// another file by then.
     pub(super) file: File,
     pub(crate) version: String,
     /// The [`PreparedConfig`] that the binary has produced.

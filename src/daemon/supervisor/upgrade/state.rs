@@ -74,7 +74,8 @@ impl Upgrade {
         matches!(self.stage, Stage::Idle)
     }
 
-    /// Whether the new binary has begun to read the configuration, and may therefore miss a change that is made now.
+    /// Whether the new binary of an upgrade has begun to read the configuration, and may therefore miss an
+    /// edit made now.
     pub(crate) fn has_begun(&self) -> bool {
         matches!(self.stage, Stage::Preflight(_) | Stage::Ready(_))
     }
@@ -85,7 +86,8 @@ impl Upgrade {
         self.stage = Stage::Requested;
     }
 
-    /// Returns the step that is due, if any. Call this only while nothing is in progress that an upgrade would interrupt.
+    /// Returns the next step of a requested upgrade, if one is due. Call this only while nothing is in
+    /// progress that an upgrade would interrupt.
     pub(crate) fn next_step(&mut self) -> Option<Step> {
         match &mut self.stage {
             _ if self.inherited.is_some() => None,
@@ -168,7 +170,8 @@ impl Upgrade {
         self.inherited.as_mut()
     }
 
-    /// Ends the unconfirmed phase and returns the inherited state, if this binary was started by an upgrade.
+    /// Returns the previous binary's state if an upgrade started this binary. No rollback is possible
+    /// afterwards.
     pub(crate) fn take_inherited(&mut self) -> Option<InheritedState> {
         self.inherited.take()
     }

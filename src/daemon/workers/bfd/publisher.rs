@@ -15,7 +15,7 @@ use crate::daemon::ipc::bfd_listener::MAX_SESSIONS_PER_MESSAGE;
 /// The BFD process's end of the socket to one subscriber.
 pub(super) struct Publisher {
     socket: UnixDatagram,
-    /// Selects the sessions that the subscriber may track.
+    /// Selects the BFD sessions that the subscribing VRRP or checker process may track.
     filter: fn(&BfdInstance) -> bool,
     /// An update was dropped because the socket was full.
     pub(super) is_behind: bool,
@@ -28,7 +28,7 @@ impl Publisher {
         Ok(Self { socket, filter, is_behind: false })
     }
 
-    /// Sends the current state of these sessions.
+    /// Sends the current state of these BFD sessions to the subscribing process.
     pub(super) fn publish<'s>(&mut self, now: Instant, sessions: impl IntoIterator<Item = &'s Session>) {
         let update = |session: &Session| {
             let name = session.config().name.clone();

@@ -16,7 +16,7 @@ use crate::daemon::ipc::channel;
 /// Minimum time between two reports, so that a flood of bad packets does not flood the supervisor.
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Sends the complete list of problems whenever it has changed.
+/// Sends the supervisor the complete list of BFD session problems whenever it has changed.
 #[derive(Default)]
 pub(super) struct Reporter {
     /// The problems that were last reported. `None` before the first report, which is sent even if empty, to
@@ -29,7 +29,7 @@ pub(super) struct Reporter {
 }
 
 impl Reporter {
-    /// Notes that the problems may have changed.
+    /// Marks the reported list of BFD session problems as out of date.
     pub(super) fn invalidate(&mut self) {
         self.is_outdated = true;
     }

@@ -32,8 +32,8 @@ pub(super) struct SavedSession {
     pub(super) port: u16,
 }
 
-/// A file with two copies of the sessions that are written alternately, so that one is intact whenever the
-/// process dies.
+/// A file with two copies of the BFD sessions that are written alternately, so that one is intact whenever
+/// the process dies.
 pub(super) struct SessionStore {
     file: File,
     generation: u64,
@@ -66,7 +66,7 @@ impl SessionStore {
         (Self { file, generation }, saved)
     }
 
-    /// Saves the sessions over the older copy.
+    /// Saves the BFD sessions, overwriting the older of the file's two copies.
     pub(super) fn write(&mut self, sessions: &[SavedSession]) -> io::Result<()> {
         let bytes = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
         let generation = self.generation + 1;
@@ -99,7 +99,7 @@ pub(super) struct SocketStore {
 }
 
 impl SocketStore {
-    /// Takes all stored descriptors out.
+    /// Receives all file descriptors that are queued in the socket pair.
     pub(super) fn take(&self) -> Vec<OwnedFd> {
         let batch = || os::receive_descriptors(&self.outlet).ok().filter(|batch| !batch.is_empty());
         std::iter::from_fn(batch).flatten().collect()

@@ -28,7 +28,7 @@ pub(super) struct Probes {
 }
 
 impl Probes {
-    /// Creates an empty set. Must be called within the tokio runtime.
+    /// Creates an empty set of running health check probes. Must be called within the tokio runtime.
     pub(super) fn new() -> io::Result<Self> {
         let (tasks, running, ids) = Default::default();
         Ok(Self { connections: Connections::new()?, tasks, running, ids, results: Vec::new() })
@@ -52,7 +52,7 @@ impl Probes {
         self.running.insert(id, task);
     }
 
-    /// Cancels the probe of check `id`.
+    /// Cancels the running probe of health check `id`.
     pub(super) fn cancel(&mut self, id: CheckId) {
         self.connections.remove(id.0);
         if let Some(task) = self.running.remove(&id) {

@@ -17,7 +17,7 @@ use crate::daemon::process::supervised::sleep_until;
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// The running and the waiting scripts.
+/// The running and the queued notify scripts of real servers and quorums.
 #[derive(Default)]
 pub(super) struct Scripts {
     permissions: ScriptPermissions,
@@ -42,7 +42,7 @@ impl Scripts {
         self.permissions = permissions;
     }
 
-    /// Queues a script, and starts it if the queue allows that.
+    /// Queues a notify script, and starts it unless it must wait for earlier ones.
     pub(super) fn run(&mut self, script: Hook) {
         if let Some(replaced) = self.queue.push(script) {
             info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
@@ -105,7 +105,8 @@ impl Scripts {
         self.start();
     }
 
-    /// Begins the shutdown. It must be called before the final scripts are queued, which may start at once.
+    /// Enters shutdown mode. Must be called before the final notify scripts are queued, which may start at
+    /// once.
     pub(super) fn begin_stop(&mut self) {
         self.is_stopping = true;
     }

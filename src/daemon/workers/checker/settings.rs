@@ -35,7 +35,8 @@ pub(super) struct IpvsSettings {
 }
 
 impl IpvsSettings {
-    /// Creates the state without changing the kernel. `is_first` means that this is the daemon's first checker process.
+    /// Prepares to manage the IPVS settings, without changing the kernel. `is_first` means that this is the
+    /// daemon's first checker process.
     pub(super) fn new(model: &Model, undo: UndoLog, is_master: bool, is_first: bool) -> Self {
         // The namespace cannot change while the daemon runs.
         let namespace = model.global.place.net_namespace_ipvs.clone();
@@ -117,7 +118,8 @@ impl IpvsSettings {
         self.reconcile(ipvs);
     }
 
-    /// Retries rejected changes and restores removed ones, if that is due.
+    /// Retries IPVS settings that the kernel rejected and restores removed ones, once the retry delay has
+    /// passed.
     pub(super) fn reconcile_if_due(&mut self, ipvs: &mut Ipvs) {
         if self.due_at.is_some_and(|at| at <= kernel::now()) {
             self.reconcile(ipvs);

@@ -34,8 +34,9 @@ pub(super) struct SyncDaemons {
 }
 
 impl SyncDaemons {
-    /// Creates the state without changing the kernel. `may_run` means that an earlier process may have left sync daemons
-    /// running, and `is_first` that this is the daemon's first checker process.
+    /// Prepares to manage the IPVS sync daemons, without changing the kernel. `may_run` means that an earlier
+    /// process may have left sync daemons running, and `is_first` that this is the daemon's first checker
+    /// process.
     pub(super) fn new(namespace: Option<String>, is_master: bool, may_run: bool, is_first: bool) -> Self {
         let running = if may_run { None } else { Some(Vec::new()) };
         Self { namespace, is_master, running, adopts: !is_first, ..Self::default() }

@@ -26,7 +26,7 @@ impl TableWatch {
         Self { next: now + backoff.next_pause(), backoff, next_refresh: now }
     }
 
-    /// When the next poll is due.
+    /// When the IPVS table must be polled next.
     pub(super) fn deadline(&self) -> Instant {
         self.next
     }
@@ -45,8 +45,8 @@ impl TableWatch {
         self.next_refresh = start + 10 * kernel::now().since(start);
     }
 
-    /// Queries one virtual server, which takes constant time. If it is missing, returns the whole table for
-    /// repair.
+    /// Checks that one virtual server is still in the IPVS table, which takes constant time. If it is
+    /// missing, returns the whole table for repair.
     ///
     /// If the module was unloaded, calls `open`, which must reopen IPVS, restore its settings and return the
     /// table.

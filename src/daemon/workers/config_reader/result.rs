@@ -110,7 +110,7 @@ impl ReadResult {
         matches!(self.refusal, Some((Rejection::Shortage(_), _)))
     }
 
-    /// Returns the warnings and errors, one per line.
+    /// Returns the configuration's warnings and errors, one per line.
     pub(crate) fn lines(&self) -> Vec<String> {
         self.messages.iter().map(|(line, _)| line.clone()).collect()
     }

@@ -33,7 +33,7 @@ impl Bus {
         Self { requests, connections, task }
     }
 
-    /// Waits for the task's next request to the supervisor. Cancel-safe.
+    /// Waits for the D-Bus service task's next request to the supervisor. Cancel-safe.
     pub(super) async fn next_request(&mut self) -> FromControl {
         match self.requests.recv().await {
             Some(BusRequest::Connect) => FromControl::Connect(Peer::MessageBus),
@@ -42,14 +42,14 @@ impl Bus {
         }
     }
 
-    /// Passes the result of a connection request to the task.
+    /// Passes the D-Bus connection from the supervisor, or its error, to the D-Bus service task.
     pub(super) fn connected(&self, connection: io::Result<OwnedFd>) {
         let stream = |socket: OwnedFd| UnixStream::from_std(socket.into());
         // The channel has space, because only one connection is requested at a time.
         let _ = self.connections.try_send(connection.and_then(stream));
     }
 
-    /// Waits for the task to exit. The service must already have been notified of the shutdown.
+    /// Waits for the D-Bus service task to exit. The service must already have been notified of the shutdown.
     pub(super) async fn finish(self) {
         // Signals that are not sent in time are dropped.
         let _ = timeout(SHUTDOWN_TIMEOUT, self.task).await;

@@ -20,13 +20,14 @@ use super::worker::{load_initial_state, serve};
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{FromControl, Start, ToControl};
 
-/// The server exits after this time without a connection.
+/// The status server inside the supervisor exits after this time without a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
 /// Maximum lifetime of the status server inside the supervisor. A long-lived connection (`vrrpd watch`) must
 /// not keep other users, metrics, SNMP and D-Bus unserved indefinitely.
 const MAX_LIFETIME: Duration = Duration::from_secs(30);
 
-/// The server, with the supervisor's end of the channel that a control process would use.
+/// The status server that runs inside the supervisor, with the supervisor's end of the channel that a control
+/// process would use.
 pub(crate) struct EmbeddedServer {
     sender: Sender<ToControl>,
     receiver: Receiver<FromControl>,

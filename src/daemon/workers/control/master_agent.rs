@@ -19,7 +19,7 @@ const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// Time for the master agent to accept the shutdown traps.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The result of a connection request. A TCP socket is wrapped in the same stream type.
+/// A connection to the AgentX master agent, or why it failed. A TCP socket is also wrapped as a `UnixStream`.
 pub(super) type Connection = io::Result<StdStream>;
 
 /// Handle to the AgentX subagent task.
@@ -48,12 +48,12 @@ impl MasterAgent {
         }
     }
 
-    /// Waits until the task requests a connection. Cancel-safe.
+    /// Waits until the subagent task needs a connection to the AgentX master agent. Cancel-safe.
     pub(super) async fn wants_connection(&self) {
         self.requested.notified().await;
     }
 
-    /// Passes the result of a connection request to the task.
+    /// Passes the AgentX connection from the supervisor, or its error, to the subagent task.
     pub(super) fn connected(&self, connection: Connection) {
         // The channel has space, because only one connection is requested at a time.
         drop(self.connections.try_send(connection));

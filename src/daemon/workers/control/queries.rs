@@ -55,7 +55,8 @@ impl InstanceQueries {
         indexes.into_iter().map(FromControl::Instances).collect()
     }
 
-    /// Records a response. Returns a follow-up request if one is needed.
+    /// Records a batch of instance statuses from the VRRP process. Returns a follow-up request if one is
+    /// needed.
     pub(super) fn record(&mut self, mut batch: StatusBatch, service: &ControlService) -> Option<FromControl> {
         service.update(|cache| cache.use_described_names(&mut batch));
         for one in self.named.extract_if(.., |one| batch_start(one.index) == batch.first) {
@@ -97,14 +98,14 @@ pub(super) struct ServerQuery(Option<Step>);
 
 #[derive(Debug)]
 struct Step {
-    /// When the first part was requested.
+    /// When the first page of virtual server status was requested.
     started: Instant,
     requested_at: Instant,
     from: StatusCursor,
 }
 
 impl ServerQuery {
-    /// Starts a query unless one is in progress. Returns the request to send.
+    /// Starts a virtual server status query unless one is in progress. Returns the request to send.
     pub(super) fn begin(&mut self) -> Option<FromControl> {
         if self.0.as_ref().is_some_and(|step| step.requested_at.elapsed() < QUERY_TIMEOUT) {
             return None;
@@ -117,7 +118,8 @@ impl ServerQuery {
         FromControl::Servers(from)
     }
 
-    /// Records a response. Returns the request for the next part, if there is one.
+    /// Records a page of virtual server status from the checker process. Returns the request for the next
+    /// page, if there is one.
     pub(super) fn record(&mut self, page: StatusPage, service: &ControlService) -> Option<FromControl> {
         // Ignore responses to an earlier query.
         let step = self.0.take_if(|step| step.from == page.requested)?;

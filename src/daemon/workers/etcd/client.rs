@@ -34,7 +34,7 @@ impl From<LoginError> for etcd::Error {
     }
 }
 
-/// The session of one client process.
+/// The authenticated etcd session of one etcd client process.
 pub(super) struct Client {
     transport: Transport,
     credentials: Option<Credentials>,
@@ -59,7 +59,7 @@ impl Client {
         Self { transport, credentials, passwords, token: None, rejection: None, reports: Vec::new() }
     }
 
-    /// Runs a query. Returns its result, with the fencing token if this node holds the lease.
+    /// Runs an etcd query. Returns its result, with the fencing token if this node holds the lease.
     pub(super) fn run(&mut self, request: &Request) -> (Response, Option<u64>) {
         let query = &request.query;
         let is_renewal = matches!(query.question, Query::Renew(_));

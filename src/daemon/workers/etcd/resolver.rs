@@ -53,7 +53,7 @@ impl Resolver {
         Self { hosts: BTreeMap::new(), sender, results, reports: Vec::new(), lookup, spawn }
     }
 
-    /// Sets the names to resolve. A name without addresses starts with those in `cached`.
+    /// Sets the etcd host names to resolve. A name without addresses starts with those in `cached`.
     pub(super) fn configure(&mut self, hosts: &[HostPort], cached: &HostAddresses) {
         self.hosts.retain(|name, _| hosts.iter().any(|host| host.name == *name));
         for HostPort { name, .. } in hosts {
@@ -64,12 +64,13 @@ impl Resolver {
         }
     }
 
-    /// Starts the regular lookups that are due. Never blocks.
+    /// Starts the periodic DNS lookups that are due. Never blocks.
     pub(super) fn refresh(&mut self) {
         self.start_lookups(REFRESH_INTERVAL, false);
     }
 
-    /// Starts lookups early, after a failed request. With `may_block` they run on this thread if no other can be created.
+    /// Starts DNS lookups early, after a failed etcd request. With `may_block`, a lookup runs on the calling
+    /// thread if no thread can be created.
     pub(super) fn retry(&mut self, may_block: bool) {
         self.start_lookups(RETRY_INTERVAL, may_block);
     }
@@ -144,7 +145,7 @@ impl Resolver {
         self.hosts.get(name).map_or(&[], |host| &host.addresses)
     }
 
-    /// Returns why a name has no address, if there is such a name.
+    /// Returns the DNS error of the first etcd host name that has no address, if any.
     pub(super) fn error(&self) -> Option<String> {
         let (name, host) = self.hosts.iter().find(|(_, host)| host.addresses.is_empty())?;
         Some(format!("cannot resolve {name}: {}", host.error.as_deref().unwrap_or("the lookup timed out")))

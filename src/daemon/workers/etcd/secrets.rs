@@ -51,14 +51,14 @@ pub(super) struct FileWatch {
     /// An `O_PATH` descriptor and a change stamp for each file, and for the symlink that leads to it.
     files: Vec<(File, [i64; 3])>,
     changed: Option<Instant>,
-    /// When the files were read; `None` if there are none.
+    /// When the credential files were read; `None` if there are none.
     read: Option<Instant>,
     /// Since when etcd has been rejecting the credentials.
     refused: Option<Instant>,
 }
 
 impl Secrets {
-    /// Reads the files. Fails if one of the TLS files is unusable.
+    /// Reads the TLS files and the password file for etcd. Fails if one of the TLS files is unusable.
     pub(super) fn read(access: &StoreAccess) -> Result<Self, TlsError> {
         let tls = access.is_encrypted.then(|| VerifyingClient::new(&access.tls)).transpose()?;
         let credentials = access.user.clone().map(|user| {
@@ -75,7 +75,8 @@ impl Secrets {
 }
 
 impl FileWatch {
-    /// Starts watching the files. Call it before reading them, so that no change is missed.
+    /// Starts watching the etcd credential files. Must be called before they are read, so that no change is
+    /// missed.
     pub(super) fn new(access: &StoreAccess, now: Instant) -> Self {
         let StoreAccess { tls, user, .. } = access;
         let password = user.as_ref().map(|user| &user.password_file);
@@ -91,7 +92,7 @@ impl FileWatch {
         Self { files: paths.flat_map(open).flatten().collect(), changed: None, read, refused: None }
     }
 
-    /// Whether a new process should read the files again.
+    /// Whether the etcd client process should exit, so that a new one reads the credential files again.
     pub(super) fn needs_reread(&mut self, now: Instant, queries_succeed: bool, is_refused: bool) -> bool {
         self.refused = self.refused.or(Some(now)).filter(|_| is_refused);
         let is_over = |since: Option<Instant>, time| since.is_some_and(|since| now.since(since) >= time);
@@ -100,7 +101,8 @@ impl FileWatch {
             || is_over(self.read, MAX_AGE)
     }
 
-    /// Whether a file has changed and settled. If queries are failing, a change takes effect at once.
+    /// Whether a credential file has changed at least [`SETTLE_TIME`] ago. If etcd queries are failing, a
+    /// change takes effect at once.
     fn have_changed(&mut self, now: Instant, queries_succeed: bool) -> bool {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)

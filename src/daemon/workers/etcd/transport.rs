@@ -109,7 +109,7 @@ impl Transport {
         }
     }
 
-    /// Starts a query. Its requests share one deadline.
+    /// Starts an etcd query, whose HTTP requests share one deadline.
     pub(super) fn begin(
         &mut self,
         store: &Arc<LeaseStore>,
@@ -177,7 +177,8 @@ impl Transport {
         Err(etcd::Error::Transport(Box::new(Unreachable { attempt: error, lookup: self.resolver.error() })))
     }
 
-    /// Returns the endpoint for the next attempt and counts it. When all have failed, waits for a lookup to find others.
+    /// Returns the etcd endpoint to try next, and increments `attempts`. When all endpoints have failed,
+    /// waits for a DNS lookup to find others.
     fn next_endpoint(&mut self, attempts: &mut usize) -> Option<Endpoint> {
         let remaining = self.deadline.since(kernel::now());
         if remaining.is_zero() {

@@ -24,13 +24,14 @@ const CHANGES_PER_SLICE: usize = 16;
 /// Queue capacity that is kept when the queue becomes empty.
 const RETAINED_CAPACITY: usize = 64;
 
-/// The jobs that have not been completed yet.
+/// The queued address, route, firewall and notification jobs of the VRRP process.
 #[derive(Debug, Default)]
 pub(super) struct Backlog {
     waiting: VecDeque<Job>,
     /// Total number of jobs queued so far; the source of their sequence numbers.
     last_sequence: u64,
-    /// The remaining jobs of the instances that have had their turn in the current round-robin cycle.
+    /// Jobs that are deferred to the next round-robin cycle, so that an instance with many addresses does not
+    /// delay the others.
     round_robin: RoundRobin,
     /// Number of queued notifications per instance.
     notices: HashMap<InstanceId, usize>,
@@ -52,7 +53,8 @@ struct Suspended {
 }
 
 impl Backlog {
-    /// Queues the job for `action`. An advert is never queued: it is returned, to be sent at once.
+    /// Queues the kernel change or notification for an instance's `action`. An advert is never queued: it is
+    /// returned, to be sent at once.
     pub(super) fn push(&mut self, id: InstanceId, action: Action) -> Option<Transmission> {
         self.shrink_if_empty();
         let work = match action {

@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// A packet that arrives within this time after the start of a wait continues a burst.
+/// An advert that arrives within this time after the event loop began to wait belongs to the same burst as
+/// the previous one.
 const MAX_GAP: Duration = Duration::from_micros(30);
-/// Number of consecutive wake-ups that make a burst. The adverts of a few instances, and the replies to them, never wait.
+/// Number of closely spaced wake-ups after which received adverts count as a burst and are read in batches.
+/// The adverts of only a few instances are never delayed.
 const MIN_WAKE_UPS: u8 = 4;
-/// Length of a pause; timer slack may double it. An idle CPU takes as long to wake up, so the socket buffers are large enough.
+/// How long the VRRP process sleeps during a burst of adverts so that packets queue up. Timer slack may
+/// double it. An idle CPU takes as long to wake up, so the socket buffers do not overflow.
 const PAUSE: Duration = Duration::from_micros(50);
-/// There is no pause if a timer is due within this time.
+/// The VRRP process does not sleep during a burst of adverts if a timer is due within this time.
 const MARGIN: Duration = Duration::from_millis(1);
 
 /// Counts the wake-ups for packets that followed each other closely.

@@ -163,7 +163,8 @@ impl Driver {
         }
     }
 
-    /// Records the end of a wait, including one that was cancelled. Returns whether it lasted longer than planned.
+    /// Records that the event loop's wait for packets has ended or was cancelled. Returns whether the process
+    /// woke up late.
     pub(super) fn end_wait(&mut self, now: Instant) -> bool {
         let Some(planned) = self.planned_wakeup.take() else { return false };
         self.oversleep = now.since(planned);
@@ -233,7 +234,8 @@ impl Driver {
         true
     }
 
-    /// The engine's deadline, if it has passed and `turn` may handle another timer.
+    /// Returns the engine's deadline if it has passed, unless this event loop iteration has reached its limit
+    /// of timers.
     fn expired(&self, turn: &Turn, now: Instant) -> Option<Instant> {
         // A reload proceeds in steps, and the address changes of one step must not wait for the following ones.
         let limit = if self.engine.is_reloading() { 1 } else { TIMERS_PER_TURN };

@@ -92,7 +92,7 @@ struct Client {
     /// The lease settings of the latest query. The client process has read the credential files named in
     /// their `access` field.
     store: Arc<LeaseStore>,
-    /// The process has answered at least one query.
+    /// The etcd client process has answered at least one query.
     has_answered: bool,
     /// The task that spawns the client process. It runs on a pool thread, because spawning takes longer the
     /// more memory this process has.
@@ -218,7 +218,7 @@ impl EtcdClients {
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
-    /// Waits for the next response; never completes while no query is pending. Cancel-safe.
+    /// Waits for the next etcd response; never completes while no query is pending. Cancel-safe.
     pub(super) async fn next(&mut self) -> QueryReply {
         loop {
             if let Some(reply) = self.replies.pop_front() {
@@ -258,7 +258,8 @@ impl EtcdClients {
         }
     }
 
-    /// Fails the pending requests. The next request tries to start the process again.
+    /// Fails the pending queries of an etcd client process that could not be started. The next query tries to
+    /// start the process again.
     fn start_failed(&mut self, index: usize, error: &io::Error) {
         let Client { takeover, unanswered, .. } = self.clients.remove(index);
         shortage::report(format_args!("({takeover}) Cannot start the etcd client process, retrying"), error);

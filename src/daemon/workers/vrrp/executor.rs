@@ -61,7 +61,7 @@ pub(super) struct Executor {
     leaves_everything: bool,
 }
 
-/// Something that has completed or changed on the host.
+/// The completion of a script, firewall change or etcd query, or a change of the kernel's routes.
 pub(super) enum Outcome {
     /// An event for the engine.
     Event(Event<'static>),
@@ -290,7 +290,8 @@ impl Executor {
         Event::ListenFailed(listen)
     }
 
-    /// Works on the backlog for at most `budget`, then does whatever is due.
+    /// Executes queued address and route changes for at most `budget`, then handles expired timeouts and
+    /// retries.
     pub(super) fn run(
         &mut self,
         budget: Duration,
@@ -311,7 +312,8 @@ impl Executor {
         }
     }
 
-    /// Works on the backlog for at most `budget`. Returns whether it is idle afterwards.
+    /// Executes queued address and route changes for at most `budget`. Returns true if no queued job can run
+    /// afterwards.
     fn work(&mut self, budget: Duration, states: &StateWriter) -> bool {
         let until = kernel::now() + budget;
         while kernel::now() < until {
@@ -395,9 +397,11 @@ impl Executor {
         }
     }
 
-    /// Announces each address once, unless the kernel lacks it: another host may own that one by now.
+    /// Sends one gratuitous ARP or neighbour advertisement per VIP. A VIP that is missing from the kernel is
+    /// skipped, because another host may own it by now.
     ///
-    /// The check is made here because an announcement can wait in the engine or the backlog while its address is removed.
+    /// The check is made here because an announcement can wait in the engine or the backlog while its address
+    /// is removed.
     fn announce(&mut self, announcements: &[Announcement], now: Instant) {
         let is_present = |one: &&Announcement| !self.addresses.is_missing(one.interface, one.address);
         let present: Vec<_> = announcements.iter().filter(is_present).copied().collect();

@@ -15,7 +15,7 @@ use vrrpd_sys::kernel::Holder;
 /// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
 pub(super) const ANNOUNCEMENTS_PER_SLICE: usize = 64;
 
-/// One entry of the backlog.
+/// One queued address, route, firewall or notification change of the VRRP process.
 #[derive(Debug)]
 pub(super) struct Job {
     /// Sequence number, which gives the original position in the queue.
@@ -25,7 +25,8 @@ pub(super) struct Job {
     pub(super) work: Work,
 }
 
-/// What a job does. Each `usize` counts the items that are already done.
+/// The kernel change or notification that a queued job performs. Each `usize` counts the addresses or routes
+/// that are already done.
 #[derive(Debug)]
 pub(super) enum Work {
     /// A job that is never split into several batches.

@@ -8,7 +8,7 @@ use crate::daemon::ipc::vrrp::{FromVrrp, MAX_SEEN_INTERFACES};
 /// Maximum number of queued notifications, and of queued packet rejections. The oldest are dropped first.
 const MAX_NOTICES: usize = 1024;
 
-/// Maximum number of queued state changes. The oldest are dropped first.
+/// Maximum number of VRRP state changes that wait to be sent to the supervisor. The oldest are dropped first.
 const MAX_CHANGES: usize = 16_384;
 
 /// The messages that have not been sent to the supervisor yet.

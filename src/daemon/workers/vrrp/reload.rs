@@ -73,12 +73,13 @@ impl Reloader {
         unpacked
     }
 
-    /// Holds `unpacked` back until the firewall has completed the change `rules`.
+    /// Delays a reloaded configuration until the firewall `rules` for its VMAC interfaces are installed.
     pub(super) fn stage(&mut self, unpacked: Unpacked, rules: FirewallTicket) {
         self.staged = Some(Staged { unpacked, rules, timeout_at: kernel::now() + FIREWALL_TIMEOUT });
     }
 
-    /// When the staged configuration stops waiting for the firewall.
+    /// When a reloaded configuration is applied even if the firewall rules of its VMACs are not installed
+    /// yet.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.staged.as_ref().map(|staged| staged.timeout_at)
     }

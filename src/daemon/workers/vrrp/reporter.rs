@@ -18,8 +18,8 @@ use crate::daemon::ipc::vrrp::FromVrrp;
 pub(super) struct Reporter {
     sender: Sender<FromVrrp>,
     outbox: Outbox,
-    /// A stable digest that identifies each instance to the control process, which still has the old
-    /// configuration's names during a reload.
+    /// A hash per VRRP instance that stays the same across reloads. The control process identifies instances
+    /// by it, because its names are out of date during a reload.
     identities: FxHashMap<InstanceId, Identity>,
     /// The state changes of the current event loop iteration.
     changes: Vec<(InstanceId, InstanceTransition)>,
@@ -74,7 +74,8 @@ impl Reporter {
         self.queue(FromVrrp::Reloaded);
     }
 
-    /// Queues everything that was recorded, and the engine's updates and command results.
+    /// Queues for the supervisor the recorded state changes and packet rejections, and the engine's updates
+    /// and command results.
     pub(super) fn queue_updates(&mut self, engine: &mut Engine) {
         self.queue_replay_states(engine);
         let proven = engine.take_proven();

@@ -9,7 +9,8 @@ use vrrpd_proto::engine::InstanceId;
 
 use super::job::{Job, Work, address_key};
 
-/// Holds the remaining jobs of the instances that have had a turn, until all other instances have had one.
+/// Round-robin scheduler for address and route changes: after one batch of a VRRP instance, it defers that
+/// instance's remaining jobs until all other instances have run a batch.
 #[derive(Debug, Default)]
 pub(super) struct RoundRobin {
     served: HashSet<InstanceId>,
@@ -38,8 +39,8 @@ impl RoundRobin {
         }
     }
 
-    /// Defers the first job in `waiting` or starts a new round, if that job may not run now. Returns whether
-    /// it did either.
+    /// If the first job in `waiting` may not run in this round-robin cycle, defers it or starts the next
+    /// cycle. Returns whether the queue has changed.
     pub(super) fn skip_blocked(&mut self, waiting: &mut VecDeque<Job>) -> bool {
         match waiting.front() {
             _ if self.served.is_empty() => return false,
@@ -68,8 +69,8 @@ impl RoundRobin {
         self.deferred.push(job);
     }
 
-    /// Whether the job's instance has had its turn. A sync group's notification is always deferred, because
-    /// it must follow those of its members.
+    /// Whether the job's VRRP instance has already run a batch in this round-robin cycle. A sync group's
+    /// notification is always deferred, because it must follow those of its members.
     fn has_had_turn(&self, job: &Job) -> bool {
         job.owner.is_some_and(|id| self.served.contains(&id) || job.work.is_group_notice())
     }

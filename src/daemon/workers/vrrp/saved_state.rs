@@ -104,8 +104,8 @@ impl SavedState {
         }
     }
 
-    /// Records the process of an agent that starts or stops a service. It could not be identified later, once
-    /// it has executed another program.
+    /// Saves the PID of a resource agent that starts or stops a service. A replacement VRRP process could not
+    /// find the agent by its command line once the agent has called `exec`.
     pub(super) fn record_agent(&mut self, id: CallId, pid: i32) {
         if let Some(stat) = Stat::running(pid) {
             self.takeover_file.record_process(id, stat.id);

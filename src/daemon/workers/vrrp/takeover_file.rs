@@ -41,7 +41,8 @@ pub(super) struct TakeoverFile {
 }
 
 impl TakeoverFile {
-    /// Reads the file if the previous VRRP process has kept it up to date, and removes it otherwise.
+    /// Reads the file with the `vrrp_takeover` state if the previous VRRP process has kept it up to date, and
+    /// removes it otherwise.
     pub(super) fn open(path: Option<RunFile>, is_current: bool) -> Self {
         let mut content = Content::default();
         match &path {
@@ -83,7 +84,7 @@ impl TakeoverFile {
         self.is_written = false;
     }
 
-    /// Writes the file if it is out of date. After an error the next call tries again.
+    /// Writes the saved `vrrp_takeover` state if it has changed. After an error the next call tries again.
     pub(super) fn save(&mut self, takeovers: Vec<SavedTakeover>) {
         self.content.processes.retain(|(id, _)| is_saved(&takeovers, *id));
         if self.is_written && takeovers == self.content.takeovers {

@@ -232,7 +232,8 @@ impl Worker {
         Ok(())
     }
 
-    /// Waits until there is more to do than exchanging adverts, which continues in the meantime.
+    /// Waits for an event other than an advert, such as a message, a link change or a script result. Adverts
+    /// are sent and received in the meantime.
     async fn wait(&mut self, receiver: &mut Receiver<ToVrrp>) -> io::Result<Wake> {
         let is_busy = self.has_log_backlog
             || self.executor.has_work()
