@@ -249,9 +249,9 @@ impl CheckerProcess {
         Ok(None)
     }
 
-    /// Whether a `vrrpd server` command is waiting for the process's reply.
+    /// Whether a `vrrpd server` command has not been answered yet.
     pub(super) fn has_pending_commands(&self) -> bool {
-        !self.pending_commands.is_empty()
+        !self.pending_commands.is_empty() || !self.lost_commands.is_empty()
     }
 
     /// Applies a reloaded configuration, starting the checker process if it is needed now.
@@ -314,8 +314,8 @@ impl CheckerProcess {
     /// Keeps the checker process running, and returns its next event. Cancel-safe.
     pub(super) async fn next(&mut self) -> CheckerEvent {
         loop {
-            if let Some(id) = self.lost_commands.pop() {
-                return CheckerEvent::Reply(id, DEFERRED.to_owned());
+            if !self.lost_commands.is_empty() {
+                return CheckerEvent::Reply(self.lost_commands.remove(0), DEFERRED.to_owned());
             }
             if std::mem::take(&mut self.has_failed) {
                 return CheckerEvent::Failed(Unserved { reason: NOT_RUNNING.into(), addresses: None });
