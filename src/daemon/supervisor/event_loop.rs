@@ -212,8 +212,10 @@ impl<'a> Supervisor<'a> {
         let resumed = match self.upgrade.inherited() {
             Some(inherited) => {
                 let model = self.config.config.vrrp_model();
+                // Compare first, because no adverts are sent from the cutover until the new VRRP process runs.
+                let is_changed = inherited.handover().differs_from(&model);
                 let records = inherited.cut_over(&model).await;
-                self.recovery.inherit(&model, inherited.handover(), &records)
+                self.recovery.inherit(&model, inherited.handover(), &records, is_changed)
             }
             None => self.recovery.take_resumed(),
         };

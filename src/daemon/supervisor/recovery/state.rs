@@ -17,7 +17,6 @@ use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::state_file::{Records, StateFile, build_hash};
 use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig};
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::supervisor::kernel_model::kernel_part;
 use crate::daemon::supervisor::upgrade::{Handover, SavedInstance};
 
 /// Everything that is needed to resume the work of a VRRP process, or to undo it.
@@ -84,13 +83,14 @@ impl Recovery {
         std::mem::take(&mut self.resumed)
     }
 
-    /// Takes over from the previous binary's VRRP process, which has exited and left `records`. Removes from the kernel what
-    /// `model` no longer has, and returns the states to resume.
+    /// Takes over from the previous binary's VRRP process, which has exited and left `records`, and returns the states to
+    /// resume. If the configuration `is_changed`, removes from the kernel what `model` no longer has.
     pub(crate) fn inherit(
         &mut self,
         model: &Model,
         handover: &Handover,
         records: &Records,
+        is_changed: bool,
     ) -> Vec<ResumeState> {
         self.replay_states =
             handover.instances.iter().map(|saved| (saved.instance.clone(), saved.memory.clone())).collect();
@@ -99,12 +99,8 @@ impl Recovery {
         if let Err(error) = self.states.fill(records) {
             warn!("cannot write the file of states: {error}");
         }
-        let (old, new) = (&handover.model, kernel_part(model.clone()));
-        if new.instances != old.instances
-            || new.statics != old.statics
-            || new.global.firewall != old.global.firewall
-        {
-            self.remove_difference(old, model);
+        if is_changed {
+            self.remove_difference(&handover.model, model);
         }
         self.resume_states(model)
     }

@@ -219,6 +219,14 @@ impl Handover {
         }
     }
 
+    /// Whether `model` puts something else into the kernel than the previous binary's configuration did.
+    pub(crate) fn differs_from(&self, model: &Model) -> bool {
+        let (old, new) = (&self.model, kernel_part(model.clone()));
+        new.instances != old.instances
+            || new.statics != old.statics
+            || new.global.firewall != old.global.firewall
+    }
+
     /// Returns [`Self::interfaces`], or the interfaces that the configuration names if an older version
     /// handed over no list.
     pub(crate) fn known_interfaces(&self) -> Vec<IfName> {
