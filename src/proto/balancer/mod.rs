@@ -7,14 +7,12 @@
 mod action;
 mod check;
 mod check_plan;
-
 mod dispatch;
 mod event;
 mod factory;
 mod history;
 mod ipvs;
 mod mail_limiter;
-
 mod names;
 mod notifications;
 mod notify_queue;
@@ -22,7 +20,6 @@ mod overrides;
 mod plan;
 mod pool;
 mod probe;
-
 mod rejections;
 mod reload;
 mod scheduler;

@@ -193,7 +193,7 @@ impl<'b> Reload<'b> {
     }
 
     /// Creates the health checks configured in `plans`. A check that tests the same thing as a check in
-    ///`old` keeps that check's state.
+    /// `old` keeps that check's state.
     fn carry_checks(&mut self, (initial, mut old): InheritedChecks, plans: Vec<CheckPlan>) -> Vec<Check> {
         let mut checks = Vec::with_capacity(plans.len());
         for plan in plans {

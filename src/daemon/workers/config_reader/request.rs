@@ -53,8 +53,8 @@ pub(crate) struct ReadRequest {
 
 impl ReadRequest {
     pub(crate) fn for_start(options: &Options) -> Self {
-        let (reload, report, fingerprints, interfaces) = Default::default();
-        Self { command_line: CommandLine::of(options), reload, report, fingerprints, interfaces }
+        let command_line = CommandLine::of(options);
+        Self { command_line, reload: None, report: None, fingerprints: Vec::new(), interfaces: Vec::new() }
     }
 
     /// Creates the read request for reload number `number`. The reader skips the virtual servers whose text is the same as

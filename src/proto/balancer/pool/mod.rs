@@ -266,7 +266,6 @@ impl Pool {
         now: Instant,
         [index, check]: [usize; 2],
         result: &CheckResult,
-
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
@@ -298,7 +297,6 @@ impl Pool {
         now: Instant,
         path: &str,
         value: i32,
-
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
@@ -319,7 +317,6 @@ impl Pool {
         now: Instant,
         indices: impl IntoIterator<Item = usize>,
         cause: Cause,
-
         out: &mut Vec<Action>,
     ) {
         let mut record = |pool: &mut Self, real, from, to, cause, detail| {

@@ -8,7 +8,7 @@ use crate::balancer::CheckSnapshot;
 /// The state of all virtual servers at one time, in configuration order.
 #[derive(Clone, Debug, Default)]
 pub struct BalancerSnapshot {
-    /// The virtual servers; empty before the first [`Event::Due`](super::Event::Due).
+    /// The virtual servers; empty before the first [`Event::Due`](crate::balancer::Event::Due).
     pub servers: Vec<VirtualServerSnapshot>,
     /// The value of each tracked file that has been read, by path.
     pub file_values: HashMap<String, i32>,

@@ -1,7 +1,7 @@
 //! Operations that a test or scenario applies to the simulated hosts: power, signals, links, commands and
 //! other faults.
 //!
-//! All of them fail with [`Error::NoHost`] for an unnode host, and with [`Error::WrongState`] if the host's
+//! All of them fail with [`Error::NoHost`] for an unknown host, and with [`Error::WrongState`] if the host's
 //! state does not allow the operation.
 
 use std::net::IpAddr;

@@ -87,9 +87,11 @@ impl Mailer {
 }
 
 async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, mut stops: watch::Receiver<bool>) {
-    while let Some(waiting) = queue.recv().await
-        && deliver(waiting, &mut stops).await
-    {}
+    while let Some(waiting) = queue.recv().await {
+        if !deliver(waiting, &mut stops).await {
+            break;
+        }
+    }
     if !queue.is_empty() {
         warn!("{} more SMTP alerts are lost", queue.len());
     }
