@@ -59,11 +59,11 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
         daemon::unblock_all_signals();
         return ExitCode::from(vrrpd_sys::script::systemd_role(args));
     }
-    if args.next_if(|arg| arg == daemon::CANDIDATE_ROLE[0]).is_some() {
+    if args.next_if(|arg| arg == daemon::PREFLIGHT_ARGUMENTS[0]).is_some() {
         // Skip `--version`, which makes a binary that does not support the upgrade preflight check exit
         // instead of starting a daemon.
         let _version = args.next();
-        return ExitCode::from(daemon::run_candidate(name, args));
+        return ExitCode::from(daemon::run_preflight(name, args));
     }
     if daemon::has_role() { daemon::run_role(name).into() } else { run_command_line(name, args) }
 }

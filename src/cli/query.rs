@@ -25,7 +25,7 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
             client::status(socket, names).map(|reply| Outcome::output(table(reply, *json)))
         }
         Query::Why { name, json } => client::why(socket, name).map(|reply| {
-            Outcome::output(if *json { reply.json } else { text::explained(&reply.value, Utc::now()) })
+            Outcome::output(if *json { reply.json } else { text::explanation(&reply.value, Utc::now()) })
         }),
         Query::Wait { name, state, timeout, json } => {
             client::wait(socket, name, state, *timeout).map(|reply| {

@@ -29,6 +29,6 @@ pub use snmp::Agent;
 #[cfg(any(test, fuzzing))]
 pub use snmp::invariants as agentx_invariants;
 pub use state::{
-    AdvertDelays, CheckStatus, DaemonStatus, Description, GlobalStatus, History, Identity,
-    InstanceTransition, StatusBatch, matches_server_name,
+    AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
+    StatusBatch, TrackScriptStatus, matches_server_name,
 };

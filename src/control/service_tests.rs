@@ -5,7 +5,7 @@ use std::sync::Arc;
 use chrono::Utc;
 use vrrpd_model::config::MetricNames;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{CommandInfo, Engine, GaveUp, TakeoverStatus};
+use vrrpd_proto::engine::{CommandInfo, Engine, FailurePenalty, TakeoverStatus};
 use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
 use vrrpd_proto::vrrp::State;
 
@@ -25,7 +25,7 @@ fn cache(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> St
     let mut takeover = TakeoverStatus {
         name: "site".into(),
         services: vec![(service, command)],
-        gave_up: None,
+        demoted_by: None,
         abstains: false,
         vip_blocked_by: None,
         removed_service_may_run: false,
@@ -69,8 +69,9 @@ fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
     use ServiceState::{Failed, Retrying, Running, Starting, StopFailed, Stopped};
     type Change = fn(&mut TakeoverStatus);
     let unchanged: Change = |_| {};
-    let gave_up: Change =
-        |one| one.gave_up = Some(GaveUp { service: Some("db".into()), until: None, backoff_until: None });
+    let gave_up: Change = |one| {
+        one.demoted_by = Some(FailurePenalty { service: Some("db".into()), until: None, backoff_until: None })
+    };
     let blocked: Change = |one| one.vip_blocked_by = Some("db".into());
     let removed: Change = |one| one.removed_service_may_run = true;
     let recovered = ServiceStatus { is_failed: false, ..failed(Running, Task::Monitor, "x") };
@@ -109,7 +110,7 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::explained(&cache.explain("wan").unwrap(), Utc::now());
+    let why = text::explanation(&cache.explain("wan").unwrap(), Utc::now());
     for expected in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
         assert!(why.contains(expected), "{why}");
     }
@@ -149,7 +150,7 @@ fn an_exit_reason_cannot_break_out_of_any_output() {
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::render(&cache, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::explained(&cache.explain("web").unwrap(), Utc::now());
+    let why = text::explanation(&cache.explain("web").unwrap(), Utc::now());
     let json = serde_json::to_string(&node).unwrap();
     for output in [line, page, metrics, why, json, text::table(&node, Utc::now())] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");

@@ -16,4 +16,4 @@ pub use process::role::has_role;
 pub use process::signals::{block_all as block_all_signals, unblock_all as unblock_all_signals};
 pub use roles::run_role;
 pub use startup::run;
-pub use supervisor::upgrade::{CANDIDATE_ROLE, run_candidate};
+pub use supervisor::upgrade::{PREFLIGHT_ARGUMENTS, run_preflight};

@@ -9,8 +9,7 @@ use tracing::debug;
 const MARGIN: Duration = Duration::from_secs(5);
 
 /// Whether a service manager listens for notifications.
-//=> is_listening
-pub(super) fn started_us() -> bool {
+pub(super) fn is_listening() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 

@@ -287,7 +287,7 @@ fn flag(fault: &Fault) -> Option<&'static str> {
         Fault::InterfaceMissing(_) | Fault::InterfaceDown(_) | Fault::NoMulticast(_) => Some(DOWN),
         Fault::NoSource => Some(NO_SOURCE),
         Fault::NoPeers | Fault::AuthenticationUnusable => Some(NO_PEER),
-        Fault::Deaf => Some(NO_SOCKET),
+        Fault::SocketFailed => Some(NO_SOCKET),
         Fault::SyncGroup(_) => None,
     }
 }

@@ -19,8 +19,7 @@ pub struct DumpSource {
     /// The configuration, and the state of the VRRP instances.
     pub snapshot: Snapshot,
     /// The state of the virtual servers, from the checker process.
-    //=> balancer
-    pub standing: BalancerSnapshot,
+    pub balancer: BalancerSnapshot,
     /// The BFD sessions, from the BFD process.
     pub sessions: Vec<Session>,
     /// The number of BFD packets that were discarded, by reason.
@@ -39,7 +38,7 @@ pub(super) fn render(file: DumpFile, source: &DumpSource) -> Option<String> {
     match file {
         DumpFile::ParentData => Some(parent_data(snapshot)),
         DumpFile::Data => Some(vrrp_data(snapshot, true)),
-        DumpFile::CheckData => Some(check_data(snapshot, &source.standing)),
+        DumpFile::CheckData => Some(check_data(snapshot, &source.balancer)),
         DumpFile::BfdData => Some(bfd_data(snapshot, &source.sessions, &source.discarded)),
         DumpFile::Stats => Some(stats(snapshot)),
         DumpFile::Json => json(snapshot),

@@ -54,7 +54,7 @@ pub(super) fn write_track_file(page: &mut Page, with_state: bool, file: &TrackFi
     page.object("Track file", &file.name);
     page.field("File", &file.path);
     if with_state {
-        page.field("Status", page.snapshot().numbers.get(&*file.path).unwrap_or(&0));
+        page.field("Status", page.snapshot().file_values.get(&*file.path).unwrap_or(&0));
     }
     page.field("Weight", weight(file.weight.get(), file.reverse));
     write_tracking(page, |instance| weight_in(&instance.track_files, &file.name));

@@ -27,8 +27,7 @@ fn is_in_pool(harness: &Harness) -> bool {
 }
 
 #[test]
-//=> each_check_type_has_its_default_retries_and_delays
-fn each_kind_has_its_retries_and_pauses() {
+fn each_check_type_has_its_default_retries_and_delays() {
     // Probe times in seconds from the first failure at 11 s: the retries, then the probes while the server is
     // down.
     let cases: [(&str, &[u64]); 9] = [
@@ -215,8 +214,7 @@ fn a_local_error_does_not_fail_the_real_server() {
 }
 
 #[test]
-//=> tracked_file_values_are_weighted_and_summed
-fn numbers_in_files_are_multiplied_and_added() {
+fn tracked_file_values_are_weighted_and_summed() {
     // Value in the file, weight of the check, resulting weight of the real server.
     let cases = [
         (3, "2", Some(16)),
@@ -259,8 +257,7 @@ fn session(up: bool) -> Event {
 const SESSION_IS: &str = "BFD check of [b] RS([10.1.0.1]:tcp:80) is ";
 
 #[test]
-//=> a_down_bfd_session_removes_its_server
-fn a_session_that_is_down_takes_its_server_out() {
+fn a_down_bfd_session_removes_its_server() {
     let mut harness = with_session("");
     // Ignore the debug line that is logged for every BFD event.
     let log_lines = |harness: &mut Harness| {

@@ -10,7 +10,7 @@ use vrrpd::config::model::Model;
 use vrrpd::config::{Level, Request, read};
 use vrrpd::units::Instant;
 use vrrpd_proto::balancer::{
-    Action, Balancer, Change, CheckId, Event, HookQueue, Outcome, Probe, ProbeKind, ServerTransition,
+    Action, Balancer, Change, CheckId, Event, NotifyQueue, Outcome, Probe, ProbeKind, ServerTransition,
     TableEntry,
 };
 use vrrpd_simulate::lan::Random;
@@ -32,7 +32,7 @@ pub(crate) struct Harness {
     /// Descriptions of the load balancer's actions since the test last drained this list.
     actions: Vec<String>,
     /// Queued notify scripts. They run only if the test dequeues them.
-    pub(crate) scripts: HookQueue,
+    pub(crate) scripts: NotifyQueue,
     /// The state changes that were published to status clients.
     pub(crate) state_changes: Vec<ServerTransition>,
     log: Arc<Mutex<Vec<String>>>,
@@ -101,7 +101,7 @@ impl Harness {
             probe_duration: Duration::ZERO,
             running_probes: BTreeMap::new(),
             actions: Vec::new(),
-            scripts: HookQueue::default(),
+            scripts: NotifyQueue::default(),
             state_changes: Vec::new(),
             log: Arc::default(),
             rejection_rate: None,
@@ -160,16 +160,16 @@ impl Harness {
             && random.draw() % *one_in == 0
         {
             self.has_rejected = true;
-            return Err(Box::new(Event::Refused(change, "No such process(3)".to_owned())));
+            return Err(Box::new(Event::Rejected(change, "No such process(3)".to_owned())));
         }
         if let Change::AddService(_, settings) | Change::SetService(_, settings) = &change
             && self.missing_scheduler == Some(&*settings.scheduler)
         {
             self.has_rejected = true;
             let reason = format!("no scheduler {}", settings.scheduler);
-            return Err(Box::new(Event::Refused(change, reason)));
+            return Err(Box::new(Event::Rejected(change, reason)));
         }
-        let missing = |error: InvalidChange| Box::new(Event::Refused(change.clone(), error.to_string()));
+        let missing = |error: InvalidChange| Box::new(Event::Rejected(change.clone(), error.to_string()));
         let result = self.kernel.change(&change);
         if !self.has_rejected {
             return Ok(result.unwrap());

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use vrrpd::units::Instant;
-use vrrpd_proto::balancer::HookId;
+use vrrpd_proto::balancer::NotifyId;
 use vrrpd_simulate::lan::Random;
 
 use crate::edits::{Config, HOSTS, health_address};
@@ -66,7 +66,7 @@ pub(crate) struct Simulated {
     pub(crate) effects: Effects,
     /// The virtual servers that the notify FIFO last reported as up.
     pub(crate) fifo_up: BTreeSet<String>,
-    running: Vec<(Instant, HookId, Vec<String>)>,
+    running: Vec<(Instant, NotifyId, Vec<String>)>,
     random: Random,
 }
 

@@ -6,8 +6,7 @@ use crate::start::pool;
 const SERVICE: &str = "10.0.0.1:tcp:80";
 
 #[test]
-//=> the_sorry_server_is_added_on_quorum_loss_and_removed_on_recovery
-fn the_sorry_server_comes_when_the_quorum_is_lost_and_leaves_when_it_is_gained() {
+fn the_sorry_server_is_added_on_quorum_loss_and_removed_on_recovery() {
     let text = pool("quorum 2\nsmtp_alert no\nsorry_server 10.9.0.1 8080\nquorum_down /bin/qdown", "", "");
     let mut harness = Harness::new(&text);
     harness.run(5);
@@ -74,8 +73,7 @@ fn an_inhibited_server_stays_in_the_table_with_weight_0() {
 }
 
 #[test]
-//=> hysteresis_prevents_quorum_flapping
-fn hysteresis_keeps_the_quorum_on_its_side() {
+fn hysteresis_prevents_quorum_flapping() {
     // Weights 3 and 2, quorum 3, hysteresis 1: gained with 4, lost below 2.
     let mut harness = Harness::new(&pool("quorum 3\nhysteresis 1\nsmtp_alert no", "weight 3", "weight 2"));
     let quorum = |harness: &mut Harness| {

@@ -107,7 +107,7 @@ fn a_rejected_change_is_retried() {
     let (service, settings) = (before.entries()[0].id, before.entries()[0].destinations[0]);
     // Restore the destination, as if its removal had failed.
     harness.kernel = before;
-    let refused = Event::Refused(Change::RemoveDestination(service, settings.0), "Busy(16)".to_owned());
+    let refused = Event::Rejected(Change::RemoveDestination(service, settings.0), "Busy(16)".to_owned());
     harness.actions();
     harness.log();
     let mut out = Vec::new();

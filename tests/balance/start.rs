@@ -40,8 +40,7 @@ fn all_servers_are_added_at_startup_and_the_quorum_is_notified() {
 }
 
 #[test]
-//=> a_dead_server_is_removed_after_its_retries_and_added_after_one_success
-fn a_server_that_dies_leaves_after_its_retries_and_comes_back_with_one_success() {
+fn a_dead_server_is_removed_after_its_retries_and_added_after_one_success() {
     let mut harness = Harness::new(&pool("", "notify_up /bin/up\nnotify_down /bin/down", ""));
     harness.run(5);
     harness.actions();

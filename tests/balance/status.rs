@@ -1,7 +1,7 @@
 //! The status of virtual servers that the balancer reports to clients.
 
 use vrrpd_proto::balancer::{
-    Outcome, RealStatus, ServerTransition, Serving, StatusCursor, StatusItem, StatusPage,
+    Outcome, RealStatus, ServerState, ServerTransition, StatusCursor, StatusItem, StatusPage,
 };
 
 use crate::harness::Harness;
@@ -48,7 +48,7 @@ fn a_failed_server_is_reported_with_the_result_of_its_check() {
     let mut harness = Harness::new(&one("TCP_CHECK {\nretry 0\n}"));
     harness.run(0);
     let [real] = &reals(&harness)[..] else { panic!("one real server") };
-    assert!(real.serving == Serving::Up && !real.is_checked && real.checks[0].last.is_none());
+    assert!(real.state == ServerState::Up && !real.is_checked && real.checks[0].last.is_none());
     harness.run(120);
     assert_eq!(harness.state_changes, [], "the initial state is not a change");
     harness.fails("10.1.0.1:80");
@@ -57,7 +57,7 @@ fn a_failed_server_is_reported_with_the_result_of_its_check() {
     let quorum = "10.0.0.1:80/tcp down quorum: weight 0 is up, quorum 1";
     assert_eq!(lines(&harness.state_changes), [format!("10.1.0.1:80 down check: {why}"), quorum.to_owned()]);
     let [real] = &reals(&harness)[..] else { panic!("one real server") };
-    assert_eq!((real.serving, real.weight, real.since), (Serving::Down, None, harness.state_changes[0].at));
+    assert_eq!((real.state, real.weight, real.since), (ServerState::Down, None, harness.state_changes[0].at));
     let known = read_status(&harness, 100).into_iter().filter_map(|piece| match piece {
         StatusItem::Transition(turn) => Some(turn),
         StatusItem::Server(_) | StatusItem::Real(_) => None,

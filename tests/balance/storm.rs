@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use vrrpd::units::Instant;
-use vrrpd_proto::balancer::{Event, Hook, HookId, HookQueue};
+use vrrpd_proto::balancer::{Event, NotifyId, NotifyQueue, NotifyScript};
 
 use crate::harness::Harness;
 
@@ -18,7 +18,7 @@ const SCRIPT_DURATION: Duration = Duration::from_millis(200);
 /// Simulates slow notify scripts, and records the most recently started script of each real server.
 #[derive(Default)]
 struct Scripts {
-    running: BTreeMap<(Instant, u64), HookId>,
+    running: BTreeMap<(Instant, u64), NotifyId>,
     started: u64,
     max_concurrent: usize,
     last_script: HashMap<String, String>,
@@ -30,7 +30,7 @@ impl Scripts {
         while let Some(first) = self.running.first_entry().filter(|first| first.key().0 <= harness.now) {
             harness.scripts.ended(first.remove());
         }
-        while let Some((id, Hook { command, .. })) = harness.scripts.next(harness.now) {
+        while let Some((id, NotifyScript { command, .. })) = harness.scripts.next(harness.now) {
             self.started += 1;
             self.running.insert((harness.now + SCRIPT_DURATION, self.started), id);
             self.last_script.insert(command.argv[1].clone(), command.argv[0].clone());
@@ -55,8 +55,7 @@ fn large_config() -> String {
 }
 
 #[test]
-//=> ten_thousand_flapping_servers_cause_bounded_scripts_and_mails
-fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
+fn ten_thousand_flapping_servers_cause_bounded_scripts_and_mails() {
     let (mut harness, mut scripts, mut mails) = (Harness::new(&large_config()), Scripts::default(), 0);
     // Skip the comparison of the whole table after each event, which would take too long.
     harness.has_rejected = true;
@@ -80,7 +79,11 @@ fn ten_thousand_that_flap_start_few_scripts_at_a_time_and_few_mails() {
     // Half of the real servers stay down.
     all.iter().step_by(2).for_each(|real| harness.passes(real));
     run(&mut harness, &mut scripts, 120);
-    assert!(scripts.max_concurrent <= HookQueue::MAX_AWAITED, "{} scripts at a time", scripts.max_concurrent);
+    assert!(
+        scripts.max_concurrent <= NotifyQueue::MAX_AWAITED,
+        "{} scripts at a time",
+        scripts.max_concurrent
+    );
     assert!(harness.scripts.is_empty());
     assert!(mails < 70, "{mails} mails");
     for (index, real) in all.iter().enumerate() {

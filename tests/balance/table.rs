@@ -49,8 +49,7 @@ fn a_flushed_table_is_restored_but_an_incomplete_one_is_left_alone() {
 }
 
 #[test]
-//=> a_group_with_a_fwmark_is_one_service_for_each_family
-fn a_group_with_a_mark_is_one_service_for_each_family() {
+fn a_group_with_a_fwmark_is_one_service_for_each_family() {
     let group = |name: &str, lines: &str| {
         format!(
             "virtual_server_group {name} {{\n{lines}\n}}\nvirtual_server group {name} {{\n lb_algo rr\n lb_kind TUN\n \

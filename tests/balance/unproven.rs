@@ -75,7 +75,7 @@ fn a_proven_check_still_takes_effect_in_the_next_checker_process() {
     let mut first = Harness::new(&text);
     assert_eq!(weight(&mut first), Some(3));
     let mut next = Harness::over(&text, &first.kernel.entries());
-    next.balancer.proven().extend(first.balancer.proven().take_unreported());
+    next.balancer.succeeded_commands().extend(first.balancer.succeeded_commands().take_unreported());
     next.fails(&command());
     assert_eq!(weight(&mut next), None);
 }

@@ -27,8 +27,7 @@ const AGREE_WITH_REFERENCE: f64 = 98.0;
 const AGREE_WITH_DEBIAN_12: f64 = 94.0;
 
 #[test]
-//=> the_corpus_is_large_partly_invalid_and_uses_every_keyword
-fn the_corpus_is_large_partly_faulty_and_names_every_keyword() {
+fn the_corpus_is_large_partly_invalid_and_uses_every_keyword() {
     let files = corpus::own();
     assert!(files.len() >= 300, "{} files", files.len());
     let faulty = files.iter().filter(|file| file.id.starts_with("faulty/")).count();
@@ -39,8 +38,7 @@ fn the_corpus_is_large_partly_faulty_and_names_every_keyword() {
 
 /// This test covers the corpus, keepalived's samples, and mutations of both.
 #[test]
-//=> files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived
-fn whole_files_and_their_mutations_are_judged_as_keepalived_judges_them() {
+fn files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived() {
     let lab = Lab::new();
     let mut files = corpus::own();
     files.extend(corpus::samples());

@@ -157,8 +157,7 @@ fn merge(mut base: Value, rest: Value) -> Value {
 }
 
 #[test]
-//=> every_address_option_has_the_same_effect_as_in_keepalived
-fn every_option_makes_the_address_that_keepalived_makes_of_it() {
+fn every_address_option_has_the_same_effect_as_in_keepalived() {
     with_link(|| {
         let mut addresses = addresses();
         for (line, address, want) in cases() {
@@ -181,8 +180,7 @@ fn only_without_nodad_is_an_ipv6_address_checked_for_duplicates() {
 }
 
 #[test]
-//=> a_limited_preferred_lifetime_counts_down
-fn a_limited_preferred_lifetime_runs_down() {
+fn a_limited_preferred_lifetime_counts_down() {
     with_link(|| {
         let limited = with("2001:db8::7/64", |address| address.preferred_lifetime = 77);
         assert_eq!(addresses().add(&[on("hv0", limited)]), []);
@@ -207,8 +205,7 @@ fn an_address_that_exists_is_adopted_and_can_be_removed() {
 }
 
 #[test]
-//=> removing_an_absent_address_succeeds
-fn removing_what_is_not_there_succeeds() {
+fn removing_an_absent_address_succeeds() {
     with_link(|| {
         let gone = IfIndex::new(4_000_000).unwrap();
         let absent = ["192.0.2.1/24", "2001:db8::1/64"].map(address);
@@ -258,8 +255,7 @@ fn a_rejection_includes_the_kernel_s_message() {
 }
 
 #[test]
-//=> only_stale_addresses_of_a_previous_daemon_are_removed
-fn what_a_predecessor_left_is_removed_and_nothing_else() {
+fn only_stale_addresses_of_a_previous_daemon_are_removed() {
     with_link(|| {
         ip("addr add 192.0.2.1/24 dev hv0");
         ip("addr add 192.0.2.100/24 dev hv0");
@@ -318,8 +314,7 @@ fn verify(addresses: &mut Addresses, monitor: &mut LinkMonitor, now: Instant) {
 }
 
 #[test]
-//=> an_address_that_reappears_is_removed_until_it_stays_absent
-fn an_address_that_is_back_after_its_removal_is_removed_again_until_it_stays_away() {
+fn an_address_that_reappears_is_removed_until_it_stays_absent() {
     with_link(|| {
         block_on(async {
             let own = OwnRemovals::default();

@@ -64,8 +64,7 @@ fn vmac(family: Family) -> OwnInterface {
 }
 
 #[test]
-//=> an_address_of_two_instances_is_blocked_until_both_release_it
-fn an_address_of_two_instances_is_blocked_until_both_have_left_it() {
+fn an_address_of_two_instances_is_blocked_until_both_release_it() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         let both = ["192.0.2.1"];
@@ -101,8 +100,7 @@ fn a_flushed_ruleset_is_restored_immediately() {
 }
 
 #[test]
-//=> changes_to_foreign_tables_are_ignored
-fn tables_of_others_may_come_and_go() {
+fn changes_to_foreign_tables_are_ignored() {
     with_link(|| {
         let mut firewall = Firewall::new(FirewallTable::default());
         block(&mut firewall, ONE, &["192.0.2.1"]);

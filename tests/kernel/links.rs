@@ -56,8 +56,7 @@ fn placed(device: &str, address: IpAddr, length: u8) -> InterfaceAddress {
 }
 
 #[test]
-//=> the_first_events_are_all_links_then_all_addresses
-fn the_first_facts_are_all_links_then_all_addresses() {
+fn the_first_events_are_all_links_then_all_addresses() {
     in_namespace(|| {
         ip("link add d0 address 02:00:00:00:00:07 mtu 1400 type veth peer name d1");
         ip("addr add 192.0.2.9/24 dev d0");

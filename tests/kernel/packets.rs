@@ -176,8 +176,7 @@ fn a_received_packet_has_its_addresses_and_hop_limit() {
 }
 
 #[test]
-//=> an_ipv4_packet_is_returned_with_its_header
-fn an_ipv4_packet_is_handed_out_with_its_header() {
+fn an_ipv4_packet_is_returned_with_its_header() {
     with_peer(|peer| {
         block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();
@@ -314,8 +313,7 @@ fn our_own_multicast_is_not_received() {
 }
 
 #[test]
-//=> queued_packets_are_read_without_the_runtime_and_the_next_packet_wakes_it
-fn all_that_waits_is_handed_out_without_the_runtime_and_the_next_packet_wakes_it() {
+fn queued_packets_are_read_without_the_runtime_and_the_next_packet_wakes_it() {
     with_peer(|peer| {
         block_on(async {
             let mut sockets = VrrpSockets::new().unwrap();

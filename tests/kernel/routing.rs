@@ -199,8 +199,7 @@ fn a_route_stays_until_its_replacement_is_added() {
 
 /// When two owners share a route or rule, it stays in the kernel until both have removed it, in either order.
 #[test]
-//=> an_entry_with_two_owners_stays_until_both_remove_it
-fn an_entry_of_two_holders_stays_until_both_remove_it() {
+fn an_entry_with_two_owners_stays_until_both_remove_it() {
     let via = |to: &str, gateway: &str| {
         let gateway = gateway.parse().unwrap();
         route(to, |route| route.gateway = Some(gateway))

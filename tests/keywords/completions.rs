@@ -46,8 +46,7 @@ fn completed_values_are_accepted() {
 }
 
 #[test]
-//=> the_shell_completions_are_up_to_date
-fn the_completions_of_the_shells_are_fresh() {
+fn the_shell_completions_are_up_to_date() {
     for (shell, file) in [(Shell::Bash, "vrrpd.bash"), (Shell::Zsh, "_vrrpd"), (Shell::Fish, "vrrpd.fish")] {
         let mut text = Vec::new();
         generate(shell, &mut command(), "vrrpd", &mut text);

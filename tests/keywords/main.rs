@@ -225,14 +225,12 @@ fn every_block_has_a_table_or_is_listed_as_one_without() {
 }
 
 #[test]
-//=> the_lint_documentation_is_up_to_date
-fn the_page_of_lints_is_fresh() {
+fn the_lint_documentation_is_up_to_date() {
     assert_up_to_date("docs/lints.md", &lints::page());
 }
 
 #[test]
-//=> the_keyword_documentation_is_up_to_date
-fn the_page_of_keywords_is_fresh() {
+fn the_keyword_documentation_is_up_to_date() {
     assert_up_to_date("docs/keywords.md", &page::page(&keywords()));
 }
 

@@ -75,8 +75,7 @@ struct Run {
 }
 
 #[test]
-//=> ten_thousand_hours_of_faults_violate_no_invariant
-fn ten_thousand_hours_of_faults_break_no_rule() {
+fn ten_thousand_hours_of_faults_violate_no_invariant() {
     let (simulated, events) = (AtomicU64::new(0), AtomicU64::new(0));
     for kind in &KINDS {
         let before = simulated.load(Ordering::Relaxed);

@@ -79,8 +79,7 @@ fn master_and_backup_learn_the_new_mac_of_a_neighbour() {
 }
 
 #[test]
-//=> excluded_addresses_of_both_families_are_blocked_too
-fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
+fn excluded_addresses_of_both_families_are_blocked_too() {
     let lab = lab();
     let lines =
         ["no_accept", "virtual_ipaddress_excluded {", "10.0.0.101/24", "2001:db8::101/64 dev eth0", "}"];
@@ -94,8 +93,7 @@ fn an_excluded_address_is_kept_from_packets_too_whatever_its_family() {
 }
 
 #[test]
-//=> no_packet_is_accepted_while_the_vip_is_added_or_removed
-fn no_packet_gets_through_from_the_first_moment_to_the_last() {
+fn no_packet_is_accepted_while_the_vip_is_added_or_removed() {
     let lab = lab();
     let probe = Probe::start(&lab);
     let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
@@ -115,9 +113,8 @@ fn no_packet_gets_through_from_the_first_moment_to_the_last() {
 }
 
 #[test]
-//=> a_reload_changes_the_accept_mode_and_nothing_else
-fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
-    fails_in_keepalived("a_reload_changes_whether_packets_are_taken_and_nothing_else", || {
+fn a_reload_changes_the_accept_mode_and_nothing_else() {
+    fails_in_keepalived("a_reload_changes_the_accept_mode_and_nothing_else", || {
         let lab = lab();
         let node = start_master(&lab, Protocol::V3, HIGH, &[]);
         for (lines, answers) in [(&["no_accept"] as &[&str], false), (&[], true), (&["no_accept"], false)] {
@@ -132,8 +129,7 @@ fn a_reload_changes_whether_packets_are_taken_and_nothing_else() {
 }
 
 #[test]
-//=> the_table_has_the_configured_name_and_is_removed_at_shutdown
-fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
+fn the_table_has_the_configured_name_and_is_removed_at_shutdown() {
     let lab = lab();
     let configuration = |globals: &str| {
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
@@ -154,9 +150,8 @@ fn the_table_is_named_as_configured_and_goes_with_the_daemon() {
 }
 
 #[test]
-//=> a_reload_with_another_table_name_replaces_the_table
-fn another_table_on_reload_takes_the_place_of_the_first() {
-    fails_in_keepalived("another_table_on_reload_takes_the_place_of_the_first", || {
+fn a_reload_with_another_table_name_replaces_the_table() {
+    fails_in_keepalived("a_reload_with_another_table_name_replaces_the_table", || {
         let lab = lab();
         let node = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
         let text = Protocol::V3.configuration(1, HIGH, &["no_accept"]);
@@ -169,23 +164,18 @@ fn another_table_on_reload_takes_the_place_of_the_first() {
 }
 
 #[test]
-//=> a_stale_table_is_removed_even_if_no_address_is_blocked
-fn a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more() {
-    fails_in_keepalived(
-        "a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more",
-        || {
-            let lab = lab();
-            let dead = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
-            dead.kill();
-            assert!(nft(dead.host(), "list ruleset").contains("10.0.0.100"));
-            let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
-            let holds_vip =
-                || node.count_log("Entering MASTER STATE") == 1 && node.has_address("10.0.0.100/24");
-            lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", holds_vip);
-            assert_eq!(nft(dead.host(), "list ruleset"), "");
-            assert_answered(&lab, "10.0.0.100", true, "the next one");
-        },
-    );
+fn a_stale_table_is_removed_even_if_no_address_is_blocked() {
+    fails_in_keepalived("a_stale_table_is_removed_even_if_no_address_is_blocked", || {
+        let lab = lab();
+        let dead = start_master(&lab, Protocol::V3, HIGH, &["no_accept"]);
+        dead.kill();
+        assert!(nft(dead.host(), "list ruleset").contains("10.0.0.100"));
+        let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+        let holds_vip = || node.count_log("Entering MASTER STATE") == 1 && node.has_address("10.0.0.100/24");
+        lab.wait(Duration::from_secs(5), "the new daemon holds the VIP", holds_vip);
+        assert_eq!(nft(dead.host(), "list ruleset"), "");
+        assert_answered(&lab, "10.0.0.100", true, "the next one");
+    });
 }
 
 #[test]

@@ -17,8 +17,7 @@ use crate::protocol::{HIGH, Protocol};
 const LIMIT: Duration = Duration::from_secs(10);
 
 #[test]
-//=> a_manually_removed_vip_is_restored_within_the_skew_time
-fn a_virtual_address_removed_by_hand_comes_back_within_the_skew_time() {
+fn a_manually_removed_vip_is_restored_within_the_skew_time() {
     for protocol in [Protocol::V2, Protocol::V3, Protocol::V3Ipv6] {
         let lab = Lab::new(1);
         let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, &[]));
@@ -32,8 +31,7 @@ fn a_virtual_address_removed_by_hand_comes_back_within_the_skew_time() {
 }
 
 #[test]
-//=> a_backup_holds_a_vip_removed_from_the_master_only_until_it_is_restored
-fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_than_it_is_away() {
+fn a_backup_holds_a_vip_removed_from_the_master_only_until_it_is_restored() {
     let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
     pair.master.host().ip("address del 10.0.0.100/24 dev eth0");
     let limit = Protocol::V3.skew(HIGH) + SLACK;
@@ -45,8 +43,7 @@ fn a_backup_takes_the_address_that_was_removed_from_the_master_for_no_longer_tha
 }
 
 #[test]
-//=> a_stale_vip_is_removed_at_startup
-fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
+fn a_stale_vip_is_removed_at_startup() {
     let protocol = Protocol::V2;
     let lab = Lab::new(1);
     lab.host(1).ip("address add 10.0.0.100/24 dev eth0");
@@ -56,8 +53,7 @@ fn an_address_that_a_dead_predecessor_left_is_removed_at_a_start() {
 }
 
 #[test]
-//=> a_stale_vip_that_is_the_only_address_is_removed_at_startup
-fn an_address_that_was_left_on_an_interface_without_others_is_removed_at_a_start() {
+fn a_stale_vip_that_is_the_only_address_is_removed_at_startup() {
     let protocol = Protocol::V2;
     let lab = Lab::new(1);
     lab.host(1).ip("address flush dev eth0 scope global");
@@ -68,9 +64,8 @@ fn an_address_that_was_left_on_an_interface_without_others_is_removed_at_a_start
 }
 
 #[test]
-//=> removing_a_vip_keeps_the_other_addresses_of_its_subnet
-fn an_address_goes_without_the_others_of_its_subnet() {
-    fails_in_keepalived("an_address_goes_without_the_others_of_its_subnet", || {
+fn removing_a_vip_keeps_the_other_addresses_of_its_subnet() {
+    fails_in_keepalived("removing_a_vip_keeps_the_other_addresses_of_its_subnet", || {
         let lab = Lab::new(1);
         let host = lab.host(1);
         let configuration = |first: &str| {
@@ -107,9 +102,8 @@ fn promote_secondaries_is_set_while_the_daemon_runs() {
 }
 
 #[test]
-//=> promote_secondaries_is_set_on_an_interface_that_appears_later
-fn promote_secondaries_is_set_on_an_interface_that_comes_later() {
-    fails_in_keepalived("promote_secondaries_is_set_on_an_interface_that_comes_later", || {
+fn promote_secondaries_is_set_on_an_interface_that_appears_later() {
+    fails_in_keepalived("promote_secondaries_is_set_on_an_interface_that_appears_later", || {
         const SETTING: &str = "net/ipv4/conf/eth0/promote_secondaries";
         let lab = Lab::new(1);
         let host = lab.host(1);
@@ -224,8 +218,7 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
 /// The interface of a VIP that the kernel rejected is missing when the instance leaves MASTER, so the removal
 /// skips that VIP. It must not be added when the interface returns.
 #[test]
-//=> a_rejected_vip_is_not_added_after_leaving_master
-fn an_address_that_was_refused_is_not_taken_by_a_node_that_gave_up_without_it() {
+fn a_rejected_vip_is_not_added_after_leaving_master() {
     let lab = Lab::new(1).with_second_link();
     let host = lab.host(1);
     host.namespace().inside(|| write_sysctl("net/ipv6/conf/eth1/disable_ipv6", "1"));
@@ -302,8 +295,7 @@ mod exclusive {
     /// A peer may take over immediately, so a stopping daemon must not add addresses that it would have to
     /// remove again.
     #[test]
-    //=> a_stop_cancels_pending_address_additions
-    fn a_stop_leaves_undone_what_is_still_to_be_added() {
+    fn a_stop_cancels_pending_address_additions() {
         const COUNT: u32 = 20_000;
         let lab = Lab::new(1);
         let host = lab.host(1);

@@ -55,8 +55,7 @@ fn times(sent: &[(Duration, String)], address: &str) -> usize {
 }
 
 #[test]
-//=> a_group_without_a_garp_interval_sends_unpaced_bursts
-fn one_group_without_an_interval_for_arp_lets_bursts_go() {
+fn a_group_without_a_garp_interval_sends_unpaced_bursts() {
     let group = "garp_group {\n    gna_interval 5\n    interface eth0\n}";
     let global = "vrrp_garp_interval 3\n    vrrp_garp_master_delay 0";
     let sent = announced(&configuration(global, "", group), 3);
@@ -85,35 +84,37 @@ fn queued_announcements_are_dropped_on_leaving_master() {
 /// If each transition to MASTER started its own refresh timer, four transitions would cause four refreshes
 /// per period.
 #[test]
-//=> repeated_transitions_to_master_start_only_one_refresh_timer
-fn refreshes_do_not_multiply_with_masterships() {
-    crate::known_differences::fails_in_keepalived("refreshes_do_not_multiply_with_masterships", || {
-        let lab = Lab::new(1);
-        let global = "vrrp_garp_master_delay 1\n    vrrp_garp_master_repeat 1";
-        let text = configuration(global, "garp_master_refresh 2", "");
-        let node = lab.host(1).start(Program::Subject, &text);
-        for mastership in 1..=3 {
-            let wanted = mastership;
-            lab.wait(Duration::from_secs(5), "the node is MASTER", || {
-                node.count_log("Entering MASTER STATE") == wanted
+fn repeated_transitions_to_master_start_only_one_refresh_timer() {
+    crate::known_differences::fails_in_keepalived(
+        "repeated_transitions_to_master_start_only_one_refresh_timer",
+        || {
+            let lab = Lab::new(1);
+            let global = "vrrp_garp_master_delay 1\n    vrrp_garp_master_repeat 1";
+            let text = configuration(global, "garp_master_refresh 2", "");
+            let node = lab.host(1).start(Program::Subject, &text);
+            for mastership in 1..=3 {
+                let wanted = mastership;
+                lab.wait(Duration::from_secs(5), "the node is MASTER", || {
+                    node.count_log("Entering MASTER STATE") == wanted
+                });
+                node.host().unplug();
+                lab.wait(Duration::from_secs(5), "the node is in FAULT", || {
+                    node.count_log("Entering FAULT STATE") == wanted
+                });
+                node.host().plug();
+            }
+            lab.wait(Duration::from_secs(9), "the node is MASTER again", || {
+                node.count_log("Entering MASTER STATE") == 4
             });
-            node.host().unplug();
-            lab.wait(Duration::from_secs(5), "the node is in FAULT", || {
-                node.count_log("Entering FAULT STATE") == wanted
-            });
-            node.host().plug();
-        }
-        lab.wait(Duration::from_secs(9), "the node is MASTER again", || {
-            node.count_log("Entering MASTER STATE") == 4
-        });
-        // Wait until the delayed bursts of all transitions are over.
-        lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
-        let capture = Capture::start(&lab);
-        lab.assert_holds(Duration::from_secs(6), "the daemon runs", || node.exit_status().is_none());
-        let sent = capture.frames().announcements;
-        let refreshes = sent.iter().filter(|sent| sent.address == "10.0.0.111").count();
-        assert!((2..=4).contains(&refreshes), "{refreshes} in 6 s: {sent:?}");
-    });
+            // Wait until the delayed bursts of all transitions are over.
+            lab.assert_holds(Duration::from_secs(3), "the daemon runs", || node.exit_status().is_none());
+            let capture = Capture::start(&lab);
+            lab.assert_holds(Duration::from_secs(6), "the daemon runs", || node.exit_status().is_none());
+            let sent = capture.frames().announcements;
+            let refreshes = sent.iter().filter(|sent| sent.address == "10.0.0.111").count();
+            assert!((2..=4).contains(&refreshes), "{refreshes} in 6 s: {sent:?}");
+        },
+    );
 }
 
 #[test]

@@ -43,8 +43,7 @@ fn a_new_master_continues_the_received_sequence_numbers() {
 }
 
 #[test]
-//=> sequence_numbers_continue_after_a_reload
-fn a_reload_goes_on_counting() {
+fn sequence_numbers_continue_after_a_reload() {
     let pair = Pair::settled(Protocol::V2Ah, SubjectIs::Master);
     let tap = Tap::new(&pair.lab);
     pair.lab.wait(Duration::from_secs(3), "an advert", || !ah_frames_from(&tap, 1).is_empty());

@@ -140,8 +140,7 @@ mod keepalived_2_4 {
 }
 
 #[test]
-//=> either_end_of_a_session_may_be_passive
-fn either_end_may_wait_for_the_other() {
+fn either_end_of_a_session_may_be_passive() {
     for passive in [Program::Subject, Program::Peer] {
         let lab = Lab::new(2);
         let lines = |program| if program == passive { "passive" } else { "" };
@@ -179,8 +178,7 @@ fn no_neighbor_notices_reloads_and_crashes_of_the_bfd_process() {
 }
 
 #[test]
-//=> no_neighbor_notices_an_upgrade
-fn no_neighbor_notices_that_another_program_takes_over() {
+fn no_neighbor_notices_an_upgrade() {
     let lab = Lab::new(3);
     let ours = lab.host(1).start_copy(&Neighbors::sessions(), &[]);
     let neighbors = Neighbors::start(&lab, &ours);
@@ -211,8 +209,7 @@ fn frame(source: u8, ttl: u8, packet: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-//=> bfd_packets_match_those_of_keepalived
-fn what_is_sent_is_what_keepalived_sends() {
+fn bfd_packets_match_those_of_keepalived() {
     let packets = |program: Program| {
         let lab = Lab::new(2);
         let ours = lab.host(1).start(program, &block("a", 2, false, ""));

@@ -40,9 +40,8 @@ fn releases(pair: &Pair) -> usize {
 }
 
 #[test]
-//=> a_stop_just_after_a_worker_crash_is_orderly
-fn a_stop_just_after_the_worker_died_is_an_orderly_one() {
-    fails_in_keepalived("a_stop_just_after_the_worker_died_is_an_orderly_one", || {
+fn a_stop_just_after_a_worker_crash_is_orderly() {
+    fails_in_keepalived("a_stop_just_after_a_worker_crash_is_orderly", || {
         let pair = pair();
         kill(worker(&pair.master), Signal::SIGKILL).unwrap();
         assert!(pair.master.stop(LIMIT).success());
@@ -93,8 +92,7 @@ fn a_worker_that_hangs_is_replaced() {
 }
 
 #[test]
-//=> a_pause_of_all_processes_is_not_taken_for_a_hung_worker
-fn a_machine_that_stood_still_has_no_hung_worker() {
+fn a_pause_of_all_processes_is_not_taken_for_a_hung_worker() {
     let lab = Lab::new(1);
     let node = owner(&lab, &[]);
     let (supervisor, first) = (node.supervisor(), worker(&node));
@@ -113,8 +111,7 @@ fn a_machine_that_stood_still_has_no_hung_worker() {
 }
 
 #[test]
-//=> a_worker_whose_supervisor_was_killed_shuts_down_cleanly
-fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
+fn a_worker_whose_supervisor_was_killed_shuts_down_cleanly() {
     let pair = pair();
     let worker = worker(&pair.master);
     pair.master.signal(Signal::SIGKILL);
@@ -125,9 +122,8 @@ fn a_worker_whose_supervisor_was_killed_gives_everything_up_in_order() {
 }
 
 #[test]
-//=> all_addresses_are_removed_before_a_restart_backoff
-fn before_a_pause_nothing_is_left() {
-    fails_in_keepalived("before_a_pause_nothing_is_left", || {
+fn all_addresses_are_removed_before_a_restart_backoff() {
+    fails_in_keepalived("all_addresses_are_removed_before_a_restart_backoff", || {
         let lab = Lab::new(1);
         let text = format!(
             "static_ipaddress {{\n 10.0.0.77/24 dev eth0\n}}\n{}",
@@ -157,19 +153,15 @@ fn before_a_pause_nothing_is_left() {
 }
 
 #[test]
-//=> without_respawn_a_worker_crash_causes_cleanup_and_an_error_status
-fn a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing() {
-    fails_in_keepalived(
-        "a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing",
-        || {
-            let lab = Lab::new(1);
-            let node = owner(&lab, &["-R"]);
-            kill(worker(&node), Signal::SIGKILL).unwrap();
-            lab.wait(LIMIT, "the daemon ends", || node.exit_status().is_some());
-            assert_eq!(node.exit_status().unwrap().code(), Some(1));
-            assert!(!node.has_address(VIP));
-        },
-    );
+fn without_respawn_a_worker_crash_causes_cleanup_and_an_error_status() {
+    fails_in_keepalived("without_respawn_a_worker_crash_causes_cleanup_and_an_error_status", || {
+        let lab = Lab::new(1);
+        let node = owner(&lab, &["-R"]);
+        kill(worker(&node), Signal::SIGKILL).unwrap();
+        lab.wait(LIMIT, "the daemon ends", || node.exit_status().is_some());
+        assert_eq!(node.exit_status().unwrap().code(), Some(1));
+        assert!(!node.has_address(VIP));
+    });
 }
 
 #[test]
@@ -186,9 +178,8 @@ fn a_daemon_that_was_down_for_too_long_restarts_as_backup() {
 }
 
 #[test]
-//=> entries_deconfigured_while_no_daemon_ran_are_removed
-fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
-    fails_in_keepalived("what_left_the_configuration_while_no_daemon_ran_is_removed", || {
+fn entries_deconfigured_while_no_daemon_ran_are_removed() {
+    fails_in_keepalived("entries_deconfigured_while_no_daemon_ran_are_removed", || {
         let lab = Lab::new(1);
         let other = Protocol::V2
             .configuration(1, 255, &[])
@@ -210,9 +201,8 @@ fn what_left_the_configuration_while_no_daemon_ran_is_removed() {
 }
 
 #[test]
-//=> truncated_state_files_are_rejected
-fn files_of_a_predecessor_that_are_not_ours_are_refused() {
-    fails_in_keepalived("files_of_a_predecessor_that_are_not_ours_are_refused", || {
+fn truncated_state_files_are_rejected() {
+    fails_in_keepalived("truncated_state_files_are_rejected", || {
         let lab = Lab::new(1);
         let node = owner(&lab, &[]);
         node.kill();
@@ -238,9 +228,8 @@ mod exclusive {
     /// The restart may have only one second to finish, because a master resumes only within two advert
     /// intervals of its last advert.
     #[test]
-    //=> a_killed_daemon_that_restarts_immediately_resumes_as_master
-    fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on() {
-        fails_in_keepalived("a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on", || {
+    fn a_killed_daemon_that_restarts_immediately_resumes_as_master() {
+        fails_in_keepalived("a_killed_daemon_that_restarts_immediately_resumes_as_master", || {
             let pair = pair();
             pair.master.kill();
             pair.master.restart();

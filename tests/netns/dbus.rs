@@ -146,9 +146,8 @@ fn strings(text: &[&str]) -> Vec<String> {
 }
 
 #[test]
-//=> a_late_or_restarted_bus_shows_instances_as_keepalived_does
-fn a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does() {
-    fails_in_keepalived("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", || {
+fn a_late_or_restarted_bus_shows_instances_as_keepalived_does() {
+    fails_in_keepalived("a_late_or_restarted_bus_shows_instances_as_keepalived_does", || {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
         lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has_address("10.0.0.100/24"));

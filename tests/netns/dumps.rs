@@ -134,8 +134,7 @@ fn monitors_parse_our_dumps_like_those_of_keepalived() {
 }
 
 #[test]
-//=> both_processes_handle_dump_signals_and_clearing_resets_the_counters
-fn both_processes_take_the_signals_and_clearing_starts_from_0() {
+fn both_processes_handle_dump_signals_and_clearing_resets_the_counters() {
     let lab = Lab::new(1);
     let node = lab.host(1).start(Subject, CONFIGURATION);
     lab.wait(SECONDS, "both instances are MASTER", || node.count_log("Entering MASTER STATE") == 2);
@@ -194,8 +193,7 @@ fn a_failed_dump_is_logged_and_keeps_the_old_file() {
 }
 
 #[test]
-//=> the_configuration_is_logged_on_request
-fn the_configuration_is_logged_when_asked_for() {
+fn the_configuration_is_logged_on_request() {
     let lab = Lab::new(1);
     let configuration = Protocol::V2Pass.configuration(1, HIGH, &[]);
     let node = lab.host(1).start_with(Subject, &configuration, &["-d"]);
@@ -210,14 +208,12 @@ fn the_configuration_is_logged_when_asked_for() {
 const UNCOUNTED: &[&str] = &["another interval"];
 
 #[test]
-//=> vrrpv2_error_counters_match_those_of_keepalived
-fn what_is_counted_of_vrrp_version_2_is_what_keepalived_counts() {
+fn vrrpv2_error_counters_match_those_of_keepalived() {
     assert_same_counters(Protocol::V2Pass);
 }
 
 #[test]
-//=> vrrpv3_error_counters_match_those_of_keepalived
-fn what_is_counted_of_vrrp_version_3_is_what_keepalived_counts() {
+fn vrrpv3_error_counters_match_those_of_keepalived() {
     assert_same_counters(Protocol::V3);
 }
 

@@ -21,8 +21,7 @@ const SECOND: &str = "10.0.0.101/24";
 const LIMIT: Duration = Duration::from_secs(12);
 
 #[test]
-//=> every_example_passes_the_configuration_test_on_both_nodes
-fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
+fn every_example_passes_the_configuration_test_on_both_nodes() {
     let (lab, directory) = (Lab::new(1).with_second_link(), TempDir::new().unwrap());
     for file in all() {
         for id in IDS {
@@ -37,9 +36,8 @@ fn every_example_passes_the_test_of_the_configuration_on_both_nodes() {
 }
 
 #[test]
-//=> every_example_passes_check_config_unmodified
-fn every_example_passes_check_config_as_it_stands() {
-    fails_in_keepalived("every_example_passes_check_config_as_it_stands", || {
+fn every_example_passes_check_config_unmodified() {
+    fails_in_keepalived("every_example_passes_check_config_unmodified", || {
         let lab = Lab::new(1);
         for (file, id) in all().into_iter().flat_map(|file| IDS.map(|id| (file.clone(), id))) {
             let text = fs::read_to_string(&file).unwrap();

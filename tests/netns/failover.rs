@@ -17,8 +17,7 @@ macro_rules! with_role {
             use crate::{pair::SubjectIs::$role, protocol::Protocol::$protocol};
 
             #[test]
-            //=> a_killed_master_is_replaced_after_the_master_down_interval
-            fn a_killed_master_is_followed_when_its_down_time_ends_and_not_before() {
+            fn a_killed_master_is_replaced_after_the_master_down_interval() {
                 super::super::kill($protocol, $role);
             }
 
@@ -28,14 +27,12 @@ macro_rules! with_role {
             }
 
             #[test]
-            //=> a_master_that_loses_its_link_is_replaced_and_preempts_on_recovery
-            fn a_master_that_loses_its_link_is_followed_and_preempts_when_it_is_back() {
+            fn a_master_that_loses_its_link_is_replaced_and_preempts_on_recovery() {
                 super::super::link_failure($protocol, $role);
             }
 
             #[test]
-            //=> only_the_master_advertises_in_the_steady_state
-            fn only_the_master_sends_while_both_live() {
+            fn only_the_master_advertises_in_the_steady_state() {
                 super::super::steady_state($protocol, $role);
             }
         }

@@ -222,8 +222,7 @@ fn failed_fencing_blocks_the_failover_until_an_operator_confirms_it() {
 }
 
 #[test]
-//=> an_unknown_fence_agent_option_fails_a_start_and_a_reload
-fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_without_effect() {
+fn an_unknown_fence_agent_option_fails_a_start_and_a_reload() {
     let cluster = Cluster::new();
     let node = &cluster.nodes[0];
     let good = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
@@ -247,8 +246,7 @@ fn an_option_that_the_agent_does_not_know_ends_a_start_and_leaves_a_reload_witho
 }
 
 #[test]
-//=> a_replacement_worker_inherits_failed_stops
-fn another_worker_knows_what_the_one_before_could_not_stop() {
+fn a_replacement_worker_inherits_failed_stops() {
     let cluster = Cluster::new();
     let node = &cluster.nodes[0];
     fs::write(cluster.path(1, "unstoppable"), "").unwrap();

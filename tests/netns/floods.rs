@@ -40,9 +40,8 @@ fn a_v3_backup_flooded_with_junk_takes_over_in_time_and_not_before() {
 }
 
 #[test]
-//=> an_advert_with_interval_0_changes_no_state
-fn an_advert_with_interval_0_makes_no_master_and_ends_none() {
-    fails_in_keepalived("an_advert_with_interval_0_makes_no_master_and_ends_none", || {
+fn an_advert_with_interval_0_changes_no_state() {
+    fails_in_keepalived("an_advert_with_interval_0_changes_no_state", || {
         let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
         let wire = Wire::new(&pair.lab.bridge, "br0");
         wire.send(&advert_with_interval_0(1));

@@ -27,21 +27,18 @@ macro_rules! with_protocols {
             use crate::protocol::Protocol::$protocol;
 
             #[test]
-            //=> a_higher_priority_frr_is_master_and_is_replaced_when_it_fails
-            fn a_higher_priority_frr_is_followed_and_succeeded() {
+            fn a_higher_priority_frr_is_master_and_is_replaced_when_it_fails() {
                 super::frr_has_higher_priority($protocol);
             }
 
             #[test]
-            //=> a_lower_priority_frr_is_backup_and_takes_over
-            fn a_lower_priority_frr_follows_and_succeeds() {
+            fn a_lower_priority_frr_is_backup_and_takes_over() {
                 super::frr_has_lower_priority($protocol);
             }
 
             #[test]
-            //=> a_switchover_moves_the_vip_to_frr_and_back
-            fn frr_takes_over_when_an_operator_wants_it_and_gives_it_back() {
-                let name = "frr_takes_over_when_an_operator_wants_it_and_gives_it_back";
+            fn a_switchover_moves_the_vip_to_frr_and_back() {
+                let name = "a_switchover_moves_the_vip_to_frr_and_back";
                 crate::known_differences::fails_in_keepalived(name, || super::switch_over_to_frr($protocol));
             }
         }

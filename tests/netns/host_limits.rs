@@ -39,8 +39,7 @@ fn many_instances(host: &Host, line: &str) -> String {
 }
 
 #[test]
-//=> the_soft_limit_of_open_files_is_raised_but_not_for_scripts
-fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep_that_limit() {
+fn the_soft_limit_of_open_files_is_raised_but_not_for_scripts() {
     let lab = Lab::new(1);
     let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let (script, received) = (directory.path().join("hook"), directory.path().join("limits"));
@@ -64,9 +63,8 @@ fn more_sockets_than_the_soft_limit_of_open_files_are_no_matter_and_scripts_keep
 }
 
 #[test]
-//=> exceeding_the_hard_limit_of_open_files_is_logged
-fn beyond_the_hard_limit_of_open_files_the_log_names_it() {
-    fails_in_keepalived("beyond_the_hard_limit_of_open_files_the_log_names_it", || {
+fn exceeding_the_hard_limit_of_open_files_is_logged() {
+    fails_in_keepalived("exceeding_the_hard_limit_of_open_files_is_logged", || {
         let lab = Lab::new(1);
         let text = many_instances(&lab.host(1), "");
         let node = lab.host(1).start_wrapped(&["prlimit", "--nofile=48:48"], Program::Subject, &text);
@@ -89,8 +87,7 @@ fn a_kernel_without_the_newer_ipv6_socket_options_is_supported() {
 }
 
 #[test]
-//=> a_non_utf8_alias_hides_neither_the_interface_nor_its_removal
-fn an_alias_that_is_no_text_hides_neither_the_interface_nor_its_end() {
+fn a_non_utf8_alias_hides_neither_the_interface_nor_its_removal() {
     let lab = Lab::new(1);
     let host = lab.host(1);
     let alias = |alias: &[u8]| {

@@ -11,7 +11,7 @@ use crate::node::Program;
 /// Each test with the reason why keepalived fails it. docs/differences.md describes what vrrpd does instead.
 const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     (
-        "no_address_moves_because_a_process_that_knows_of_sessions_is_replaced",
+        "replacing_a_process_keeps_the_session_states_and_moves_no_vip",
         "its next process starts in FAULT until it receives the BFD states",
     ),
     ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
@@ -21,13 +21,13 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("status_and_why_report_the_master_and_the_reason", "it has no status interface"),
     ("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", "it only logs a conflict"),
-    ("frr_takes_over_when_an_operator_wants_it_and_gives_it_back", "it accepts commands only as signals"),
+    ("a_switchover_moves_the_vip_to_frr_and_back", "it accepts commands only as signals"),
     (
-        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2",
+        "a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable",
         "it accepts commands only as signals",
     ),
     (
-        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3",
+        "a_vrrpv3_switchover_to_keepalived_and_back_keeps_the_vip_reachable",
         "it accepts commands only as signals",
     ),
     (
@@ -36,7 +36,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("maintenance_survives_crashes_until_it_is_turned_off", "it accepts commands only as signals"),
     (
-        "maintenance_that_cannot_be_or_cannot_be_written_changes_nothing",
+        "maintenance_that_is_rejected_or_cannot_be_stored_changes_nothing",
         "it accepts commands only as signals",
     ),
     ("a_damaged_maintenance_file_is_ignored", "it accepts commands only as signals"),
@@ -44,8 +44,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("only_root_and_the_control_group_may_send_commands", "it accepts commands only as signals"),
     ("a_hung_control_process_is_replaced_and_an_idle_one_is_not", "it has no control process"),
     ("a_reload_recreates_removed_control_sockets", "it has no control socket"),
-    ("a_dead_control_process_costs_nothing_and_has_a_successor", "it has no status interface"),
-    ("a_bus_that_comes_late_and_again_shows_instances_as_keepalived_does", "it looks for a bus only once"),
+    ("a_dead_control_process_is_replaced_without_affecting_vrrp", "it has no status interface"),
+    ("a_late_or_restarted_bus_shows_instances_as_keepalived_does", "it looks for a bus only once"),
     ("every_call_that_the_bus_policy_allows_is_executed", "its log lines differ"),
     ("state_follows_the_instance_when_a_reload_changes_names", "it has no `why` command"),
     ("of_two_daemons_the_second_gets_the_name_when_the_first_ends", "its log lines differ"),
@@ -55,9 +55,9 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "a_manager_finds_the_state_however_late_or_often_the_agent_starts",
         "an agent that starts later is never found",
     ),
-    ("prometheus_reads_two_nodes_and_answers_the_dashboard", "it has no status interface"),
+    ("prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries", "it has no status interface"),
     ("the_network_may_read_metrics_and_nothing_else", "it has no status interface"),
-    ("a_browser_takes_no_name_for_markup", "it has no status interface"),
+    ("names_are_escaped_on_the_status_page", "it has no status interface"),
     ("a_disabled_or_impossible_control_socket_does_not_affect_vrrp", "it has no status interface"),
     (
         "a_killed_worker_is_replaced_before_the_peer_misses_it",
@@ -83,7 +83,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "every packet for its VRID restarts a master's advert timer, rejected ones too",
     ),
     (
-        "an_advert_with_interval_0_makes_no_master_and_ends_none",
+        "an_advert_with_interval_0_changes_no_state",
         "it accepts the advert: the master steps down, and its down time is the skew of that interval, 0",
     ),
     (
@@ -117,16 +117,16 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "it answers every one of them",
     ),
     (
-        "a_file_is_there_while_a_reload_is_under_way",
+        "the_reload_file_exists_during_a_reload",
         "there is one when `reload_file` names none, and none when it names one",
     ),
     (
         "a_notify_script_that_was_queued_when_the_worker_died_runs_once",
         "notify scripts are not queued, and the new worker starts as BACKUP",
     ),
-    ("a_stop_removes_the_vmac_and_puts_every_setting_back", "arp_ignore and arp_filter of the parent stay 1"),
+    ("a_stop_removes_the_vmac_and_restores_every_setting", "arp_ignore and arp_filter of the parent stay 1"),
     ("changed_vmac_sysctls_are_restored_and_logged_once", "it writes them once"),
-    ("beyond_the_hard_limit_of_open_files_the_log_names_it", "it gives the error's number"),
+    ("exceeding_the_hard_limit_of_open_files_is_logged", "it gives the error's number"),
     (
         "a_kernel_without_the_newer_ipv6_socket_options_is_supported",
         "it closes the socket of an IPv6 instance when IPV6_MULTICAST_ALL is refused",
@@ -140,15 +140,15 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "what all asked for moves to the parent alone",
     ),
     (
-        "a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back",
+        "a_replacement_worker_adopts_the_vmac_and_restores_the_settings",
         "the new worker removes the addresses it finds and starts as BACKUP",
     ),
     (
-        "a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down",
+        "a_stale_vmac_is_adopted_whether_up_or_down",
         "it is taken over as it is; one that is down holds the instance in FAULT",
     ),
     (
-        "garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by",
+        "garp_extra_if_announces_on_vmacs_that_send_no_adverts",
         "it takes effect only when an address is on yet another interface",
     ),
     (
@@ -156,7 +156,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "the new VMAC has the MAC of the renamed one and does not come up; the instance is MASTER but its adverts are lost",
     ),
     (
-        "a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below",
+        "a_master_whose_vmac_is_set_down_sends_a_release_on_the_parent",
         "it sends only through the VMAC, so no priority 0 leaves",
     ),
     (
@@ -173,36 +173,36 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("an_emptied_file_changes_nothing", "it is a configuration without instances, which gives everything up"),
     ("a_file_that_names_no_virtual_router_id_changes_nothing", "a fatal error in a reload ends the daemon"),
-    ("a_test_of_a_file_that_is_missing_answers_4", "without -e it passes a main file that does not exist"),
-    ("every_example_passes_check_config_as_it_stands", "it has no --check-config"),
     (
-        "the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start",
-        "it forks before it has parsed",
+        "the_configuration_test_of_a_missing_file_exits_with_status_4",
+        "without -e it passes a main file that does not exist",
     ),
+    ("every_example_passes_check_config_unmodified", "it has no --check-config"),
+    ("a_forking_daemon_reports_startup_errors_to_its_caller", "it forks before it has parsed"),
     ("a_test_with_a_named_facility_passes", "a facility that is no plain number counts as an invalid one"),
-    ("a_daemon_without_hooks_stops_within_half_a_second", "it waits a second for IGMP"),
+    ("a_daemon_without_notify_scripts_stops_within_half_a_second", "it waits a second for IGMP"),
     (
-        "a_process_that_ends_moves_the_address_in_a_namespace_too",
+        "a_tracked_process_that_exits_moves_the_vip_in_a_namespace_too",
         "its process connector works in the initial network namespace only, and it has no other way",
     ),
     (
-        "everything_is_removed_in_the_end",
+        "all_routes_and_rules_are_removed_at_shutdown",
         "IPv6 routes without a metric, routes that are all no_track, and those of table 0 or by a gateway stay",
     ),
     (
-        "what_keepalived_does_not_get_into_the_kernel_is_there",
+        "entries_that_keepalived_fails_to_install_are_installed",
         "it does not send the encap of a next hop, and sends a scope that the kernel refuses",
     ),
     (
-        "a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached",
+        "a_rejected_route_is_logged_and_added_when_its_gateway_is_reachable",
         "it gives the error's number and does not try again",
     ),
     (
-        "the_successor_of_a_killed_worker_adopts_routes_and_rules",
+        "a_replacement_worker_adopts_routes_and_rules",
         "the new worker removes what it finds and starts as BACKUP",
     ),
     (
-        "static_routes_and_rules_are_put_back_without_a_track_group_too",
+        "static_routes_and_rules_are_restored_without_a_track_group",
         "it looks after them in a track group only",
     ),
     (
@@ -215,23 +215,23 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("the_fifo_script_receives_the_stop", "it ends the script before it writes the line"),
     (
-        "a_worker_that_dies_takes_neither_fifo_nor_script_along",
+        "the_fifo_and_its_script_survive_a_worker_crash",
         "the new worker starts as BACKUP, and the script has seen the end",
     ),
     (
-        "a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later",
+        "a_stalled_reader_blocks_no_advert_and_gets_its_lines_later",
         "a line that does not fit is silently lost",
     ),
-    ("the_mail_of_the_stop_arrives", "it closes the connection before HELO"),
-    ("a_mail_that_cannot_leave_now_leaves_later", "it tries once"),
-    ("one_bad_recipient_does_not_take_the_mail_from_the_others", "it gives the whole mail up"),
+    ("a_mail_is_sent_at_shutdown", "it closes the connection before HELO"),
+    ("an_undeliverable_mail_is_retried", "it tries once"),
+    ("a_rejected_recipient_does_not_affect_the_others", "it gives the whole mail up"),
     (
-        "a_reload_changes_whether_packets_are_taken_and_nothing_else",
+        "a_reload_changes_the_accept_mode_and_nothing_else",
         "packets are still dropped after a reload that takes `no_accept` away",
     ),
-    ("another_table_on_reload_takes_the_place_of_the_first", "it refuses a reload that names another table"),
+    ("a_reload_with_another_table_name_replaces_the_table", "it refuses a reload that names another table"),
     (
-        "a_firewall_that_a_dead_daemon_left_goes_although_nothing_is_blocked_any_more",
+        "a_stale_table_is_removed_even_if_no_address_is_blocked",
         "it looks at its table only when it needs one",
     ),
     (
@@ -244,39 +244,42 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("a_busy_nftables_delays_no_advert", "it has no thread for nftables alone"),
     (
-        "promote_secondaries_is_set_on_an_interface_that_comes_later",
+        "promote_secondaries_is_set_on_an_interface_that_appears_later",
         "it is set at the start and at a reload only",
     ),
     ("a_route_that_a_reload_changes_is_never_missing", "it removes the old one before it adds the new one"),
     (
-        "an_address_goes_without_the_others_of_its_subnet",
+        "removing_a_vip_keeps_the_other_addresses_of_its_subnet",
         "the kernel removes the other one too, and it does not come back",
     ),
-    ("refreshes_do_not_multiply_with_masterships", "each mastership starts a timer of its own and none ends"),
-    ("only_a_limit_that_was_asked_for_ends_a_busy_worker", "it sets one of 10 ms"),
-    ("a_missing_namespace_ends_the_start_with_a_status", "it exits with status 0"),
+    (
+        "repeated_transitions_to_master_start_only_one_refresh_timer",
+        "each mastership starts a timer of its own and none ends",
+    ),
+    ("only_a_configured_limit_terminates_a_busy_worker", "it sets one of 10 ms"),
+    ("a_missing_namespace_fails_the_startup", "it exits with status 0"),
     ("a_stop_waits_for_its_notify_script", "it kills the hook after a second"),
-    ("a_stop_just_after_the_worker_died_is_an_orderly_one", "it leaves the address behind"),
+    ("a_stop_just_after_a_worker_crash_is_orderly", "it leaves the address behind"),
     ("a_daemon_whose_worker_hangs_can_be_stopped", "the address stays when the worker is killed"),
     ("a_worker_that_hangs_is_replaced", "it does not notice"),
-    ("a_daemon_that_shall_not_restart_its_worker_ends_with_a_status_and_leaves_nothing", "the address stays"),
+    ("without_respawn_a_worker_crash_causes_cleanup_and_an_error_status", "the address stays"),
     (
-        "a_daemon_that_is_killed_as_a_whole_and_started_at_once_goes_on",
+        "a_killed_daemon_that_restarts_immediately_resumes_as_master",
         "it removes the address and begins as BACKUP",
     ),
-    ("what_left_the_configuration_while_no_daemon_ran_is_removed", "the other address stays"),
+    ("entries_deconfigured_while_no_daemon_ran_are_removed", "the other address stays"),
     (
-        "a_pid_file_that_cannot_be_written_ends_the_start_and_is_named",
+        "an_unwritable_pid_file_fails_the_startup_and_is_logged",
         "it reports that it is already running, and exits with status 0",
     ),
-    ("files_of_a_predecessor_that_are_not_ours_are_refused", "it leaves none"),
-    ("before_a_pause_nothing_is_left", "the addresses stay"),
+    ("truncated_state_files_are_rejected", "it leaves none"),
+    ("all_addresses_are_removed_before_a_restart_backoff", "the addresses stay"),
     (
-        "signals_to_all_processes_end_none_however_young",
+        "harmless_signals_terminate_no_process_even_during_its_startup",
         "they terminate a starting process, or keep it from becoming MASTER",
     ),
-    ("a_stop_at_any_moment_of_a_start_is_an_orderly_one", "the address may stay"),
-    ("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", "the script runs on"),
+    ("a_stop_at_any_time_during_startup_is_orderly", "the address may stay"),
+    ("a_stop_terminates_the_startup_script_and_leaves_nothing", "the script runs on"),
     (
         "a_worker_that_dies_while_a_reload_waits_is_replaced_at_once",
         "the new worker removes the address and starts as BACKUP",
@@ -292,21 +295,21 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("terminating_the_foreground_process_aborts_the_start", "the command comes back before anything runs"),
     ("the_worker_keeps_the_privileges_that_its_configuration_needs", "it keeps all"),
     ("systemd_is_notified_of_every_step_and_gets_watchdog_pings", "it does not report the states"),
-    ("what_two_instances_bring_goes_with_the_last_of_them", "it goes with the first of them"),
+    ("shared_entries_stay_until_the_last_instance_releases_them", "it goes with the first of them"),
     (
         "an_instance_added_by_a_reload_removes_nothing_from_a_master",
         "a new one takes everything away that its predecessor may have left, and the other one puts it back",
     ),
-    ("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", "they go with the instance"),
+    ("static_entries_stay_when_an_instance_that_shares_them_leaves_master", "they go with the instance"),
     (
-        "routes_come_back_when_the_host_exchanges_the_address_of_a_link",
+        "routes_are_restored_when_the_host_replaces_the_address_of_a_link",
         "the kernel drops them without a notification, and it does not check",
     ),
     (
-        "a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover",
+        "a_vip_removed_with_its_primary_address_is_restored_without_a_failover",
         "it treats the address as removed by another program",
     ),
-    ("where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet", "the others go as well"),
+    ("with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries", "the others go as well"),
 ];
 
 /// Runs `test`. If keepalived is the program under test, asserts instead that `test` fails, as

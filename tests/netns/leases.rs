@@ -80,8 +80,7 @@ fn a_backup_takes_over_after_etcd_has_been_rebuilt() {
 }
 
 #[test]
-//=> a_reload_that_adds_a_lease_to_a_master_keeps_its_worker
-fn a_reload_that_brings_the_lease_to_a_master_keeps_its_worker() {
+fn a_reload_that_adds_a_lease_to_a_master_keeps_its_worker() {
     let cluster = Cluster::new();
     let node = &cluster.nodes[0];
     let (with, worker) = (configuration(150, "release"), node.worker());
@@ -152,8 +151,7 @@ mod exclusive {
     /// The restart may have only one second to finish, because a master resumes only within two advert
     /// intervals of its last advert.
     #[test]
-    //=> a_killed_daemon_that_restarts_immediately_keeps_its_lease
-    fn a_daemon_that_is_killed_as_a_whole_and_started_at_once_keeps_its_lease() {
+    fn a_killed_daemon_that_restarts_immediately_keeps_its_lease() {
         let cluster = Cluster::new();
         let started_at = Instant::now();
         cluster.nodes[0].kill();
@@ -164,8 +162,7 @@ mod exclusive {
     }
 
     #[test]
-    //=> the_lease_is_not_released_while_a_removed_vip_reappears
-    fn the_lease_of_an_address_that_comes_back_is_not_returned() {
+    fn the_lease_is_not_released_while_a_removed_vip_reappears() {
         let cluster = Cluster::new();
         let data = TempDir::new().unwrap();
         let orders = data.path().join("again");

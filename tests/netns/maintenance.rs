@@ -75,9 +75,8 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
 }
 
 #[test]
-//=> maintenance_that_is_rejected_or_cannot_be_stored_changes_nothing
-fn maintenance_that_cannot_be_or_cannot_be_written_changes_nothing() {
-    fails_in_keepalived("maintenance_that_cannot_be_or_cannot_be_written_changes_nothing", || {
+fn maintenance_that_is_rejected_or_cannot_be_stored_changes_nothing() {
+    fails_in_keepalived("maintenance_that_is_rejected_or_cannot_be_stored_changes_nothing", || {
         let lab = Lab::new(1);
         let node = start_single_master(&lab);
         let (status, output) = run_command(&node, &["maintenance", "on", "web"]);

@@ -59,8 +59,7 @@ fn a_reload_of_an_unchanged_file_changes_nothing_in_the_kernel() {
 }
 
 #[test]
-//=> reloads_leak_neither_descriptors_nor_memory
-fn reloads_leave_neither_descriptors_nor_memory_behind() {
+fn reloads_leak_neither_descriptors_nor_memory() {
     let lab = Lab::new(1);
     let node = lab.host(1).start(Program::Subject, &full_configuration());
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
@@ -164,8 +163,7 @@ fn a_storm_of_reloads(protocol: Protocol, interval: Duration) {
 }
 
 #[test]
-//=> a_reload_during_startup_terminates_no_process
-fn a_reload_during_the_start_ends_nothing() {
+fn a_reload_during_startup_terminates_no_process() {
     let lab = Lab::new(1);
     for _ in 0..5 {
         let node = lab.host(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[]));

@@ -104,9 +104,8 @@ fn expressions() -> Vec<String> {
 }
 
 #[test]
-//=> prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries
-fn prometheus_reads_two_nodes_and_answers_the_dashboard() {
-    fails_in_keepalived("prometheus_reads_two_nodes_and_answers_the_dashboard", || {
+fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
+    fails_in_keepalived("prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries", || {
         let lab = Lab::new(2);
         let nodes = [1, 2]
             .map(|number: u8| lab.host(number.into()).start(Program::Subject, &configuration(number, "")));
@@ -182,9 +181,8 @@ fn the_network_may_read_metrics_and_nothing_else() {
 }
 
 #[test]
-//=> names_are_escaped_on_the_status_page
-fn a_browser_takes_no_name_for_markup() {
-    fails_in_keepalived("a_browser_takes_no_name_for_markup", || {
+fn names_are_escaped_on_the_status_page() {
+    fails_in_keepalived("names_are_escaped_on_the_status_page", || {
         let lab = Lab::new(1);
         let text = configuration(1, "router_id <b>node</b>\n");
         let text = text.replace("vrrp_instance web", "vrrp_instance <script>alert(1)</script>");

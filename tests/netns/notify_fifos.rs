@@ -97,8 +97,7 @@ fn fifos_need_no_reader_and_get_a_line_for_each_change() {
 }
 
 #[test]
-//=> an_existing_fifo_is_kept_and_a_regular_file_is_rejected
-fn a_fifo_that_was_there_stays_and_a_file_is_no_fifo() {
+fn an_existing_fifo_is_kept_and_a_regular_file_is_rejected() {
     let directory = public_directory();
     let (fifo, file) = (directory.path().join("fifo"), directory.path().join("file"));
     nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
@@ -189,8 +188,7 @@ fn the_fifo_script_receives_the_stop() {
 }
 
 #[test]
-//=> a_fifo_script_that_exits_at_shutdown_is_no_error
-fn a_script_that_ends_at_the_stop_is_no_fault() {
+fn a_fifo_script_that_exits_at_shutdown_is_no_error() {
     let directory = public_directory();
     let lab = Lab::new(1);
     let fifo = directory.path().join("fifo");
@@ -207,9 +205,8 @@ fn a_script_that_ends_at_the_stop_is_no_fault() {
 }
 
 #[test]
-//=> the_fifo_and_its_script_survive_a_worker_crash
-fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
-    fails_in_keepalived("a_worker_that_dies_takes_neither_fifo_nor_script_along", || {
+fn the_fifo_and_its_script_survive_a_worker_crash() {
+    fails_in_keepalived("the_fifo_and_its_script_survive_a_worker_crash", || {
         let directory = public_directory();
         let lab = Lab::new(1);
         let (node, log, started) = reading_node(&lab, directory.path(), &[]);
@@ -226,9 +223,8 @@ fn a_worker_that_dies_takes_neither_fifo_nor_script_along() {
 }
 
 #[test]
-//=> a_stalled_reader_blocks_no_advert_and_gets_its_lines_later
-fn a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later() {
-    fails_in_keepalived("a_reader_that_stalls_stops_no_advert_and_gets_its_lines_later", || {
+fn a_stalled_reader_blocks_no_advert_and_gets_its_lines_later() {
+    fails_in_keepalived("a_stalled_reader_blocks_no_advert_and_gets_its_lines_later", || {
         let directory = public_directory();
         let fifo = directory.path().join("fifo");
         let global = [format!("vrrp_notify_fifo {}", fifo.display())];

@@ -164,8 +164,7 @@ fn a_master_with_other_addresses_is_accepted() {
 }
 
 #[test]
-//=> vrrpv2_over_ipv6_interoperates_with_keepalived
-fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
+fn vrrpv2_over_ipv6_interoperates_with_keepalived() {
     let older =
         |text: String| text.replace("version 3", "version 2").replace("advert_int 0.3", "advert_int 1");
     for subject in [SubjectIs::Master, SubjectIs::Backup] {
@@ -184,8 +183,7 @@ fn vrrpv2_over_ipv6_goes_together_with_keepalived() {
 }
 
 #[test]
-//=> unicast_fault_no_peer_causes_fault_without_peers
-fn an_instance_without_peers_that_must_have_some_is_in_fault() {
+fn unicast_fault_no_peer_causes_fault_without_peers() {
     let lab = Lab::new(1);
     let text = Protocol::V2Unicast.configuration(1, HIGH, &["unicast_fault_no_peer"]);
     let text = text.replace("        10.0.0.2\n", "");
@@ -208,8 +206,7 @@ fn pause_until_takeover(pair: &Pair, node: &Node) {
 }
 
 #[test]
-//=> a_stalled_master_steps_down_silently_with_timer_expired_backup
-fn a_master_that_was_stalled_gives_up_silently_with_timer_expired_backup() {
+fn a_stalled_master_steps_down_silently_with_timer_expired_backup() {
     let lines = ["nopreempt", "timer_expired_backup 100"];
     let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &[]);
     let entered = pair.master.count_log("Entering BACKUP STATE");

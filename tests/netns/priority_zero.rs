@@ -23,9 +23,8 @@ fn an_ipv6_master_that_loses_its_link_local_address_sends_a_release_from_it() {
 }
 
 #[test]
-//=> a_master_whose_vmac_is_set_down_sends_a_release_on_the_parent
-fn a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below() {
-    fails_in_keepalived("a_master_whose_vmac_is_set_down_sends_a_release_by_the_link_below", || {
+fn a_master_whose_vmac_is_set_down_sends_a_release_on_the_parent() {
+    fails_in_keepalived("a_master_whose_vmac_is_set_down_sends_a_release_on_the_parent", || {
         assert_hands_over(Protocol::V3, &["use_vmac"], |host| host.ip("link set vrrp.51 down"));
     });
 }

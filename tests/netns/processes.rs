@@ -134,9 +134,8 @@ fn both_processes_have_the_command_line_that_was_given() {
 }
 
 #[test]
-//=> only_a_configured_limit_terminates_a_busy_worker
-fn only_a_limit_that_was_asked_for_ends_a_busy_worker() {
-    fails_in_keepalived("only_a_limit_that_was_asked_for_ends_a_busy_worker", || {
+fn only_a_configured_limit_terminates_a_busy_worker() {
+    fails_in_keepalived("only_a_configured_limit_terminates_a_busy_worker", || {
         let lab = Lab::new(1);
         let node = lab.host(1).start(Program::Subject, &configuration("", "vrrp_rt_priority 20"));
         let worker = wait_for_worker(&lab, &node);
@@ -155,8 +154,7 @@ fn a_nice_level_applies_without_real_time() {
 }
 
 #[test]
-//=> a_late_timer_raises_the_priority_of_the_worker
-fn a_worker_that_was_late_rises() {
+fn a_late_timer_raises_the_priority_of_the_worker() {
     let lab = Lab::new(1);
     let global = "max_auto_priority 5\n    min_auto_priority_delay 500000";
     let node = lab.host(1).start(Program::Subject, &configuration("", global));
@@ -201,9 +199,8 @@ fn the_namespace_option_overrides_the_configuration() {
 }
 
 #[test]
-//=> a_missing_namespace_fails_the_startup
-fn a_missing_namespace_ends_the_start_with_a_status() {
-    fails_in_keepalived("a_missing_namespace_ends_the_start_with_a_status", || {
+fn a_missing_namespace_fails_the_startup() {
+    fails_in_keepalived("a_missing_namespace_fails_the_startup", || {
         let lab = Lab::new(1);
         let missing = configuration("net_namespace none-such", "");
         let (status, output) = lab.host(1).run(Program::Subject, &missing, &[]);
@@ -212,8 +209,7 @@ fn a_missing_namespace_ends_the_start_with_a_status() {
 }
 
 #[test]
-//=> a_reload_does_not_change_the_namespace
-fn a_reload_does_not_move_the_daemon() {
+fn a_reload_does_not_change_the_namespace() {
     let lab = Lab::new(1);
     let node = lab.host(1).start(Program::Subject, &configuration("instance one", ""));
     let worker = wait_for_worker(&lab, &node);
@@ -270,8 +266,7 @@ fn no_script_inherits_blocked_signals() {
 
 /// The startup script runs before the VIP is added, and the shutdown script after it is removed.
 #[test]
-//=> the_startup_script_runs_first_and_the_shutdown_script_last
-fn scripts_run_before_everything_and_after_it() {
+fn the_startup_script_runs_first_and_the_shutdown_script_last() {
     let lab = Lab::new(1);
     let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let received = directory.path().join("heard");
@@ -297,8 +292,7 @@ fn scripts_run_before_everything_and_after_it() {
 }
 
 #[test]
-//=> a_hung_startup_script_is_killed_and_the_daemon_starts
-fn a_startup_script_that_hangs_is_ended_and_the_daemon_starts() {
+fn a_hung_startup_script_is_killed_and_the_daemon_starts() {
     let lab = Lab::new(1);
     let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
     let path = directory.path().join("hangs");

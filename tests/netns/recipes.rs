@@ -63,8 +63,7 @@ impl Drop for Auxiliary {
 }
 
 #[test]
-//=> a_node_without_quorum_releases_the_vip_before_its_peer_takes_over
-fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
+fn a_node_without_quorum_releases_the_vip_before_its_peer_takes_over() {
     let directory = TempDir::with_prefix("vrrpd-corosync-").unwrap();
     let lab = Lab::new(3);
     let mut voters = Vec::new();
@@ -111,8 +110,7 @@ fn a_node_without_quorum_gives_the_address_up_before_the_other_takes_it() {
 }
 
 #[test]
-//=> the_vip_stays_while_one_of_two_paths_works
-fn the_address_stays_as_long_as_one_of_two_paths_holds() {
+fn the_vip_stays_while_one_of_two_paths_works() {
     let lab = Lab::new(2).with_second_link();
     let [first, second] = pair(&lab, "A second path");
     lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(ADDRESS) && !second.has_address(ADDRESS));
@@ -131,8 +129,7 @@ fn the_address_stays_as_long_as_one_of_two_paths_holds() {
 }
 
 #[test]
-//=> a_tracked_file_disables_and_enables_a_node
-fn a_file_takes_a_node_out_and_brings_it_back() {
+fn a_tracked_file_disables_and_enables_a_node() {
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-standby-").unwrap());
     let standby = directory.path().join("standby");
     let file = recipe("A file takes").replace("/run/standby", &standby.to_string_lossy());
@@ -147,8 +144,7 @@ fn a_file_takes_a_node_out_and_brings_it_back() {
 }
 
 #[test]
-//=> the_vip_follows_the_postgresql_leader
-fn the_address_follows_the_leader_of_postgresql() {
+fn the_vip_follows_the_postgresql_leader() {
     let directory = TempDir::with_prefix("vrrpd-patroni-").unwrap();
     let lab = Lab::new(2);
     lab.bridge.ip("link set lo up");

@@ -61,8 +61,7 @@ fn reload_check_config_rejects_any_warning_and_writes_a_report() {
 }
 
 #[test]
-//=> reload_time_file_schedules_a_reload
-fn a_reload_comes_at_the_time_that_a_file_names() {
+fn reload_time_file_schedules_a_reload() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
     let file = directory.path().join("time");
     let good = configuration(&format!("reload_time_file {}", file.display()));
@@ -91,9 +90,8 @@ fn every_configuration_is_saved_in_config_save_dir() {
 }
 
 #[test]
-//=> the_reload_file_exists_during_a_reload
-fn a_file_is_there_while_a_reload_is_under_way() {
-    fails_in_keepalived("a_file_is_there_while_a_reload_is_under_way", || {
+fn the_reload_file_exists_during_a_reload() {
+    fails_in_keepalived("the_reload_file_exists_during_a_reload", || {
         let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-lab-").unwrap());
         let marker = directory.path().join("reloading");
         let node = start_master(&lab, &configuration(&format!("reload_file {}", marker.display())));

@@ -66,8 +66,7 @@ fn has_routing(host: &Host, beginning: &str) -> bool {
 }
 
 #[test]
-//=> every_route_and_rule_is_installed_as_by_keepalived
-fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
+fn every_route_and_rule_is_installed_as_by_keepalived() {
     let (lab, host) = lab();
     let lines =
         |table: &[(&'static str, &'static str)]| table.iter().map(|(line, _)| *line).collect::<Vec<_>>();
@@ -94,8 +93,7 @@ fn every_line_makes_the_route_or_rule_that_keepalived_makes_of_it() {
 }
 
 #[test]
-//=> routes_and_rules_follow_the_vrrp_state
-fn routes_and_rules_go_with_the_state() {
+fn routes_and_rules_follow_the_vrrp_state() {
     let (lab, host) = lab();
     // keepalived forgets IPv6 routes without a metric.
     let routes = ["10.1.0.0/16 via 192.0.2.9", "2001:db8:1::/48 dev eth1 metric 7"];
@@ -113,9 +111,8 @@ fn routes_and_rules_go_with_the_state() {
 }
 
 #[test]
-//=> all_routes_and_rules_are_removed_at_shutdown
-fn everything_is_removed_in_the_end() {
-    fails_in_keepalived("everything_is_removed_in_the_end", || {
+fn all_routes_and_rules_are_removed_at_shutdown() {
+    fails_in_keepalived("all_routes_and_rules_are_removed_at_shutdown", || {
         let (lab, host) = lab();
         let statics = "static_routes {\n10.4.0.0/16 via 192.0.2.9\n}\n";
         let routes =
@@ -128,9 +125,8 @@ fn everything_is_removed_in_the_end() {
 }
 
 #[test]
-//=> entries_that_keepalived_fails_to_install_are_installed
-fn what_keepalived_does_not_get_into_the_kernel_is_there() {
-    fails_in_keepalived("what_keepalived_does_not_get_into_the_kernel_is_there", || {
+fn entries_that_keepalived_fails_to_install_are_installed() {
+    fails_in_keepalived("entries_that_keepalived_fails_to_install_are_installed", || {
         let (lab, host) = lab();
         let routes = [
             "10.1.0.0/16 nexthop via 192.0.2.9 nexthop via 192.0.2.10 encap ip id 7",
@@ -201,8 +197,7 @@ fn the_interface_of_a_route_or_rule_that_goes_down_is_a_fault_unless_it_is_not_t
 }
 
 #[test]
-//=> a_rejected_route_causes_no_state_change
-fn a_refused_route_leaves_the_master_a_master() {
+fn a_rejected_route_causes_no_state_change() {
     let (lab, host) = lab();
     let node = start_master(
         &lab,
@@ -215,9 +210,8 @@ fn a_refused_route_leaves_the_master_a_master() {
 }
 
 #[test]
-//=> a_rejected_route_is_logged_and_added_when_its_gateway_is_reachable
-fn a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached() {
-    fails_in_keepalived("a_refused_route_is_explained_and_comes_when_its_gateway_can_be_reached", || {
+fn a_rejected_route_is_logged_and_added_when_its_gateway_is_reachable() {
+    fails_in_keepalived("a_rejected_route_is_logged_and_added_when_its_gateway_is_reachable", || {
         let (lab, host) = lab();
         let node = start_master(&lab, &host, &configuration("", &["10.1.0.0/16 via 203.0.113.9"], &[]));
         lab.wait(SOON, "the kernel's error message is logged", || {
@@ -249,9 +243,8 @@ fn a_reload_touches_only_the_lines_that_changed() {
 }
 
 #[test]
-//=> a_replacement_worker_adopts_routes_and_rules
-fn the_successor_of_a_killed_worker_adopts_routes_and_rules() {
-    fails_in_keepalived("the_successor_of_a_killed_worker_adopts_routes_and_rules", || {
+fn a_replacement_worker_adopts_routes_and_rules() {
+    fails_in_keepalived("a_replacement_worker_adopts_routes_and_rules", || {
         let (lab, host) = lab();
         let statics = "static_routes {\n10.9.0.0/16 dev eth1\n}\n";
         let rules = ["from 10.0.0.0/8 table 5 preference 5"];
@@ -337,9 +330,8 @@ fn members_of_a_track_group_need_the_interfaces_of_its_static_entries() {
 }
 
 #[test]
-//=> static_routes_and_rules_are_restored_without_a_track_group
-fn static_routes_and_rules_are_put_back_without_a_track_group_too() {
-    fails_in_keepalived("static_routes_and_rules_are_put_back_without_a_track_group_too", || {
+fn static_routes_and_rules_are_restored_without_a_track_group() {
+    fails_in_keepalived("static_routes_and_rules_are_restored_without_a_track_group", || {
         let (lab, host) = lab();
         let statics = "static_routes {
             10.1.0.0/16 dev eth1

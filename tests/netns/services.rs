@@ -106,8 +106,7 @@ impl Agents {
 pub(crate) const TAKEN: &str = "start fs without, start app with";
 
 #[test]
-//=> services_start_before_the_vip_is_added_and_stop_before_a_takeover
-fn services_run_before_the_address_comes_and_stop_before_another_node_takes_over() {
+fn services_start_before_the_vip_is_added_and_stop_before_a_takeover() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
     assert_eq!(agents.calls(1), TAKEN, "a service that the probe finds stopped is not stopped again");
@@ -170,8 +169,7 @@ fn a_hung_agent_blocks_no_node_forever() {
 }
 
 #[test]
-//=> a_service_that_fails_too_often_causes_a_failover
-fn a_service_that_fails_too_often_goes_to_another_node() {
+fn a_service_that_fails_too_often_causes_a_failover() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "");
     agents.remove_file(1, "app.runs");
@@ -184,8 +182,7 @@ fn a_service_that_fails_too_often_goes_to_another_node() {
 }
 
 #[test]
-//=> a_worker_crash_stops_no_service_and_leaves_no_agent
-fn a_killed_worker_takes_no_service_with_it_and_leaves_no_agent() {
+fn a_worker_crash_stops_no_service_and_leaves_no_agent() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let node = lab.host(1).start(Program::Subject, &agents.configuration(1, 150, ""));
     lab.wait(LIMIT, "the node holds the VIP", || node.count_log("service app runs") == 1);

@@ -87,9 +87,8 @@ fn assert_never_removed(host: &Host) {
 }
 
 #[test]
-//=> shared_entries_stay_until_the_last_instance_releases_them
-fn what_two_instances_bring_goes_with_the_last_of_them() {
-    fails_in_keepalived("what_two_instances_bring_goes_with_the_last_of_them", || {
+fn shared_entries_stay_until_the_last_instance_releases_them() {
+    fails_in_keepalived("shared_entries_stay_until_the_last_instance_releases_them", || {
         for text in [SHARED, SHARED_EQUIVALENT] {
             let (lab, host) = lab();
             let node = started(&lab, &host, &pair(text), &[101, 102]);
@@ -129,9 +128,8 @@ fn an_instance_added_by_a_reload_removes_nothing_from_a_master() {
 }
 
 #[test]
-//=> static_entries_stay_when_an_instance_that_shares_them_leaves_master
-fn static_entries_stay_when_an_instance_with_the_same_ones_gives_up() {
-    fails_in_keepalived("static_entries_stay_when_an_instance_with_the_same_ones_gives_up", || {
+fn static_entries_stay_when_an_instance_that_shares_them_leaves_master() {
+    fails_in_keepalived("static_entries_stay_when_an_instance_that_shares_them_leaves_master", || {
         let (lab, host) = lab();
         let statics = "static_ipaddress {\n 10.1.0.50/24 dev eth1\n}\nstatic_routes {\n default via 10.1.0.9\n}\n\
                        static_rules {\n from 10.9.0.0/16 table 77 priority 1000\n}\n";

@@ -29,8 +29,7 @@ fn has_route(host: &Host, route: &str) -> bool {
 
 /// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
 #[test]
-//=> a_reload_that_replaces_an_address_keeps_routes_and_the_master_state
-fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
+fn a_reload_that_replaces_an_address_keeps_routes_and_the_master_state() {
     for (route, shown) in [
         ("198.51.100.0/24 via 192.0.2.1 dev eth1", "198.51.100.0/24 via 192.0.2.1"),
         ("198.51.100.0/24 src 192.0.2.N dev eth0", "src 192.0.2.11"),
@@ -65,9 +64,8 @@ fn a_reload_that_exchanges_an_address_costs_no_route_and_no_mastership() {
 
 /// Imitates a DHCP client that replaces the address, in both orders of removal and addition.
 #[test]
-//=> routes_are_restored_when_the_host_replaces_the_address_of_a_link
-fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
-    fails_in_keepalived("routes_come_back_when_the_host_exchanges_the_address_of_a_link", || {
+fn routes_are_restored_when_the_host_replaces_the_address_of_a_link() {
+    fails_in_keepalived("routes_are_restored_when_the_host_replaces_the_address_of_a_link", || {
         let lab = Lab::new(1).with_second_link();
         let host = lab.host(1);
         let statics = "static_routes {\n 10.7.0.0/16 via 10.1.0.9\n 10.8.0.0/16 dev eth1 no_track\n}\n";
@@ -98,61 +96,52 @@ fn routes_come_back_when_the_host_exchanges_the_address_of_a_link() {
 
 /// The kernel removes the secondary addresses of a subnet along with its primary address.
 #[test]
-//=> a_vip_removed_with_its_primary_address_is_restored_without_a_failover
-fn a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover() {
-    fails_in_keepalived(
-        "a_virtual_address_that_goes_with_the_first_of_its_subnet_comes_back_without_a_failover",
-        || {
-            let lab = Lab::new(1).with_second_link();
-            let host = lab.host(1);
-            let lines =
-                ["virtual_ipaddress_excluded {", "10.1.0.100/24 dev eth1", "10.1.0.101/24 dev eth1", "}"];
-            let node = start_master(&lab, &PROTOCOL.configuration(1, HIGH, &lines));
-            let both = || node.has_address("10.1.0.100/24") && node.has_address("10.1.0.101/24");
-            lab.wait(LIMIT, "both", both);
-            host.ip("address del 10.1.0.1/24 dev eth1");
-            let gone = || host.count_removals("10.1.0.100/24") + host.count_removals("10.1.0.101/24") == 2;
-            lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
-            node.assert_logged("went with the first address of its subnet on eth1", 1);
-            node.assert_logged("Entering MASTER STATE", 1);
-        },
-    );
+fn a_vip_removed_with_its_primary_address_is_restored_without_a_failover() {
+    fails_in_keepalived("a_vip_removed_with_its_primary_address_is_restored_without_a_failover", || {
+        let lab = Lab::new(1).with_second_link();
+        let host = lab.host(1);
+        let lines = ["virtual_ipaddress_excluded {", "10.1.0.100/24 dev eth1", "10.1.0.101/24 dev eth1", "}"];
+        let node = start_master(&lab, &PROTOCOL.configuration(1, HIGH, &lines));
+        let both = || node.has_address("10.1.0.100/24") && node.has_address("10.1.0.101/24");
+        lab.wait(LIMIT, "both", both);
+        host.ip("address del 10.1.0.1/24 dev eth1");
+        let gone = || host.count_removals("10.1.0.100/24") + host.count_removals("10.1.0.101/24") == 2;
+        lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
+        node.assert_logged("went with the first address of its subnet on eth1", 1);
+        node.assert_logged("Entering MASTER STATE", 1);
+    });
 }
 
 /// In many containers `/proc/sys` is read-only, so `promote_secondaries` cannot be enabled.
 #[test]
-//=> with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries
-fn where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet() {
+fn with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries() {
     const READ_ONLY: &str =
         "mount --bind /proc/sys /proc/sys && mount -o remount,bind,ro /proc/sys && exec \"$0\" \"$@\"";
-    fails_in_keepalived(
-        "where_proc_sys_is_read_only_an_address_goes_without_the_others_of_its_subnet",
-        || {
-            let lab = Lab::new(1).with_second_link();
-            let host = lab.host(1);
-            host.ip("address flush dev eth1 scope global");
-            let text = |first: &str| {
-                let lines = ["virtual_ipaddress_excluded {", first, "10.9.0.2/24 dev eth1", "}"];
-                PROTOCOL.configuration(1, HIGH, &lines)
-            };
-            let by = ["unshare", "--mount", "sh", "-c", READ_ONLY];
-            let node = host.start_wrapped(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
-            wait_for_vip(&lab, &node, PROTOCOL);
-            lab.wait(LIMIT, "both", || node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24"));
-            // An address and a route that the daemon does not manage.
-            host.ip("address add 10.9.0.3/24 dev eth1");
-            host.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
-            node.write_configuration(&text(""));
-            node.signal(Signal::SIGHUP);
-            lab.wait(LIMIT, "the first is gone", || !node.has_address("10.9.0.1/24"));
-            lab.assert_holds(Duration::from_millis(300), "the others stay", || {
-                node.has_address("10.9.0.2/24")
-                    && node.has_address("10.9.0.3/24")
-                    && host.ip_output("route").contains("10.77.0.0/16 via")
-            });
-            node.assert_logged("Entering MASTER STATE", 1);
-            node.stop(LIMIT);
-            assert!(node.has_address("10.9.0.3/24") && !node.has_address("10.9.0.2/24"));
-        },
-    );
+    fails_in_keepalived("with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries", || {
+        let lab = Lab::new(1).with_second_link();
+        let host = lab.host(1);
+        host.ip("address flush dev eth1 scope global");
+        let text = |first: &str| {
+            let lines = ["virtual_ipaddress_excluded {", first, "10.9.0.2/24 dev eth1", "}"];
+            PROTOCOL.configuration(1, HIGH, &lines)
+        };
+        let by = ["unshare", "--mount", "sh", "-c", READ_ONLY];
+        let node = host.start_wrapped(&by, Program::Subject, &text("10.9.0.1/24 dev eth1"));
+        wait_for_vip(&lab, &node, PROTOCOL);
+        lab.wait(LIMIT, "both", || node.has_address("10.9.0.1/24") && node.has_address("10.9.0.2/24"));
+        // An address and a route that the daemon does not manage.
+        host.ip("address add 10.9.0.3/24 dev eth1");
+        host.ip("route add 10.77.0.0/16 via 10.9.0.9 src 10.9.0.3");
+        node.write_configuration(&text(""));
+        node.signal(Signal::SIGHUP);
+        lab.wait(LIMIT, "the first is gone", || !node.has_address("10.9.0.1/24"));
+        lab.assert_holds(Duration::from_millis(300), "the others stay", || {
+            node.has_address("10.9.0.2/24")
+                && node.has_address("10.9.0.3/24")
+                && host.ip_output("route").contains("10.77.0.0/16 via")
+        });
+        node.assert_logged("Entering MASTER STATE", 1);
+        node.stop(LIMIT);
+        assert!(node.has_address("10.9.0.3/24") && !node.has_address("10.9.0.2/24"));
+    });
 }

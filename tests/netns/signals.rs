@@ -44,9 +44,8 @@ fn wait_for_first_instructions(node: &Node) {
 }
 
 #[test]
-//=> a_stop_at_any_time_during_startup_is_orderly
-fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
-    fails_in_keepalived("a_stop_at_any_moment_of_a_start_is_an_orderly_one", || {
+fn a_stop_at_any_time_during_startup_is_orderly() {
+    fails_in_keepalived("a_stop_at_any_time_during_startup_is_orderly", || {
         let lab = Lab::new(1);
         for step in 0..40 {
             let node = leader(&lab);
@@ -61,9 +60,8 @@ fn a_stop_at_any_moment_of_a_start_is_an_orderly_one() {
 }
 
 #[test]
-//=> a_stop_terminates_the_startup_script_and_leaves_nothing
-fn a_stop_during_the_startup_script_ends_that_and_leaves_nothing() {
-    fails_in_keepalived("a_stop_during_the_startup_script_ends_that_and_leaves_nothing", || {
+fn a_stop_terminates_the_startup_script_and_leaves_nothing() {
+    fails_in_keepalived("a_stop_terminates_the_startup_script_and_leaves_nothing", || {
         let lab = Lab::new(1);
         let directory = TempDir::with_prefix("vrrpd-lab-").unwrap();
         let script = executable(
@@ -124,8 +122,7 @@ fn terminating_the_foreground_process_aborts_the_start() {
 }
 
 #[test]
-//=> signals_during_shutdown_have_no_effect
-fn signals_during_a_stop_change_nothing_of_it() {
+fn signals_during_shutdown_have_no_effect() {
     let lab = Lab::new(1);
     let node = leader(&lab);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
@@ -217,9 +214,8 @@ mod exclusive {
     use super::*;
 
     #[test]
-    //=> harmless_signals_terminate_no_process_even_during_its_startup
-    fn signals_to_all_processes_end_none_however_young() {
-        fails_in_keepalived("signals_to_all_processes_end_none_however_young", || {
+    fn harmless_signals_terminate_no_process_even_during_its_startup() {
+        fails_in_keepalived("harmless_signals_terminate_no_process_even_during_its_startup", || {
             let lab = Lab::new(1);
             let node = leader(&lab);
             let group = node.supervisor();

@@ -172,9 +172,8 @@ fn the_most_specific_smtp_alert_setting_wins() {
 }
 
 #[test]
-//=> a_mail_is_sent_at_shutdown
-fn the_mail_of_the_stop_arrives() {
-    fails_in_keepalived("the_mail_of_the_stop_arrives", || {
+fn a_mail_is_sent_at_shutdown() {
+    fails_in_keepalived("a_mail_is_sent_at_shutdown", || {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Behavior::Usual);
         let node = start(&lab, "smtp_alert", &[]);
@@ -188,8 +187,7 @@ fn the_mail_of_the_stop_arrives() {
 }
 
 #[test]
-//=> a_stalled_relay_blocks_neither_adverts_nor_shutdown
-fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
+fn a_stalled_relay_blocks_neither_adverts_nor_shutdown() {
     let lab = Lab::new(1);
     let relay = Relay::start(&lab, Behavior::Stalls);
     let capture = Capture::start(&lab);
@@ -203,9 +201,8 @@ fn a_relay_that_stalls_stops_no_advert_and_no_stop() {
 }
 
 #[test]
-//=> an_undeliverable_mail_is_retried
-fn a_mail_that_cannot_leave_now_leaves_later() {
-    fails_in_keepalived("a_mail_that_cannot_leave_now_leaves_later", || {
+fn an_undeliverable_mail_is_retried() {
+    fails_in_keepalived("an_undeliverable_mail_is_retried", || {
         let lab = Lab::new(1);
         let node = start(&lab, "smtp_alert", &[]);
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
@@ -220,9 +217,8 @@ fn a_mail_that_cannot_leave_now_leaves_later() {
 }
 
 #[test]
-//=> a_rejected_recipient_does_not_affect_the_others
-fn one_bad_recipient_does_not_take_the_mail_from_the_others() {
-    fails_in_keepalived("one_bad_recipient_does_not_take_the_mail_from_the_others", || {
+fn a_rejected_recipient_does_not_affect_the_others() {
+    fails_in_keepalived("a_rejected_recipient_does_not_affect_the_others", || {
         let lab = Lab::new(1);
         let relay = Relay::start(&lab, Behavior::RefusesSecond);
         let node = start(&lab, "smtp_alert", &[]);

@@ -215,8 +215,7 @@ const KNOWN_DIFFERENCES: &[(&str, &str)] = &[
 ];
 
 #[test]
-//=> snmp_values_match_those_of_keepalived
-fn managers_find_what_keepalived_shows() {
+fn snmp_values_match_those_of_keepalived() {
     let labs = [Lab::new(1), Lab::new(1)];
     let found = labs.iter().zip([Program::Subject, Program::Peer]).map(|(lab, program)| {
         let host = lab.host(1);

@@ -31,8 +31,7 @@ fn an_unknown_option_exits_with_status_1() {
 }
 
 #[test]
-//=> the_configuration_test_exits_with_the_status_of_keepalived
-fn a_test_of_the_configuration_answers_with_the_status_of_keepalived() {
+fn the_configuration_test_exits_with_the_status_of_keepalived() {
     let good = Protocol::V2.configuration(1, HIGH, &[]);
     let cases = [
         ("a good file", good.clone(), 0),
@@ -51,9 +50,8 @@ fn a_test_of_the_configuration_answers_with_the_status_of_keepalived() {
 }
 
 #[test]
-//=> the_configuration_test_of_a_missing_file_exits_with_status_4
-fn a_test_of_a_file_that_is_missing_answers_4() {
-    fails_in_keepalived("a_test_of_a_file_that_is_missing_answers_4", || {
+fn the_configuration_test_of_a_missing_file_exits_with_status_4() {
+    fails_in_keepalived("the_configuration_test_of_a_missing_file_exits_with_status_4", || {
         let lab = Lab::new(1);
         let (status, log) = lab.host(1).run(Subject, "", &["-t", "-f", "/nonexistent/daemon.conf"]);
         assert_eq!(status, Some(4), "{log}");
@@ -61,18 +59,14 @@ fn a_test_of_a_file_that_is_missing_answers_4() {
 }
 
 #[test]
-//=> a_forking_daemon_reports_startup_errors_to_its_caller
-fn the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start() {
-    fails_in_keepalived(
-        "the_caller_of_a_daemon_that_goes_to_the_background_sees_why_it_cannot_start",
-        || {
-            let lab = Lab::new(1);
-            let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("virtual_router_id 51", "");
-            let (status, log) = lab.host(1).run_as_daemon(Subject, &configuration);
-            assert_eq!(status, Some(2), "{log}");
-            assert!(log.contains("vrrpd: ") && log.contains("virtual_router_id"), "{log}");
-        },
-    );
+fn a_forking_daemon_reports_startup_errors_to_its_caller() {
+    fails_in_keepalived("a_forking_daemon_reports_startup_errors_to_its_caller", || {
+        let lab = Lab::new(1);
+        let configuration = Protocol::V2.configuration(1, HIGH, &[]).replace("virtual_router_id 51", "");
+        let (status, log) = lab.host(1).run_as_daemon(Subject, &configuration);
+        assert_eq!(status, Some(2), "{log}");
+        assert!(log.contains("vrrpd: ") && log.contains("virtual_router_id"), "{log}");
+    });
 }
 
 #[test]
@@ -86,9 +80,8 @@ fn a_test_with_a_named_facility_passes() {
 }
 
 #[test]
-//=> a_daemon_without_notify_scripts_stops_within_half_a_second
-fn a_daemon_without_hooks_stops_within_half_a_second() {
-    fails_in_keepalived("a_daemon_without_hooks_stops_within_half_a_second", || {
+fn a_daemon_without_notify_scripts_stops_within_half_a_second() {
+    fails_in_keepalived("a_daemon_without_notify_scripts_stops_within_half_a_second", || {
         let lab = Lab::new(1);
         let node = lab.host(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
         lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);

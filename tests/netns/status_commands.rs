@@ -79,9 +79,8 @@ fn the_control_process_runs_on_demand_and_knows_the_history() {
 }
 
 #[test]
-//=> a_dead_control_process_is_replaced_without_affecting_vrrp
-fn a_dead_control_process_costs_nothing_and_has_a_successor() {
-    fails_in_keepalived("a_dead_control_process_costs_nothing_and_has_a_successor", || {
+fn a_dead_control_process_is_replaced_without_affecting_vrrp() {
+    fails_in_keepalived("a_dead_control_process_is_replaced_without_affecting_vrrp", || {
         let lab = Lab::new(1);
         let node = lab.host(1).start(Program::Subject, &configuration(100));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));

@@ -68,26 +68,18 @@ fn there_and_back(protocol: Protocol) {
 }
 
 #[test]
-//=> a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable
-fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2() {
-    fails_in_keepalived(
-        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv2",
-        || {
-            there_and_back(Protocol::V2);
-        },
-    );
+fn a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable() {
+    fails_in_keepalived("a_vrrpv2_switchover_to_keepalived_and_back_keeps_the_vip_reachable", || {
+        there_and_back(Protocol::V2);
+    });
 }
 
 #[test]
-//=> a_vrrpv3_switchover_to_keepalived_and_back_keeps_the_vip_reachable
-fn an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3() {
-    fails_in_keepalived(
-        "an_address_goes_to_keepalived_and_comes_back_and_always_answers_with_vrrpv3",
-        || {
-            there_and_back(Protocol::V3);
-            there_and_back(Protocol::V3Ipv6);
-        },
-    );
+fn a_vrrpv3_switchover_to_keepalived_and_back_keeps_the_vip_reachable() {
+    fails_in_keepalived("a_vrrpv3_switchover_to_keepalived_and_back_keeps_the_vip_reachable", || {
+        there_and_back(Protocol::V3);
+        there_and_back(Protocol::V3Ipv6);
+    });
 }
 
 #[test]

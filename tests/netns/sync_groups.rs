@@ -28,8 +28,7 @@ macro_rules! with_role {
             }
 
             #[test]
-            //=> a_stopped_group_fails_over_within_the_skew_time
-            fn a_group_that_is_stopped_is_followed_within_the_skew_time() {
+            fn a_stopped_group_fails_over_within_the_skew_time() {
                 super::stop($role);
             }
 

@@ -214,9 +214,8 @@ fn a_keepalived_that_holds_no_lock_is_left_alone() {
 }
 
 #[test]
-//=> an_unwritable_pid_file_fails_the_startup_and_is_logged
-fn a_pid_file_that_cannot_be_written_ends_the_start_and_is_named() {
-    fails_in_keepalived("a_pid_file_that_cannot_be_written_ends_the_start_and_is_named", || {
+fn an_unwritable_pid_file_fails_the_startup_and_is_logged() {
+    fails_in_keepalived("an_unwritable_pid_file_fails_the_startup_and_is_logged", || {
         let lab = Lab::new(1);
         let (ended, output) =
             lab.host(1).run(Program::Subject, &owner(&[]), &["-p", "/proc/none/parent.pid"]);

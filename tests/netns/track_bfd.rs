@@ -55,8 +55,7 @@ impl BfdSetup {
 }
 
 #[test]
-//=> a_lost_session_causes_fault_and_an_immediate_failover
-fn a_session_that_is_lost_is_a_fault_and_the_address_moves_at_once() {
+fn a_lost_session_causes_fault_and_an_immediate_failover() {
     let tracks = Protocol::V3.configuration(1, HIGH, &["track_bfd {", "up", "}"]);
     let watching = BfdSetup::settled(&tracks);
     let faults = watching.ours.count_log("(VI_1) Entering FAULT STATE");
@@ -74,8 +73,7 @@ fn a_session_with_a_weight_lowers_the_priority_below_that_of_the_other_node() {
 }
 
 #[test]
-//=> a_session_of_a_sync_group_moves_all_members
-fn a_session_of_a_sync_group_takes_all_members_along() {
+fn a_session_of_a_sync_group_moves_all_members() {
     let one = Protocol::V3.configuration(1, HIGH, &[]);
     let (_, instance) = one.split_once("vrrp_instance").unwrap();
     let another = instance
@@ -92,9 +90,8 @@ fn a_session_of_a_sync_group_takes_all_members_along() {
 }
 
 #[test]
-//=> replacing_a_process_keeps_the_session_states_and_moves_no_vip
-fn no_address_moves_because_a_process_that_knows_of_sessions_is_replaced() {
-    fails_in_keepalived("no_address_moves_because_a_process_that_knows_of_sessions_is_replaced", || {
+fn replacing_a_process_keeps_the_session_states_and_moves_no_vip() {
+    fails_in_keepalived("replacing_a_process_keeps_the_session_states_and_moves_no_vip", || {
         let lines = ["track_bfd {", "up", "}"];
         let (fault, weight) =
             (Protocol::V3.configuration(1, HIGH, &lines), ["track_bfd {", "up weight 150", "}"]);

@@ -19,8 +19,7 @@ fn a_failing_check_of_weight_0_is_a_fault_until_it_succeeds_again() {
 }
 
 #[test]
-//=> a_failing_check_on_the_peer_causes_a_takeover
-fn a_check_that_fails_on_the_other_node_brings_the_address_here() {
+fn a_failing_check_on_the_peer_causes_a_takeover() {
     assert_fault_and_recovery(SubjectIs::Backup);
 }
 

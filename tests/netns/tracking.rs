@@ -37,8 +37,7 @@ fn file_block(path: &Path, lines: &str) -> String {
 }
 
 #[test]
-//=> a_tracked_file_lowers_the_priority_however_it_is_written
-fn a_number_in_a_file_lowers_a_priority_however_it_is_written() {
+fn a_tracked_file_lowers_the_priority_however_it_is_written() {
     let directory = TempDir::new().unwrap();
     let path = directory.path().join("number");
     let block = file_block(&path, "weight -1");
@@ -57,8 +56,7 @@ fn a_number_in_a_file_lowers_a_priority_however_it_is_written() {
 }
 
 #[test]
-//=> an_extreme_file_value_or_any_with_weight_0_causes_fault
-fn a_number_beyond_reason_is_a_fault_and_one_of_weight_0_too() {
+fn an_extreme_file_value_or_any_with_weight_0_causes_fault() {
     for (weight, number) in [("weight 1", "-254"), ("weight 0", "1")] {
         let directory = TempDir::new().unwrap();
         let path = directory.path().join("number");
@@ -74,9 +72,8 @@ fn a_number_beyond_reason_is_a_fault_and_one_of_weight_0_too() {
 }
 
 #[test]
-//=> a_tracked_process_that_exits_moves_the_vip_in_a_namespace_too
-fn a_process_that_ends_moves_the_address_in_a_namespace_too() {
-    fails_in_keepalived("a_process_that_ends_moves_the_address_in_a_namespace_too", || {
+fn a_tracked_process_that_exits_moves_the_vip_in_a_namespace_too() {
+    fails_in_keepalived("a_tracked_process_that_exits_moves_the_vip_in_a_namespace_too", || {
         let directory = TempDir::new().unwrap();
         let name = format!("tracked{}", std::process::id());
         let program = directory.path().join(&name);
@@ -98,8 +95,7 @@ fn a_process_that_ends_moves_the_address_in_a_namespace_too() {
 }
 
 #[test]
-//=> a_link_outage_shorter_than_the_down_delay_is_ignored
-fn a_link_that_is_down_for_less_than_its_delay_is_not_down() {
+fn a_link_outage_shorter_than_the_down_delay_is_ignored() {
     // The delay may be at most two advert intervals, which is 0.6 s here.
     let block = "interface_up_down_delays {\n eth0 0.5\n}";
     let pair = pair(SubjectIs::Master, block, &[]);

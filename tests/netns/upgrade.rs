@@ -33,8 +33,7 @@ fn install_next(node: &Node) {
 }
 
 #[test]
-//=> an_upgrade_is_invisible_to_the_peer
-fn another_version_takes_over_and_the_peer_notices_nothing() {
+fn an_upgrade_is_invisible_to_the_peer() {
     let protocol = Protocol::V2;
     let lab = Lab::new(2);
     let capture = Capture::start(&lab);
@@ -79,8 +78,7 @@ const UNUSABLE: [(&str, &str); 5] = [
 ];
 
 #[test]
-//=> an_unusable_binary_changes_nothing
-fn a_program_that_cannot_take_over_changes_nothing() {
+fn an_unusable_binary_changes_nothing() {
     let lab = Lab::new(1);
     let configuration = Protocol::V3.configuration(1, HIGH, &[]);
     let node = lab.host(1).start_copy(&configuration, &[]);
@@ -239,8 +237,7 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
 }
 
 #[test]
-//=> a_stop_during_an_upgrade_stops_the_daemon
-fn a_stop_in_the_middle_of_an_upgrade_is_a_stop() {
+fn a_stop_during_an_upgrade_stops_the_daemon() {
     let lab = Lab::new(1);
     for log_line in ["upgrade asked for", "takes over", "Resuming MASTER STATE"] {
         let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
@@ -267,8 +264,7 @@ mod exclusive {
     use super::*;
 
     #[test]
-    //=> a_binary_that_fails_after_the_exec_is_rolled_back
-    fn a_program_that_fails_after_it_has_taken_over_gives_the_place_back() {
+    fn a_binary_that_fails_after_the_exec_is_rolled_back() {
         let lab = Lab::new(1);
         let node = lab.host(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);
         wait_for_vip(&lab, &node, Protocol::V2);
@@ -293,8 +289,7 @@ mod exclusive {
     }
 
     #[test]
-    //=> a_binary_that_dies_after_the_exec_is_rolled_back
-    fn a_program_that_dies_after_it_has_taken_over_is_followed_by_the_one_before() {
+    fn a_binary_that_dies_after_the_exec_is_rolled_back() {
         let lab = Lab::new(1);
         for (dies, how) in DYING {
             let node = lab.host(1).start_copy(&Protocol::V2.configuration(1, HIGH, &[]), &[]);

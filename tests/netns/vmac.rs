@@ -50,9 +50,8 @@ fn xmit_base_keeps_adverts_on_the_parent_and_announces_from_the_vmac() {
 }
 
 #[test]
-//=> a_stop_removes_the_vmac_and_restores_every_setting
-fn a_stop_removes_the_vmac_and_puts_every_setting_back() {
-    fails_in_keepalived("a_stop_removes_the_vmac_and_puts_every_setting_back", || {
+fn a_stop_removes_the_vmac_and_restores_every_setting() {
+    fails_in_keepalived("a_stop_removes_the_vmac_and_restores_every_setting", || {
         let lab = Lab::new(1);
         let host = lab.host(1);
         host.namespace().inside(|| write_sysctl("net/ipv4/conf/all/rp_filter", "2"));
@@ -121,9 +120,8 @@ fn the_reverse_path_filter_of_a_third_interface_stays_as_strict_as_all_was() {
 }
 
 #[test]
-//=> a_replacement_worker_adopts_the_vmac_and_restores_the_settings
-fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() {
-    fails_in_keepalived("a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back", || {
+fn a_replacement_worker_adopts_the_vmac_and_restores_the_settings() {
+    fails_in_keepalived("a_replacement_worker_adopts_the_vmac_and_restores_the_settings", || {
         let pair = Pair::settled_with(Protocol::V3, SubjectIs::Master, &["use_vmac"], &["use_vmac"]);
         let host = pair.master.host();
         let before = host.output("ip -o link show vrrp.51");
@@ -144,9 +142,8 @@ fn a_killed_worker_s_successor_takes_the_vmac_over_and_puts_the_settings_back() 
 }
 
 #[test]
-//=> a_stale_vmac_is_adopted_whether_up_or_down
-fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
-    fails_in_keepalived("a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down", || {
+fn a_stale_vmac_is_adopted_whether_up_or_down() {
+    fails_in_keepalived("a_stale_vmac_is_adopted_whether_up_or_down", || {
         let lab = Lab::new(1);
         let host = lab.host(1);
         host.ip("link add link eth0 name left address 00:00:5e:00:01:33 type macvlan mode private");
@@ -159,8 +156,7 @@ fn a_vmac_that_a_crashed_daemon_left_is_taken_over_up_or_down() {
 }
 
 #[test]
-//=> a_foreign_interface_with_the_vmac_name_is_left_alone
-fn a_name_that_another_interface_has_is_left_to_it() {
+fn a_foreign_interface_with_the_vmac_name_is_left_alone() {
     let lab = Lab::new(1);
     let host = lab.host(1);
     host.ip("link add vrrp.51 type veth peer name other");
@@ -172,8 +168,7 @@ fn a_name_that_another_interface_has_is_left_to_it() {
 }
 
 #[test]
-//=> a_reload_adds_and_removes_a_vmac
-fn a_reload_brings_a_vmac_and_takes_it_away() {
+fn a_reload_adds_and_removes_a_vmac() {
     let lab = Lab::new(1);
     let host = lab.host(1);
     let configuration = |lines: &[&str]| Protocol::V3.configuration(1, HIGH, lines);
@@ -247,9 +242,8 @@ fn a_vmac_that_is_set_down_holds_its_instance_in_fault_until_it_is_up() {
 }
 
 #[test]
-//=> garp_extra_if_announces_on_vmacs_that_send_no_adverts
-fn garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by() {
-    fails_in_keepalived("garp_extra_if_announces_on_the_vmacs_that_no_advert_leaves_by", || {
+fn garp_extra_if_announces_on_vmacs_that_send_no_adverts() {
+    fails_in_keepalived("garp_extra_if_announces_on_vmacs_that_send_no_adverts", || {
         let lines = ["use_vmac", "vmac_xmit_base", "garp_extra_if 1", "garp_master_delay 1"];
         let pair =
             Pair::settled_with(Protocol::V3, SubjectIs::Master, &lines, &["use_vmac", "vmac_xmit_base"]);

@@ -38,8 +38,7 @@ fn a_killed_worker_is_replaced_before_the_peer_misses_it() {
 }
 
 #[test]
-//=> the_replacement_of_a_terminated_worker_starts_as_backup
-fn the_successor_of_a_terminated_worker_starts_as_backup() {
+fn the_replacement_of_a_terminated_worker_starts_as_backup() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
     kill(worker, Signal::SIGTERM).unwrap();
@@ -77,8 +76,7 @@ fn a_backup_that_was_stopped_reads_its_queued_adverts_before_its_timers() {
 }
 
 #[test]
-//=> unused_signals_terminate_no_process
-fn signals_that_ask_for_nothing_end_nothing() {
+fn unused_signals_terminate_no_process() {
     let pair = Pair::settled(Protocol::V2, SubjectIs::Master);
     let worker = pair.master.worker().expect("the vrrp pid file names a process");
     let ignored = [Signal::SIGALRM, Signal::SIGQUIT, Signal::SIGXCPU, Signal::SIGTSTP, Signal::SIGIO];

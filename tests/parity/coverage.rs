@@ -45,8 +45,7 @@ const ONLY_LOGGED: &str = "keepalived only logs it";
 type Use = (String, String);
 
 #[test]
-//=> every_keyword_has_a_valid_probe_and_if_possible_an_invalid_one
-fn every_keyword_has_a_probe_that_accepts_it_and_where_it_can_be_wrong_one_that_refuses_it() {
+fn every_keyword_has_a_valid_probe_and_if_possible_an_invalid_one() {
     let lab = Lab::new();
     let (mut accepted, mut rejected) = (BTreeSet::new(), BTreeSet::new());
     for probe in probes::all().iter().filter(|probe| probe.differs.is_empty()) {

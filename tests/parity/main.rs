@@ -16,8 +16,7 @@ use vrrpd_test_support::namespace::Namespace;
 /// `vrrpd -t` and `keepalived -t` must exit with the same status, unless the test configuration declares an
 /// intended difference.
 #[test]
-//=> probes_exit_with_keepalived_s_status
-fn probes_end_with_keepalived_s_exit_status() {
+fn probes_exit_with_keepalived_s_status() {
     let lab = Lab::new();
     let mut errors = Vec::new();
     let probes = probes::all();

@@ -18,7 +18,7 @@ impl Observer for Alerts {
     fn observe(&mut self, step: &Step<'_>) {
         for action in step.actions {
             if let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action
-                && let vrrp::NoticeKind::Trouble { what, is_over, .. } = notice.kind
+                && let vrrp::NoticeKind::Alert { what, is_over, .. } = notice.kind
             {
                 self.0.push((step.host, what.code(), is_over));
             }
@@ -38,9 +38,9 @@ fn nodes(models: [Model; 2]) -> Lan<Alerts> {
 fn only_a_lasting_etcd_outage_raises_an_alert() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
     for (away, told) in [(2, &[][..]), (10, &[(0, "store", false), (0, "store", true)])] {
-        lan.store.is_down = true;
+        lan.etcd.is_down = true;
         lan.run_for(secs(away));
-        lan.store.is_down = false;
+        lan.etcd.is_down = false;
         lan.run_for(secs(20));
         let of_master: Vec<_> = lan.observer.0.drain(..).filter(|(host, ..)| *host == 0).collect();
         assert_eq!(of_master, told, "away for {away} s");
@@ -50,10 +50,10 @@ fn only_a_lasting_etcd_outage_raises_an_alert() {
 #[test]
 fn a_backup_that_cannot_reach_etcd_raises_an_alert() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
-    lan.store.cut.push(1);
+    lan.etcd.cut.push(1);
     lan.run_for(secs(80));
     assert_eq!(lan.observer.0, [(1, "store", false)]);
-    lan.store.cut.clear();
+    lan.etcd.cut.clear();
     lan.run_for(secs(80));
     assert_eq!(lan.observer.0, [(1, "store", false), (1, "store", true)]);
 }
@@ -102,7 +102,7 @@ fn failed_fencing_raises_one_alert() {
 #[test]
 fn a_stop_ends_all_alerts() {
     let mut lan = nodes([200, 100].map(|priority| leased(priority, "")));
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     lan.run_for(secs(10));
     lan.observer.0.clear();
     lan.stop(0).unwrap();

@@ -51,8 +51,7 @@ fn whatever_happens_two_announcements_of_a_node_keep_their_gap() {
 
 /// keepalived starts an additional refresh timer at each transition to MASTER.
 #[test]
-//=> repeated_transitions_to_master_start_only_one_refresh_timer
-fn refreshes_do_not_multiply_with_masterships() {
+fn repeated_transitions_to_master_start_only_one_refresh_timer() {
     let mut lan = Lan::new(1, [paced(200).announced_every(Duration::ZERO)]);
     lan.run_for(secs(20));
     for _ in 0..4 {

@@ -39,8 +39,8 @@ impl Observer for Invariants {
         let host = &step.hosts[step.host];
         let Some(engine) = host.engine().filter(|_| host.state() == HostState::Running) else { return };
         for instance in engine.instances() {
-            let is_out = host.duties().iter().any(|(key, ordered)| {
-                *key == instance.settings().key() && ordered.duty == AdminState::Maintenance
+            let is_out = host.admin_states().iter().any(|(key, ordered)| {
+                *key == instance.settings().key() && ordered.state == AdminState::Maintenance
             });
             assert!(!(is_out && instance.state() == State::Master), "MASTER in maintenance at {}", step.at);
         }
@@ -49,7 +49,7 @@ impl Observer for Invariants {
 
 fn command(number: u32, names: &[&str], task: OperatorAction) -> OperatorCommand {
     let names = names.iter().map(|name| (*name).to_owned()).collect();
-    OperatorCommand { number, names, task, remark: Arc::default() }
+    OperatorCommand { id: number, names, action: task, info: Arc::default() }
 }
 
 struct Lan {
@@ -98,7 +98,7 @@ impl Lan {
         let request = command(self.commands, &["VI"], task);
         self.sim.send_command(host, request).unwrap();
         for _ in 0..100_000 {
-            if let Some((number, steered)) = self.sim.answers(host).pop() {
+            if let Some((number, steered)) = self.sim.take_replies(host).pop() {
                 assert_eq!(number, self.commands);
                 let OperatorReply::Ended(mut endings) = steered else { panic!("{steered:?}") };
                 return (endings.pop().unwrap().1, self.sim.now().since(began));
@@ -169,7 +169,7 @@ fn without_preemption_the_vip_is_released_and_taken_back_if_no_peer_takes_over()
         assert_eq!(lan.owners(), [1]);
         lan.sim.crash(1).unwrap();
         lan.run_for(secs(10));
-        assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]), "it is held no more");
+        assert_eq!((lan.owners(), lan.host(0).admin_states()), (vec![0], &[][..]), "it is held no more");
         lan.reset_times();
         let (ending, _) = lan.command(0, SWITCH);
         assert!(matches!(ending, TargetOutcome::NoPeerTookOver(..)), "{ending:?}");
@@ -189,7 +189,7 @@ fn a_node_without_peers_keeps_the_vip() {
     }
     lan.run_for(secs(10));
     assert_eq!(
-        (lan.owners(), lan.sim.observer.outage, lan.host(0).duties()),
+        (lan.owners(), lan.sim.observer.outage, lan.host(0).admin_states()),
         (vec![0], Duration::ZERO, &[][..])
     );
     let (ending, _) = lan.command(0, OperatorAction::EnterMaintenance { release: false, force: true });
@@ -278,7 +278,7 @@ fn a_command_with_a_duration_expires() {
         let mut lan = Lan::settled(5, &pair(""));
         let ends = lan.sim.now().as_nanos() / 1_000_000_000 + 100;
         let remark = Arc::new(CommandInfo { until: Some(ends), ..CommandInfo::default() });
-        lan.sim.send_command(0, OperatorCommand { remark, ..command(1, &["VI"], task) }).unwrap();
+        lan.sim.send_command(0, OperatorCommand { info: remark, ..command(1, &["VI"], task) }).unwrap();
         lan.run_for(secs(95));
         assert_eq!(lan.owners(), [1]);
         // A worker that starts in the meantime inherits the expiry time.
@@ -287,7 +287,7 @@ fn a_command_with_a_duration_expires() {
         lan.run_for(secs(3));
         assert_eq!(lan.owners(), [1]);
         lan.run_for(secs(10));
-        assert_eq!((lan.owners(), lan.host(0).duties()), (vec![0], &[][..]));
+        assert_eq!((lan.owners(), lan.host(0).admin_states()), (vec![0], &[][..]));
         assert_eq!(lan.sim.observer.outage, Duration::ZERO);
     }
 }
@@ -300,10 +300,10 @@ fn a_command_is_rejected_while_another_is_in_progress() {
     lan.run_for(secs(1));
     for task in [SWITCH, LEAVE, OperatorAction::Return, OperatorAction::LeaveMaintenance] {
         lan.sim.send_command(0, request(2, task)).unwrap();
-        assert_eq!(lan.sim.answers(0), [(2, OperatorReply::Busy("VI".into()))]);
+        assert_eq!(lan.sim.take_replies(0), [(2, OperatorReply::Busy("VI".into()))]);
     }
     lan.run_for(secs(10));
-    assert!(matches!(&lan.sim.answers(0)[..], [(1, OperatorReply::Ended(_))]));
+    assert!(matches!(&lan.sim.take_replies(0)[..], [(1, OperatorReply::Ended(_))]));
 }
 
 #[test]
@@ -348,11 +348,11 @@ fn under_random_faults_every_command_ends_and_one_node_recovers() {
             }
             let pause = chance.up_to(secs(8));
             sim.run_for(pause);
-            answered += (0..3).map(|host| sim.answers(host).len()).sum::<usize>();
+            answered += (0..3).map(|host| sim.take_replies(host).len()).sum::<usize>();
         }
         (0..3).for_each(|host| sim.set_link(host, &eth0, true).unwrap());
         sim.run_for(secs(20));
-        answered += (0..3).map(|host| sim.answers(host).len()).sum::<usize>();
+        answered += (0..3).map(|host| sim.take_replies(host).len()).sum::<usize>();
         assert!(answered + lost >= given as usize && answered <= given as usize, "seed {seed}");
         for host in 0..3 {
             sim.send_command(host, command(0, &[], OperatorAction::LeaveMaintenance)).unwrap();

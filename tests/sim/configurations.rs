@@ -5,7 +5,7 @@ use std::time::Duration;
 use vrrpd::config::model::Model;
 use vrrpd::units::IfName;
 use vrrpd_proto::vrrp::{NoticeKind, State};
-use vrrpd_simulate::lan::{Error, History, HistoryEntry, Holder, HostEvent, HostState, Lan, wire};
+use vrrpd_simulate::lan::{AddressHolder, Error, History, HistoryEntry, HostEvent, HostState, Lan, wire};
 
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{address, instance, model};
@@ -34,7 +34,7 @@ fn a_failover_is_recorded_with_its_time() {
     let died = lan.now();
     lan.crash(0).unwrap();
     let last = lan.settle(HOUR).unwrap();
-    assert_eq!(lan.holders(address(51)), [Holder { host: 1, since: last }]);
+    assert_eq!(lan.holders(address(51)), [AddressHolder { host: 1, since: last }]);
     assert!(last.since(died) < secs(4), "{last}");
     let notified = HostEvent::Notified("VI".into(), NoticeKind::Entered(State::Master));
     let of_last: Vec<&HistoryEntry> = lan.observer.entries().filter(|one| one.at == last).collect();

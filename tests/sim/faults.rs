@@ -23,8 +23,7 @@ fn kinds() -> [fn(Conf) -> Conf; 5] {
 }
 
 #[test]
-//=> only_the_highest_priority_becomes_master_when_all_start_together
-fn only_the_best_ever_claims_when_all_start_together() {
+fn only_the_highest_priority_becomes_master_when_all_start_together() {
     for kind in kinds() {
         for seed in 0..20 {
             let mut lan = Lan::new(seed, [prio(200), prio(150), prio(100)].map(kind));
@@ -37,8 +36,7 @@ fn only_the_best_ever_claims_when_all_start_together() {
 }
 
 #[test]
-//=> only_the_highest_priority_survivor_takes_over_and_in_time
-fn only_the_best_survivor_claims_and_in_time() {
+fn only_the_highest_priority_survivor_takes_over_and_in_time() {
     for kind in kinds() {
         for seed in 0..20 {
             let mut lan = Lan::new(seed, [prio(200), prio(150), prio(100)].map(kind));
@@ -67,8 +65,7 @@ fn a_stopped_master_is_replaced_within_the_skew() {
 }
 
 #[test]
-//=> a_lost_release_causes_the_same_outage_as_a_crash
-fn a_release_that_gets_lost_costs_what_a_crash_does() {
+fn a_lost_release_causes_the_same_outage_as_a_crash() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
     lan.cut(0, 1);
@@ -161,8 +158,7 @@ fn two_lost_adverts_in_a_row_change_nothing() {
 }
 
 #[test]
-//=> duplicated_and_reordered_adverts_change_nothing
-fn duplicates_and_overtaking_change_nothing() {
+fn duplicated_and_reordered_adverts_change_nothing() {
     for seed in 0..50 {
         let mut lan = Lan::new(seed, [prio(200).v3(10), prio(150).v3(10), prio(100).v3(10)]);
         lan.network().duplication = 500;
@@ -221,8 +217,7 @@ fn a_removed_instance_sends_a_release_and_a_new_one_starts_as_a_backup() {
 }
 
 #[test]
-//=> a_reload_adds_and_removes_vips_without_a_state_change
-fn a_reload_adds_and_takes_addresses_without_a_change_of_state() {
+fn a_reload_adds_and_removes_vips_without_a_state_change() {
     let mut lan = Lan::new(1, [prio(200), prio(150)]);
     lan.run_for(secs(10));
     let before = lan.now();

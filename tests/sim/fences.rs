@@ -126,7 +126,7 @@ fn an_orderly_handover_causes_no_fencing() {
     let task = OperatorAction::SwitchOver { release: false };
     lan.send_command(
         1,
-        OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+        OperatorCommand { id: 1, names: Vec::new(), action: task, info: Arc::<CommandInfo>::default() },
     )
     .unwrap();
     lan.run_for(secs(10));
@@ -165,14 +165,14 @@ fn a_master_that_keeps_its_vip_without_etcd_is_not_preempted() {
     let mut lan = nodes_of(1, &keeps);
     lan.stop(0).unwrap();
     await_next_active(&mut lan, Some(0), secs(12));
-    lan.store.cut.push(1);
+    lan.etcd.cut.push(1);
     lan.run_for(secs(20));
     lan.start(0).unwrap();
     for _ in 0..600 {
         lan.run_for(ms(100));
         assert_eq!(active_node(&lan), Some(1));
     }
-    lan.store.cut.clear();
+    lan.etcd.cut.clear();
     let (host, took) = await_next_active(&mut lan, Some(1), secs(20));
     assert_eq!((host, lan.fence_count), (0, 0), "{took:?}");
 }
@@ -224,7 +224,7 @@ fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
         if dies {
             lan.crash(0).unwrap();
         } else {
-            lan.store.is_down = true;
+            lan.etcd.is_down = true;
         }
         for _ in 0..120 {
             lan.run_for(ms(100));
@@ -319,9 +319,9 @@ fn a_node_still_stopping_its_services_when_etcd_returns_is_not_fenced() {
         for service in ["fs", "app"] {
             lan.set_agent(0, service, takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
         }
-        lan.store.is_down = true;
+        lan.etcd.is_down = true;
         lan.run_for(ms(away));
-        lan.store.is_down = false;
+        lan.etcd.is_down = false;
         lan.run_for(ms(500));
         await_next_active(&mut lan, None, secs(15));
         assert_eq!(lan.fence_count, 0, "{away}");
@@ -368,19 +368,18 @@ fn failed_fencing_blocks_the_takeover_until_an_operator_confirms_it() {
         let (task, names) = (OperatorAction::ConfirmFenced, vec!["node0".to_owned()]);
         lan.send_command(
             2,
-            OperatorCommand { number: 7, names, task, remark: Arc::<CommandInfo>::default() },
+            OperatorCommand { id: 7, names, action: task, info: Arc::<CommandInfo>::default() },
         )
         .unwrap();
         await_next_active(&mut lan, Some(0), secs(20));
         let ending = TargetOutcome::Fenced("node0".into(), ConfirmationResult::Done);
-        assert_eq!(lan.answers(2), [(7, OperatorReply::Ended(vec![("VI".into(), ending)]))]);
+        assert_eq!(lan.take_replies(2), [(7, OperatorReply::Ended(vec![("VI".into(), ending)]))]);
         assert_eq!(lan.fence_count, 0);
     }
 }
 
 #[test]
-//=> a_returning_node_ends_the_wait_for_its_fencing
-fn a_node_that_comes_back_ends_the_wait_itself() {
+fn a_returning_node_ends_the_wait_for_its_fencing() {
     let mut lan = nodes(1);
     lan.fence_agents = AgentBehavior::Fails;
     lan.crash(0).unwrap();
@@ -402,8 +401,7 @@ fn a_false_fence_success_lets_a_service_run_twice() {
 }
 
 #[test]
-//=> a_worker_crash_with_fencing_stops_no_service
-fn the_death_of_a_worker_stops_no_service() {
+fn a_worker_crash_with_fencing_stops_no_service() {
     let mut lan = nodes(1);
     lan.kill_worker(0).unwrap();
     lan.run_for(ms(50));
@@ -427,19 +425,19 @@ fn with_keep_services_stay_on_the_master_while_etcd_is_down() {
     let mut lan = Lan::new(machines, 1, Invariants::default()).unwrap();
     (0..3).for_each(|host| lan.start(host).unwrap());
     lan.run_for(secs(15));
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     for _ in 0..600 {
         lan.run_for(ms(100));
         assert_eq!(active_node(&lan), Some(0));
     }
-    lan.store.is_down = false;
+    lan.etcd.is_down = false;
     lan.run_for(secs(30));
     assert_eq!((active_node(&lan).is_some(), lan.fence_count), (true, 0));
     // The active node is isolated, and the others see its lease expire in etcd.
     let host = active_node(&lan).unwrap();
     let others: Vec<usize> = (0..3).filter(|other| *other != host).collect();
     lan.network.partition(0, &[&[host], &others]);
-    lan.store.cut.push(host);
+    lan.etcd.cut.push(host);
     await_next_active(&mut lan, Some(host), secs(30));
     assert_eq!(lan.fence_count, 1);
 }
@@ -462,8 +460,7 @@ fn a_reload_enables_fencing_on_the_active_node() {
 }
 
 #[test]
-//=> a_reload_that_removes_the_fence_terminates_its_agents
-fn a_reload_that_takes_the_fence_away_ends_its_agents() {
+fn a_reload_that_removes_the_fence_terminates_its_agents() {
     let mut lan = nodes(1);
     lan.kill_daemon(0).unwrap();
     lan.observer.allows_overlap = true;
@@ -481,17 +478,17 @@ fn a_reload_that_takes_the_fence_away_ends_its_agents() {
 #[test]
 fn removing_the_fence_answers_a_pending_confirmation() {
     let mut lan = nodes(1);
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     let (task, names) = (OperatorAction::ConfirmFenced, vec!["node0".to_owned()]);
-    lan.send_command(2, OperatorCommand { number: 7, names, task, remark: Arc::<CommandInfo>::default() })
+    lan.send_command(2, OperatorCommand { id: 7, names, action: task, info: Arc::<CommandInfo>::default() })
         .unwrap();
     lan.run_for(ms(100));
-    assert_eq!(lan.answers(2), []);
+    assert_eq!(lan.take_replies(2), []);
     let mut model = fenced(2, 100);
     model.takeovers[0].fence = None;
     lan.reload(2, model).unwrap();
     lan.run_for(ms(100));
-    assert_eq!(lan.answers(2), [(7, OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Gone)]))]);
+    assert_eq!(lan.take_replies(2), [(7, OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Removed)]))]);
 }
 
 #[test]

@@ -115,8 +115,7 @@ pub(crate) fn await_one_holder(lan: &mut Lan<Invariants>) -> (usize, Duration) {
 }
 
 #[test]
-//=> a_dead_master_is_replaced_when_its_lease_expires
-fn a_master_that_dies_is_replaced_when_its_lease_is_over() {
+fn a_dead_master_is_replaced_when_its_lease_expires() {
     let mut lan = nodes(1);
     lan.crash(0).unwrap();
     let (host, took) = await_one_holder(&mut lan);
@@ -133,7 +132,12 @@ fn a_master_that_leaves_is_replaced_within_the_skew() {
             let task = OperatorAction::SwitchOver { release: false };
             lan.send_command(
                 0,
-                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+                OperatorCommand {
+                    id: 1,
+                    names: Vec::new(),
+                    action: task,
+                    info: Arc::<CommandInfo>::default(),
+                },
             )
             .unwrap();
         }
@@ -155,11 +159,10 @@ fn a_partition_does_not_move_the_vip() {
 }
 
 #[test]
-//=> a_master_cut_off_from_peers_and_etcd_releases_the_vip
-fn a_master_that_is_cut_off_from_peers_and_store_gives_the_address_up() {
+fn a_master_cut_off_from_peers_and_etcd_releases_the_vip() {
     let mut lan = nodes(1);
     lan.network.partition(0, &[&[0], &[1, 2]]);
-    lan.store.cut.push(0);
+    lan.etcd.cut.push(0);
     lan.run_for(secs(4));
     assert!(holders(&lan).is_empty());
     let (host, took) = await_one_holder(&mut lan);
@@ -185,19 +188,18 @@ fn a_conflict_expires_while_a_node_waits_for_the_lease() {
 #[test]
 fn no_node_holds_the_vip_while_etcd_is_down() {
     let mut lan = nodes(1);
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     lan.run_for(secs(4));
     assert!(holders(&lan).is_empty());
     lan.run_for(secs(60));
     assert!(holders(&lan).is_empty());
-    lan.store.is_down = false;
+    lan.etcd.is_down = false;
     let (host, took) = await_one_holder(&mut lan);
     assert!(host == 0 && took < secs(3), "{host} {took:?}");
 }
 
 #[test]
-//=> an_etcd_leader_election_causes_no_outage
-fn the_election_of_a_leader_costs_nothing() {
+fn an_etcd_leader_election_causes_no_outage() {
     let mut lan = nodes(1);
     lan.elect_leader(ms(1_700));
     for _ in 0..1_000 {
@@ -207,8 +209,7 @@ fn the_election_of_a_leader_costs_nothing() {
 }
 
 #[test]
-//=> a_worker_crash_causes_no_outage_and_a_daemon_crash_one_of_a_ttl
-fn the_death_of_a_worker_costs_nothing_and_that_of_all_processes_a_lease() {
+fn a_worker_crash_causes_no_outage_and_a_daemon_crash_one_of_a_ttl() {
     let mut lan = nodes(1);
     lan.kill_worker(0).unwrap();
     lan.run_for(ms(50));
@@ -289,18 +290,17 @@ fn a_sync_group_has_one_lease_for_all_its_addresses() {
     };
     lan.run_for(secs(15));
     assert_eq!(both(&lan), [[0], [0]]);
-    lan.store.cut.push(0);
+    lan.etcd.cut.push(0);
     lan.run_for(secs(15));
     assert_eq!(both(&lan), [[1], [1]]);
-    lan.store.cut.clear();
+    lan.etcd.cut.clear();
     lan.crash(1).unwrap();
     lan.run_for(secs(15));
     assert_eq!(both(&lan), [[0], [0]]);
 }
 
 #[test]
-//=> a_reload_adds_and_removes_the_lease
-fn a_reload_brings_the_lease_and_takes_it_away() {
+fn a_reload_adds_and_removes_the_lease() {
     let mut lan = nodes(1);
     let plain = |priority| Model { takeovers: Vec::new(), ..leased(priority, "") };
     for (host, priority) in [200, 150, 100].into_iter().enumerate() {
@@ -317,14 +317,13 @@ fn a_reload_brings_the_lease_and_takes_it_away() {
         lan.run_for(secs(10));
         assert_eq!(holders(&lan).len(), 1);
     }
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     lan.run_for(secs(5));
     assert!(holders(&lan).is_empty(), "it counts again");
 }
 
 #[test]
-//=> an_instance_that_joins_a_lease_keeps_its_vips
-fn an_instance_that_joins_a_lease_brings_the_addresses_that_it_has() {
+fn an_instance_that_joins_a_lease_keeps_its_vips() {
     let with = |priority, is_leased: bool| {
         let lines = " state BACKUP\n nopreempt\n";
         let text = instance("VI", 51, "eth0", priority, lines) + &instance("VJ", 52, "eth0", priority, lines);
@@ -353,8 +352,7 @@ fn an_instance_that_joins_a_lease_brings_the_addresses_that_it_has() {
 }
 
 #[test]
-//=> a_waiting_instance_takes_over_when_it_joins_a_lease_that_the_node_holds
-fn an_instance_that_waits_for_its_lease_claims_when_it_comes_under_one_that_is_here() {
+fn a_waiting_instance_takes_over_when_it_joins_a_lease_that_the_node_holds() {
     let with = |priority, together: bool| {
         let lines = " state BACKUP\n nopreempt\n";
         let text =

@@ -76,7 +76,7 @@ fn a_returning_higher_priority_node_preempts_with_a_short_gap() {
 fn an_equal_priority_or_an_older_version_is_not_preempted() {
     for (priority, ignores) in [(100, false), (200, true)] {
         let mut lan = nodes_of([priority, 100].map(|priority| preempting(leased(priority, ""))).into(), 1);
-        lan.store.ignores_requests = ignores;
+        lan.etcd.ignores_requests = ignores;
         lan.start(1).unwrap();
         lan.run_for(secs(10));
         lan.start(0).unwrap();
@@ -110,7 +110,7 @@ fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
         lan.run_for(ms(2_900 + seed / 4 * 100));
         match seed % 4 {
             0 => lan.crash(0).unwrap(),
-            1 => lan.store.cut.push(0),
+            1 => lan.etcd.cut.push(0),
             2 => lan.set_link(0, &IfName::new("eth0").unwrap(), false).unwrap(),
             _ => {
                 lan.kill_worker(0).unwrap();
@@ -145,8 +145,7 @@ fn a_challenger_that_misses_the_priority_0_advert_still_takes_over() {
 }
 
 #[test]
-//=> a_handover_continues_after_a_worker_crash
-fn a_master_that_gets_another_worker_while_it_leaves_leaves_all_the_same() {
+fn a_handover_continues_after_a_worker_crash() {
     for seed in 0..40 {
         let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
@@ -167,16 +166,15 @@ fn an_unstable_challenger_moves_the_vip_rarely() {
     let mut moves = 0;
     for _ in 0..30 {
         moves += watch(&mut lan, secs(10)).1;
-        lan.store.cut.push(0);
+        lan.etcd.cut.push(0);
         moves += watch(&mut lan, secs(10)).1;
-        lan.store.cut.clear();
+        lan.etcd.cut.clear();
     }
     assert!((10..=20).contains(&moves), "{moves} in ten minutes");
 }
 
 #[test]
-//=> a_master_whose_check_fails_repeatedly_yields_each_time
-fn a_master_whose_check_fails_again_and_again_leaves_each_time() {
+fn a_master_whose_check_fails_repeatedly_yields_each_time() {
     let check = "vrrp_script web {\n script /bin/true\n interval 1\n weight -150\n}\n".to_owned();
     let checked = model(&(check + &instance("VI", 51, "eth0", 200, " track_script {\n web\n }\n")));
     let best = Model { takeovers: leased(200, "").takeovers, ..checked };
@@ -238,8 +236,11 @@ fn a_sync_group_preempts_although_a_member_receives_no_adverts() {
 
 fn command(lan: &mut Lan<Invariants>, host: usize, task: OperatorAction) {
     let names = vec!["VI".to_owned()];
-    lan.send_command(host, OperatorCommand { number: 1, names, task, remark: Arc::<CommandInfo>::default() })
-        .unwrap();
+    lan.send_command(
+        host,
+        OperatorCommand { id: 1, names, action: task, info: Arc::<CommandInfo>::default() },
+    )
+    .unwrap();
 }
 
 #[test]
@@ -261,11 +262,11 @@ fn operator_commands_override_priorities() {
         command(&mut lan, 0, leave);
         let (none, moves) = watch(&mut lan, time);
         assert!(none < secs(1) && moves == 1 && holders(&lan) == [1], "{leave:?}: {none:?}");
-        lan.answers(0);
+        lan.take_replies(0);
         command(&mut lan, 0, back);
         let (none, moves) = watch(&mut lan, secs(10));
         assert!(none < MAX_HANDOVER_GAP && moves == 1 && holders(&lan) == [0], "{back:?}: {none:?}");
-        let answers = lan.answers(0);
+        let answers = lan.take_replies(0);
         let [(_, OperatorReply::Ended(endings))] = &answers[..] else { panic!("{answers:?}") };
         assert!(
             matches!(endings[0].1, TargetOutcome::IsMaster | TargetOutcome::Rejoined(_, true, _)),
@@ -328,7 +329,7 @@ fn a_handover_goes_to_the_challenger_and_not_to_a_third_node() {
 fn is_settled(lan: &Lan<Invariants>) -> bool {
     let priority = |host: usize| {
         let engine = lan.hosts()[host].engine().unwrap();
-        let is_held = engine.statuses(0, 1)[0].1.ordered.is_some();
+        let is_held = engine.statuses(0, 1)[0].1.admin_override.is_some();
         if is_held { 0 } else { engine.instances().next().unwrap().priority().get() }
     };
     let [host] = holders(lan)[..] else { return false };

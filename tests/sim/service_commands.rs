@@ -69,14 +69,14 @@ impl Cluster {
     fn send(&mut self, host: usize, service: &str, action: ServiceAction, remark: CommandInfo) {
         let (names, task) = (vec![service.to_owned()], OperatorAction::Service(action));
         self.lan
-            .send_command(host, OperatorCommand { number: 7, names, task, remark: Arc::new(remark) })
+            .send_command(host, OperatorCommand { id: 7, names, action: task, info: Arc::new(remark) })
             .unwrap();
     }
 
     /// Runs the simulation just until `host` responds to a `vrrpd service` command, and returns the outcome.
     fn outcome(&mut self, host: usize) -> ServiceOutcome {
         for _ in 0..10_000 {
-            for (_, answer) in self.lan.answers(host) {
+            for (_, answer) in self.lan.take_replies(host) {
                 if let OperatorReply::Service(answer) = answer {
                     return answer.outcome;
                 }
@@ -108,7 +108,7 @@ fn a_restart_is_answered_when_the_dependents_run_again_and_counts_no_failure() {
     for _ in 0..4 {
         cluster.send(0, "fs", Restart, CommandInfo::default());
         cluster.lan.run_for(ms(500));
-        assert_eq!((cluster.running(0), cluster.lan.answers(0)), (vec![], vec![]));
+        assert_eq!((cluster.running(0), cluster.lan.take_replies(0)), (vec![], vec![]));
         assert_eq!(cluster.takeover(0).vip_blocked_by, None, "no service has failed");
         assert_eq!(cluster.outcome(0), restarted(&["fs", "app"]));
         assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
@@ -158,7 +158,7 @@ fn a_switchover_or_a_reload_ends_the_wait_for_a_restart() {
     let task = OperatorAction::SwitchOver { release: true };
     cluster
         .lan
-        .send_command(0, OperatorCommand { number: 8, names: Vec::new(), task, remark: Arc::default() })
+        .send_command(0, OperatorCommand { id: 8, names: Vec::new(), action: task, info: Arc::default() })
         .unwrap();
     assert_eq!(cluster.outcome(0), ServiceOutcome::Interrupted);
 }
@@ -171,7 +171,7 @@ fn cleanup_restores_the_priority_of_a_node_that_gave_up() {
     cluster.lan.end_service(0, "app").unwrap();
     cluster.lan.run_for(2 * MONITOR_ROUND);
     assert_eq!((cluster.holders(), cluster.priority(0)), (vec![1], 1));
-    assert_eq!(cluster.takeover(0).gave_up.unwrap().service.as_deref(), Some("app"));
+    assert_eq!(cluster.takeover(0).demoted_by.unwrap().service.as_deref(), Some("app"));
     let app = cluster.service(0, "app");
     assert_eq!((app.state, app.failure_count), (ServiceState::Failed, 2));
 
@@ -180,7 +180,7 @@ fn cleanup_restores_the_priority_of_a_node_that_gave_up() {
     assert_eq!(cluster.priority(0), 1);
     assert_eq!(cluster.command(0, "app", Cleanup), cleaned(None));
     let app = cluster.service(0, "app");
-    assert_eq!((app.failure_count, app.last_failure, cluster.takeover(0).gave_up), (0, None, None));
+    assert_eq!((app.failure_count, app.last_failure, cluster.takeover(0).demoted_by), (0, None, None));
     assert_eq!(cluster.priority(0), 200);
 }
 
@@ -251,8 +251,7 @@ fn an_unmanaged_service_is_left_alone_across_reloads_crashes_and_upgrades() {
 }
 
 #[test]
-//=> unmanage_expires_on_time_in_a_replacement_worker
-fn unmanage_expires_on_time_in_a_successor() {
+fn unmanage_expires_on_time_in_a_replacement_worker() {
     let mut cluster = Cluster::new(1);
     let until = cluster.lan.now().since(Instant::ZERO).as_secs() + 100;
     cluster.send(0, "app", Unmanage, CommandInfo { until: Some(until), ..CommandInfo::default() });
@@ -298,10 +297,10 @@ fn a_switchover_is_rejected_while_a_service_is_unmanaged() {
     let task = OperatorAction::SwitchOver { release: true };
     cluster
         .lan
-        .send_command(0, OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::default() })
+        .send_command(0, OperatorCommand { id: 1, names: Vec::new(), action: task, info: Arc::default() })
         .unwrap();
     cluster.lan.run_for(MONITOR_ROUND);
     let rejection = OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Unmanaged("app".to_owned()))]);
-    assert_eq!(cluster.lan.answers(0), [(1, rejection)]);
+    assert_eq!(cluster.lan.take_replies(0), [(1, rejection)]);
     assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
 }

@@ -71,14 +71,13 @@ fn holders(lan: &Lan<Invariants>) -> Vec<usize> {
 fn command(lan: &mut Lan<Invariants>, host: usize, task: OperatorAction) {
     lan.send_command(
         host,
-        OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+        OperatorCommand { id: 1, names: Vec::new(), action: task, info: Arc::<CommandInfo>::default() },
     )
     .unwrap();
 }
 
 #[test]
-//=> services_stop_before_the_vip_is_removed_and_start_before_it_is_added
-fn services_go_before_the_address_does_and_run_before_it_comes() {
+fn services_stop_before_the_vip_is_removed_and_start_before_it_is_added() {
     let mut lan = pair("");
     command(&mut lan, 0, OperatorAction::SwitchOver { release: false });
     lan.settle(HOUR).unwrap();
@@ -94,8 +93,7 @@ fn services_go_before_the_address_does_and_run_before_it_comes() {
 }
 
 #[test]
-//=> a_node_whose_services_do_not_start_leaves_the_vip_to_its_peer
-fn a_node_whose_services_do_not_start_leaves_the_address_to_another() {
+fn a_node_whose_services_do_not_start_leaves_the_vip_to_its_peer() {
     for behavior in [AgentBehavior::Fails, AgentBehavior::Hangs] {
         let mut lan = pair(" nopreempt\n state BACKUP\n");
         lan.set_agent(0, "fs", takeover::Task::Start, behavior).unwrap();
@@ -107,8 +105,7 @@ fn a_node_whose_services_do_not_start_leaves_the_address_to_another() {
 }
 
 #[test]
-//=> three_failures_reach_the_limit_and_count_until_they_expire
-fn three_failures_are_too_many_and_count_until_they_are_old() {
+fn three_failures_reach_the_limit_and_count_until_they_expire() {
     let mut lan = pair("");
     for failure in 1..=3 {
         lan.observer.is_unsure = true;
@@ -125,8 +122,7 @@ fn three_failures_are_too_many_and_count_until_they_are_old() {
 }
 
 #[test]
-//=> the_last_node_keeps_retrying
-fn a_node_that_is_the_last_one_goes_on_trying() {
+fn the_last_node_keeps_retrying() {
     let mut lan = pair("");
     lan.crash(1).unwrap();
     lan.set_agent(0, "fs", takeover::Task::Start, AgentBehavior::Fails).unwrap();
@@ -140,8 +136,7 @@ fn a_node_that_is_the_last_one_goes_on_trying() {
 }
 
 #[test]
-//=> a_worker_crash_stops_no_service
-fn the_death_of_a_worker_ends_no_service() {
+fn a_worker_crash_stops_no_service() {
     let mut lan = pair("");
     lan.kill_worker(0).unwrap();
     lan.respawn_worker(0).unwrap();
@@ -196,8 +191,7 @@ fn under_random_commands_a_service_never_runs_twice_and_one_node_recovers() {
 }
 
 #[test]
-//=> a_lost_link_removes_the_vip_before_the_services_stop
-fn a_lost_link_takes_the_address_first_and_the_services_after_it() {
+fn a_lost_link_removes_the_vip_before_the_services_stop() {
     let mut lan = pair("");
     lan.observer.is_forced = true;
     let eth0 = IfName::new("eth0").unwrap();

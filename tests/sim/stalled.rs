@@ -33,8 +33,7 @@ fn nodes(claims: &[Claim]) -> Vec<usize> {
 }
 
 #[test]
-//=> a_paused_backup_does_not_take_over_from_a_live_master
-fn a_backup_that_sleeps_does_not_claim_while_its_master_lives() {
+fn a_paused_backup_does_not_take_over_from_a_live_master() {
     for conf in [prio(100), prio(100).v2(1), prio(100).v3(1), prio(100).unicast(), prio(100).nopreempt()] {
         for time in [ms(100), secs(1), secs(5), secs(60), secs(3_600)] {
             let mut lan = settled([conf.clone().priority(200), conf.clone()]);
@@ -46,8 +45,7 @@ fn a_backup_that_sleeps_does_not_claim_while_its_master_lives() {
 }
 
 #[test]
-//=> a_backup_takes_over_if_its_master_died_during_its_pause
-fn a_backup_that_slept_through_the_death_of_its_master_takes_over() {
+fn a_backup_takes_over_if_its_master_died_during_its_pause() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.pause(1);
     lan.run_for(secs(2));
@@ -59,8 +57,7 @@ fn a_backup_that_slept_through_the_death_of_its_master_takes_over() {
 }
 
 #[test]
-//=> a_briefly_paused_master_resumes_immediately
-fn a_master_that_slept_less_than_its_peers_wait_goes_on_at_once() {
+fn a_briefly_paused_master_resumes_immediately() {
     let mut lan = settled([prio(200), prio(100)]);
     let last = lan.sent.last().unwrap().at;
     lan.run_until(last);
@@ -74,8 +71,7 @@ fn a_master_that_slept_less_than_its_peers_wait_goes_on_at_once() {
 }
 
 #[test]
-//=> a_stalled_master_with_the_highest_priority_listens_one_interval_and_resumes
-fn the_best_master_that_was_stalled_listens_one_interval_and_then_takes_everything_back() {
+fn a_stalled_master_with_the_highest_priority_listens_one_interval_and_resumes() {
     for conf in [prio(200), prio(200).v2(1), prio(200).unicast(), prio(200).preempt_delay(secs(10))] {
         let mut lan = settled([conf.clone(), conf.priority(100)]);
         lan.network().jitter = Duration::ZERO;
@@ -93,8 +89,7 @@ fn the_best_master_that_was_stalled_listens_one_interval_and_then_takes_everythi
 }
 
 #[test]
-//=> a_stalled_master_yields_to_a_peer_that_it_may_not_preempt
-fn a_master_that_was_stalled_yields_to_what_it_must_respect() {
+fn a_stalled_master_yields_to_a_peer_that_it_may_not_preempt() {
     // (own priority, `nopreempt`, priority of the peer that took over, final master)
     let cases = [(200, false, 100, 0), (200, true, 100, 1), (100, false, 200, 1), (150, false, 150, 1)];
     for (own, nopreempt, other, serves) in cases {
@@ -117,8 +112,7 @@ fn a_master_that_was_stalled_yields_to_what_it_must_respect() {
 }
 
 #[test]
-//=> a_stalled_master_without_peers_resumes_after_one_interval
-fn a_master_that_was_stalled_alone_goes_on_after_one_interval() {
+fn a_stalled_master_without_peers_resumes_after_one_interval() {
     let mut lan = settled([prio(200)]);
     paused(&mut lan, 0, secs(100));
     let woke = lan.now();
@@ -128,8 +122,7 @@ fn a_master_that_was_stalled_alone_goes_on_after_one_interval() {
 }
 
 #[test]
-//=> a_link_event_does_not_make_a_stalled_master_advertise
-fn a_fact_about_the_link_does_not_break_the_silence_of_a_master_that_was_stalled() {
+fn a_link_event_does_not_make_a_stalled_master_advertise() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.pause(0);
     lan.run_for(secs(30));
@@ -175,8 +168,7 @@ fn a_suspended_master_listens_before_it_advertises() {
 }
 
 #[test]
-//=> a_suspended_backup_does_not_take_over_from_a_live_master
-fn a_suspended_backup_does_not_claim_while_its_master_lives() {
+fn a_suspended_backup_does_not_take_over_from_a_live_master() {
     for time in [ms(100), secs(5), secs(3_600)] {
         let mut lan = settled([prio(200), prio(100)]);
         suspended(&mut lan, 1, time);
@@ -186,8 +178,7 @@ fn a_suspended_backup_does_not_claim_while_its_master_lives() {
 }
 
 #[test]
-//=> a_stop_right_after_a_pause_is_orderly
-fn a_stop_that_comes_first_after_a_sleep_is_orderly() {
+fn a_stop_right_after_a_pause_is_orderly() {
     let mut lan = settled([prio(200), prio(100)]);
     paused(&mut lan, 0, secs(30));
     lan.stop(0);

@@ -22,12 +22,12 @@ const NEVER_ENDS: Duration = secs(1_000_000);
 fn a_master_keeps_the_vip_during_an_etcd_outage_and_regains_its_lease() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
-        lan.store.is_down = true;
+        lan.etcd.is_down = true;
         for _ in 0..600 {
             lan.run_for(ms(100));
             assert_eq!(holders(&lan), [0], "{on_loss:?}");
         }
-        lan.store.is_down = false;
+        lan.etcd.is_down = false;
         for _ in 0..100 {
             lan.run_for(ms(100));
             assert_eq!(holders(&lan), [0], "{on_loss:?}");
@@ -41,12 +41,12 @@ fn a_master_keeps_the_vip_during_an_etcd_outage_and_regains_its_lease() {
 #[test]
 fn without_etcd_a_backup_takes_over_with_vrrp_but_not_with_keep() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     lan.run_for(secs(10));
     lan.crash(0).unwrap();
     lan.run_for(secs(60));
     assert!(holders(&lan).is_empty());
-    lan.store.is_down = false;
+    lan.etcd.is_down = false;
     let (host, took) = await_one_holder(&mut lan);
     assert!(host == 1 && took < secs(3), "{host} {took:?}");
 
@@ -69,11 +69,11 @@ fn an_isolated_master_causes_a_split_brain_until_it_reconnects() {
         let mut lan = nodes_with(on_loss, 1);
         lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
         lan.network.partition(0, &[&[0], &[1, 2]]);
-        lan.store.cut.push(0);
+        lan.etcd.cut.push(0);
         lan.run_for(secs(20));
         assert_eq!(holders(&lan), [0, 1], "{on_loss:?}");
         lan.network.heal();
-        lan.store.cut.clear();
+        lan.etcd.cut.clear();
         let (host, took) = await_one_holder(&mut lan);
         assert!(host == 1 && took < secs(3), "{on_loss:?}: {host} {took:?}");
         lan.run_for(secs(30));
@@ -82,11 +82,10 @@ fn an_isolated_master_causes_a_split_brain_until_it_reconnects() {
 }
 
 #[test]
-//=> the_vips_of_a_hung_daemon_expire_even_without_etcd
-fn the_kernel_takes_the_addresses_from_one_whose_processes_hang_also_without_a_store() {
+fn the_vips_of_a_hung_daemon_expire_even_without_etcd() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
-        lan.store.is_down = true;
+        lan.etcd.is_down = true;
         lan.run_for(secs(20));
         lan.pause(0).unwrap();
         lan.run_for(if on_loss == StoreLoss::Keep { ms(9_080) } else { ms(5_080) });
@@ -97,7 +96,7 @@ fn the_kernel_takes_the_addresses_from_one_whose_processes_hang_also_without_a_s
 #[test]
 fn with_keep_a_master_survives_pauses_of_several_seconds() {
     let mut lan = nodes_with(StoreLoss::Keep, 1);
-    lan.store.is_down = true;
+    lan.etcd.is_down = true;
     lan.run_for(secs(20));
     for _ in 0..20 {
         lan.pause(0).unwrap();
@@ -114,37 +113,36 @@ fn with_keep_a_master_survives_pauses_of_several_seconds() {
 fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
     let leave = |force| OperatorAction::EnterMaintenance { release: true, force };
     for (away, task, want, left) in [
-        (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::NoStore, vec![0]),
-        (secs(20), leave(false), TargetOutcome::NoStore, vec![0]),
+        (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::EtcdUnreachable, vec![0]),
+        (secs(20), leave(false), TargetOutcome::EtcdUnreachable, vec![0]),
         (secs(20), leave(true), TargetOutcome::InMaintenance(None), vec![]),
         // No renewal has failed yet, but the test request for a new lease before the switchover fails.
         (
             ms(1),
             OperatorAction::SwitchOver { release: true },
-            TargetOutcome::NoGrant("no answer".to_owned()),
+            TargetOutcome::LeaseUnavailable("no answer".to_owned()),
             vec![0],
         ),
     ] {
         let mut lan = nodes_with(StoreLoss::Keep, 1);
-        lan.store.is_down = true;
+        lan.etcd.is_down = true;
         lan.run_for(away);
         lan.send_command(
             0,
-            OperatorCommand { number: 1, names: vec!["VI".to_owned()], task, remark: Arc::default() },
+            OperatorCommand { id: 1, names: vec!["VI".to_owned()], action: task, info: Arc::default() },
         )
         .unwrap();
         lan.run_for(secs(10));
-        assert_eq!(lan.answers(0), [(1, OperatorReply::Ended(vec![("VI".into(), want)]))], "{task:?}");
+        assert_eq!(lan.take_replies(0), [(1, OperatorReply::Ended(vec![("VI".into(), want)]))], "{task:?}");
         assert_eq!(holders(&lan), left, "{task:?}");
-        lan.store.is_down = false;
+        lan.etcd.is_down = false;
         lan.run_for(secs(20));
         assert_eq!(holders(&lan).len(), 1, "{task:?}");
     }
 }
 
 #[test]
-//=> a_reload_with_a_longer_ttl_does_not_extend_the_current_lease
-fn a_reload_that_asks_for_a_longer_time_leaves_the_end_of_the_lease_that_is_there() {
+fn a_reload_with_a_longer_ttl_does_not_extend_the_current_lease() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);
         let mut model = leased_with(on_loss, 200, "");
@@ -179,14 +177,14 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
             let (mut was_of_use, mut went_away) = (true, None);
             for _ in 0..40 {
                 inject_fault(&mut lan, &mut random, &model);
-                let is_usable = lan.store.is_healthy(lan.now());
+                let is_usable = lan.etcd.is_healthy(lan.now());
                 if !is_usable {
                     lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
                 } else if !was_of_use {
                     lan.observer.split_brain_until = Some(lan.now() + recovery);
                 }
                 was_of_use = is_usable;
-                went_away = if lan.store.is_down { went_away.or(Some(lan.now())) } else { None };
+                went_away = if lan.etcd.is_down { went_away.or(Some(lan.now())) } else { None };
                 // A lease that was granted just before the outage may still take effect.
                 let since = went_away.map(|since: Instant| since + secs(2));
                 lan.observer.no_takeover_since = since.filter(|_| on_loss == StoreLoss::Keep);
@@ -197,7 +195,7 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
             if on_loss == StoreLoss::Vrrp {
                 // With `vrrp`, one node must hold the VIP even without etcd.
                 repair_all(&mut lan);
-                lan.store.is_down = true;
+                lan.etcd.is_down = true;
                 lan.observer.split_brain_until = Some(lan.now() + NEVER_ENDS);
                 lan.run_for(RECOVERY_LIMIT);
                 assert_eq!(holders(&lan).len(), 1, "seed {seed}");
@@ -221,17 +219,17 @@ fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers(
 const SWITCHOVER: OperatorAction = OperatorAction::SwitchOver { release: false };
 
 fn command(number: u32, task: OperatorAction) -> OperatorCommand {
-    OperatorCommand { number, names: vec!["VI".to_owned()], task, remark: Arc::default() }
+    OperatorCommand { id: number, names: vec!["VI".to_owned()], action: task, info: Arc::default() }
 }
 
 #[test]
 fn a_full_etcd_is_reported_on_every_node_until_it_has_space_again() {
     let mut lan = nodes_with(StoreLoss::Release, 1);
     for (is_full, time) in [(true, secs(66)), (false, secs(6))] {
-        lan.store.is_full = is_full;
+        lan.etcd.is_full = is_full;
         lan.run_for(time);
         for host in lan.hosts() {
-            assert_eq!(host.engine().unwrap().statuses(0, 1)[0].1.store_fault.is_some(), is_full);
+            assert_eq!(host.engine().unwrap().statuses(0, 1)[0].1.etcd_error.is_some(), is_full);
         }
         assert_eq!(holders(&lan), [0]);
     }
@@ -249,14 +247,14 @@ fn the_lease_is_handed_over_only_if_a_peer_can_take_over() {
     ] {
         let mut lan = nodes_with(on_loss, 1);
         lan.observer.split_brain_until = Some(lan.now() + secs(60)).filter(|_| on_loss == StoreLoss::Vrrp);
-        lan.store.is_full = true;
+        lan.etcd.is_full = true;
         lan.send_command(0, command(1, task)).unwrap();
         lan.run_for(secs(20));
-        let [(1, OperatorReply::Ended(endings))] = &lan.answers(0)[..] else {
+        let [(1, OperatorReply::Ended(endings))] = &lan.take_replies(0)[..] else {
             panic!("{on_loss:?} {task:?}")
         };
         assert_eq!(
-            matches!(endings[0].1, TargetOutcome::NoGrant(_)),
+            matches!(endings[0].1, TargetOutcome::LeaseUnavailable(_)),
             is_refused,
             "{on_loss:?} {task:?} {endings:?}"
         );
@@ -271,7 +269,7 @@ fn a_command_cannot_overtake_one_that_waits_for_its_trial_grant() {
         .unwrap();
     lan.send_command(0, command(2, OperatorAction::LeaveMaintenance)).unwrap();
     lan.run_for(secs(10));
-    assert_eq!(lan.answers(0)[0], (2, OperatorReply::Busy("VI".into())));
+    assert_eq!(lan.take_replies(0)[0], (2, OperatorReply::Busy("VI".into())));
     assert_eq!(holders(&lan), [1]);
 }
 
@@ -282,10 +280,10 @@ fn with_a_long_ttl_a_slow_etcd_permits_a_switchover_and_a_failover() {
         Arc::make_mut(model.takeovers[0].lease.as_mut().unwrap()).ttl = secs(30);
         model
     });
-    lan.store.latency = ms(2_500);
+    lan.etcd.latency = ms(2_500);
     lan.send_command(0, command(1, SWITCHOVER)).unwrap();
     lan.run_for(secs(60));
-    let [(1, OperatorReply::Ended(endings))] = &lan.answers(0)[..] else { panic!("no answer") };
+    let [(1, OperatorReply::Ended(endings))] = &lan.take_replies(0)[..] else { panic!("no answer") };
     assert!(matches!(endings[0].1, TargetOutcome::HandedOver(..)), "{endings:?}");
     let [master] = holders(&lan)[..] else { panic!("no master") };
     lan.crash(master).unwrap();

@@ -46,8 +46,7 @@ fn packet_from(lan: &Lan, node: usize, priority: u8, to: usize) -> Packet {
 }
 
 #[test]
-//=> a_single_node_becomes_master_after_one_master_down_interval
-fn alone_it_claims_after_one_master_down_interval() {
+fn a_single_node_becomes_master_after_one_master_down_interval() {
     let cases = [
         (prio(150).v2(1), 3_414_062_500),
         (prio(100).v2(1), 3_609_375_000),
@@ -91,8 +90,7 @@ fn a_master_whose_peers_wait_for_one_advert_sends_one_each_interval() {
 }
 
 #[test]
-//=> a_backup_takes_over_one_master_down_interval_after_the_last_advert
-fn a_backup_claims_one_master_down_interval_after_the_last_advert() {
+fn a_backup_takes_over_one_master_down_interval_after_the_last_advert() {
     let cases = [
         (prio(100).v2(1), 3_609_375_000),
         (prio(254).v2(1), 3_007_812_500),
@@ -115,8 +113,7 @@ fn a_backup_claims_one_master_down_interval_after_the_last_advert() {
 }
 
 #[test]
-//=> a_backup_takes_over_one_skew_time_after_a_release
-fn a_release_is_followed_after_the_skew() {
+fn a_backup_takes_over_one_skew_time_after_a_release() {
     let cases = [
         (prio(100).v2(1), 609_375_000),
         (prio(100).v2(10), 609_375_000),
@@ -234,8 +231,7 @@ fn preempt_delay_restarts_after_a_higher_priority_master() {
 }
 
 #[test]
-//=> a_single_higher_priority_advert_costs_one_master_down_interval
-fn a_higher_packet_once_costs_one_master_down_interval() {
+fn a_single_higher_priority_advert_costs_one_master_down_interval() {
     for (conf, after) in [(prio(150).v2(1), 3_414_062_500), (prio(150), 3_414_062_500)] {
         let (mut lan, _) = settled([conf]);
         let received_at = lan.now();
@@ -302,8 +298,7 @@ fn with_equal_priorities_the_higher_address_wins() {
 }
 
 #[test]
-//=> an_equal_priority_that_starts_later_does_not_preempt
-fn an_equal_that_starts_later_leaves_the_master_alone() {
+fn an_equal_priority_that_starts_later_does_not_preempt() {
     let mut lan = Lan::off(1, [prio(150), prio(150)]);
     lan.start(0);
     lan.run_for(secs(20));

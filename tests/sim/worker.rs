@@ -16,8 +16,7 @@ fn settled(confs: impl IntoIterator<Item = Conf>) -> Lan {
 }
 
 #[test]
-//=> a_prompt_replacement_worker_causes_no_failover
-fn a_prompt_successor_causes_no_failover() {
+fn a_prompt_replacement_worker_causes_no_failover() {
     let confs = [
         prio(200),
         prio(200).v2(1),
@@ -52,8 +51,7 @@ fn a_prompt_successor_causes_no_failover() {
 }
 
 #[test]
-//=> a_late_replacement_worker_listens_first
-fn a_late_successor_listens_first() {
+fn a_late_replacement_worker_listens_first() {
     // (own priority, priority of the peer that takes over, final master)
     for (own, other, serves) in [(200, 100, 0), (150, 150, 1)] {
         let mut lan = Lan::off(1, [prio(own), prio(other)]);
@@ -76,8 +74,7 @@ fn a_late_successor_listens_first() {
 }
 
 #[test]
-//=> the_replacement_worker_of_a_backup_stays_backup
-fn the_successor_of_a_backup_stays_backup() {
+fn the_replacement_worker_of_a_backup_stays_backup() {
     let mut lan = settled([prio(200), prio(100)]);
     for _ in 0..5 {
         lan.kill_worker(1);
@@ -90,8 +87,7 @@ fn the_successor_of_a_backup_stays_backup() {
 }
 
 #[test]
-//=> the_replacement_worker_of_a_preempted_owner_stays_backup
-fn the_successor_of_an_owner_that_yielded_to_another_does_not_claim() {
+fn the_replacement_worker_of_a_preempted_owner_stays_backup() {
     let mut lan = Lan::new(1, [prio(255), prio(255)]);
     lan.run_for(secs(20));
     lan.expect(lan.masters() == [1], "the higher address is MASTER");
@@ -103,8 +99,7 @@ fn the_successor_of_an_owner_that_yielded_to_another_does_not_claim() {
 }
 
 #[test]
-//=> repeated_worker_crashes_cause_no_failover
-fn a_worker_that_dies_again_and_again_costs_nothing_either() {
+fn repeated_worker_crashes_cause_no_failover() {
     let mut lan = settled([prio(200), prio(100)]);
     for _ in 0..20 {
         lan.kill_worker(0);
@@ -120,8 +115,7 @@ fn a_worker_that_dies_again_and_again_costs_nothing_either() {
 }
 
 #[test]
-//=> a_replacement_worker_that_finds_the_link_down_leaves_master
-fn a_successor_that_finds_the_link_down_gives_up() {
+fn a_replacement_worker_that_finds_the_link_down_leaves_master() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.kill_worker(0);
     lan.set_link(0, false);
@@ -133,8 +127,7 @@ fn a_successor_that_finds_the_link_down_gives_up() {
 }
 
 #[test]
-//=> a_fresh_start_removes_stale_vips
-fn a_fresh_start_removes_what_it_finds() {
+fn a_fresh_start_removes_stale_vips() {
     let mut lan = settled([prio(200), prio(100)]);
     lan.kill_worker(0);
     assert!(lan.host(0).addresses().next().is_some());

@@ -13,7 +13,7 @@ pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
-pub use services::{Failure, GaveUp, Service, Takeover};
+pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub(crate) use services::{SERVICE_STATES, service_state_name};
 pub(crate) use status::takeovers;
 pub use status::{

@@ -29,8 +29,7 @@ pub struct Takeover {
     pub services: Vec<Service>,
     /// Set while the node leaves its VIPs to other nodes because one of its services failed.
     #[serde(rename = "gave_up")]
-    //=> penalty
-    pub gave_up: Option<GaveUp>,
+    pub penalty: Option<ServicePenalty>,
     /// Whether the node stays out of the VRRP election, during the backoff after a service failure or because
     /// a service is unmanaged.
     pub abstains: bool,
@@ -79,8 +78,7 @@ pub struct Failure {
 /// The penalty after a service failure, during which the node lowers its VRRP priority so that another node
 /// takes the VIPs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServicePenalty
-pub struct GaveUp {
+pub struct ServicePenalty {
     /// The service whose failure caused the penalty, unless a reload has removed that service.
     pub service: Option<String>,
     /// When the penalty for a service failure ends and the configured priority is restored. `None` while the
@@ -98,7 +96,7 @@ impl Takeover {
             services: services
                 .map(|(one, unmanaged)| Service::of(one, unmanaged.as_deref(), clock))
                 .collect(),
-            gave_up: status.gave_up.as_ref().map(|gave_up| GaveUp {
+            penalty: status.demoted_by.as_ref().map(|gave_up| ServicePenalty {
                 service: gave_up.service.clone(),
                 until: gave_up.until.map(|at| clock.at(at)),
                 backoff_until: gave_up.backoff_until.map(|at| clock.at(at)),

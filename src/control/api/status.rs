@@ -28,8 +28,7 @@ pub struct Node {
     pub virtual_servers: Vec<VirtualServer>,
     /// Why the status of the virtual servers is unavailable.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "balancing_fault")]
-    //=> virtual_servers_error
-    pub balancing_fault: Option<String>,
+    pub virtual_servers_error: Option<String>,
 }
 
 /// The result of a configuration reload.
@@ -93,24 +92,20 @@ pub struct Instance {
     pub needs_lease: bool,
     /// Set while the instance is waiting for its lease, or is MASTER without one.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "lacks_lease")]
-    //=> missing_lease
-    pub lacks_lease: Option<Box<NoLease>>,
+    pub missing_lease: Option<Box<NoLease>>,
     /// The current error in reaching etcd. A backup probes etcd, so the error can appear before the instance
     /// needs its lease.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "store_fault")]
-    //=> etcd_error
-    pub store_fault: Option<Box<NoLease>>,
+    pub etcd_error: Option<Box<NoLease>>,
     /// The node that must be fenced before services can start here.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for_fence: Option<Box<FenceStatus>>,
     /// Why other nodes may be unable to fence this node.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "fence_fault")]
-    //=> fence_error
-    pub fence_fault: Option<Box<FenceStatus>>,
+    pub fence_error: Option<Box<FenceStatus>>,
     /// Whether notify scripts of the instance are queued or running.
     #[serde(default, rename = "has_hooks")]
-    //=> has_notify_scripts
-    pub has_hooks: bool,
+    pub has_notify_scripts: bool,
 }
 
 /// A service start or stop that is in progress.
@@ -180,8 +175,7 @@ pub struct Address {
     pub interface: Option<String>,
     /// Whether this node holds the VIP.
     #[serde(rename = "served")]
-    //=> is_held
-    pub served: bool,
+    pub is_held: bool,
 }
 
 /// The current effect of a tracked object on an instance's priority.

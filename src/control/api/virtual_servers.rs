@@ -71,8 +71,7 @@ pub struct RealServer {
     pub forwarding: String,
     /// The override set with `vrrpd server`, if any.
     #[serde(default, rename = "order")]
-    //=> admin_override
-    pub order: Option<ServerOverride>,
+    pub admin_override: Option<ServerOverride>,
     /// The health checks in configuration order.
     pub checks: Vec<CheckResult>,
 }
@@ -82,8 +81,7 @@ pub struct RealServer {
 pub struct ServerOverride {
     /// What the override does, such as `drain` or `weight 5`.
     #[serde(rename = "order")]
-    //=> action
-    pub order: String,
+    pub action: String,
     /// The user who set the override.
     pub by: String,
     /// The text given with `--reason`.

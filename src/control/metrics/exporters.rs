@@ -47,7 +47,7 @@ pub(super) fn mehdy(
     let help = "Configured delay of gratuitous ARP, in seconds.";
     let delay = out.counter("keepalived_gratuitous_arp_delay_total", help);
     each(delay, instances, |(described, _)| described.garp_delay);
-    let checks = &cache.global().checks;
+    let checks = &cache.global().scripts;
     let mut family = out.gauge("keepalived_script_status", "Whether a check is good (1) or bad (0).");
     for check in checks {
         family.sample(&[("name", &check.name)], u8::from(check.passes == Some(true)));

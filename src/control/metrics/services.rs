@@ -60,7 +60,7 @@ pub(super) fn write(out: &mut Exposition, cache: &StateCache, instances: &[Insta
         }
     };
     let help = "Whether this node is penalized because its services failed.";
-    gauge("vrrpd_takeover_gave_up", help, |one| one.gave_up.is_some());
+    gauge("vrrpd_takeover_gave_up", help, |one| one.penalty.is_some());
     let help = "Whether a service keeps the VIPs of the elected node down.";
     gauge("vrrpd_takeover_vip_blocked", help, |one| one.vip_blocked_by.is_some());
     gauge(

@@ -9,7 +9,7 @@ use vrrpd_proto::vrrp::{Counters, Reason, State};
 
 use super::*;
 use crate::metrics::series::MAX_SERIES;
-use crate::state::{AdvertDelays, CheckStatus, DaemonStatus, GlobalStatus, InstanceTransition};
+use crate::state::{AdvertDelays, DaemonStatus, GlobalStatus, InstanceTransition, TrackScriptStatus};
 use crate::test_support::{at, cache_for, instance_status};
 
 const FILE: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
@@ -39,14 +39,22 @@ fn cache() -> StateCache {
         ("db".into(), status(State::Backup), Vec::new()),
         ("own".into(), status(State::Fault), Vec::new()),
     ]);
-    cache.set_daemon_status(DaemonStatus { workers: 2, configured: at(50), reload: Some((at(60), false)) });
+    cache.set_daemon_status(DaemonStatus {
+        worker_starts: 2,
+        configured: at(50),
+        reload: Some((at(60), false)),
+    });
     let mut delays = AdvertDelays::default();
     delays.count(Duration::from_micros(1500), 1);
-    let check =
-        |name: &str, passes, kills| CheckStatus { name: name.to_owned(), passes, counts: true, kills };
+    let check = |name: &str, passes, kills| TrackScriptStatus {
+        name: name.to_owned(),
+        passes,
+        is_effective: true,
+        kills,
+    };
     let checks =
         vec![check("good", Some(true), None), check("bad", Some(false), Some(0)), check("new", None, None)];
-    cache.set_global_status(GlobalStatus { checks, delays, ..GlobalStatus::default() });
+    cache.set_global_status(GlobalStatus { scripts: checks, delays, ..GlobalStatus::default() });
     for (seconds, state) in [(1, State::Backup), (2, State::Master), (3, State::Backup), (4, State::Master)] {
         cache.record_change(&InstanceTransition {
             name: "web".into(),

@@ -64,7 +64,7 @@ mod tests {
             weight,
             configured_weight: 2,
             forwarding: "nat".to_owned(),
-            order: None,
+            admin_override: None,
             checks: Vec::new(),
         };
         let server = VirtualServer {

@@ -37,7 +37,7 @@ pub(super) fn write(
     packets(out, instances);
     groups(out, instances);
     let mut passes = out.gauge("vrrpd_script_ok", "Whether a check passes.");
-    for check in &cache.global().checks {
+    for check in &cache.global().scripts {
         if let Some(ok) = check.passes {
             passes.sample(&[("script", &check.name)], u8::from(ok));
         }
@@ -50,7 +50,7 @@ fn daemon(out: &mut Exposition, cache: &StateCache) {
     out.gauge("vrrpd_build_info", "Which daemon runs.").sample(&[("version", env!("CARGO_PKG_VERSION"))], 1);
     let daemon = cache.daemon();
     let help = "Workers that were started; 1 if none has died.";
-    out.counter("vrrpd_worker_starts_total", help).sample(&[], daemon.workers);
+    out.counter("vrrpd_worker_starts_total", help).sample(&[], daemon.worker_starts);
     let is_applied = daemon.reload.is_none_or(|(_, applied)| applied);
     let help = "Whether the configuration of the last reload runs; if not, the one before it does.";
     out.gauge("vrrpd_config_last_reload_successful", help).sample(&[], u8::from(is_applied));
@@ -122,7 +122,7 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
 }
 
 fn has_admin_state(status: &InstanceStatus, kind: AdminState) -> bool {
-    status.ordered.as_ref().is_some_and(|active| active.duty == kind)
+    status.admin_override.as_ref().is_some_and(|active| active.state == kind)
 }
 
 /// Writes one sample for each VIP: 1 if its instance is in one of `states` and may take part in the VRRP

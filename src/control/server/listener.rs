@@ -226,7 +226,7 @@ fn is_met(node: &Node, condition: WaitCondition) -> bool {
         WaitCondition::Served => instance.master.is_some(),
         WaitCondition::Settled => {
             let is_ordinary = instance.hold.is_none() && instance.maintenance.is_none();
-            instance.master.is_some() && is_ordinary && !instance.has_hooks
+            instance.master.is_some() && is_ordinary && !instance.has_notify_scripts
         }
     })
 }

@@ -2,7 +2,7 @@
 
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{
-    Abort, FailedService, OperatorReply, ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, WayBack,
+    Abort, Failback, FailedService, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome,
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
@@ -43,29 +43,29 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::InMaintenanceUnverified(_)
         | TargetOutcome::ForcedOut(_)
         | TargetOutcome::Rejoined(..)
-        | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::Unmarked)
+        | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
         | TargetOutcome::IsMaster => true,
         TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
         TargetOutcome::LeftRunning { is_accepted, .. } => *is_accepted,
         TargetOutcome::TooSoon
-        | TargetOutcome::Undone(..)
+        | TargetOutcome::RolledBack(..)
         | TargetOutcome::NotStarted(_)
         | TargetOutcome::Cancelled
         | TargetOutcome::NotMaster(..)
         | TargetOutcome::NoPeerTookOver(..)
-        | TargetOutcome::NoStore
-        | TargetOutcome::NoGrant(_)
+        | TargetOutcome::EtcdUnreachable
+        | TargetOutcome::LeaseUnavailable(_)
         | TargetOutcome::Unmanaged(_)
         | TargetOutcome::StaysBackup(..)
         | TargetOutcome::Fenced(
             _,
             ConfirmationResult::Unknown(_)
-            | ConfirmationResult::Serves
-            | ConfirmationResult::Itself
-            | ConfirmationResult::Silence,
+            | ConfirmationResult::HoldsLease
+            | ConfirmationResult::LocalNode
+            | ConfirmationResult::TimedOut,
         )
         | TargetOutcome::NoFence
-        | TargetOutcome::Gone => false,
+        | TargetOutcome::Removed => false,
     }
 }
 
@@ -91,7 +91,7 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
             let peer = master.map_or("another node".to_owned(), |(from, _)| from.to_string());
             format!("{peer} serves {name}; {how}. {}.", undo_hint(name, &peer, *way_back))
         }
-        TargetOutcome::Unconfirmed { peer, is_conclusive, way_back } => {
+        TargetOutcome::Unconfirmed { peer, is_conclusive, failback: way_back } => {
             let meaning = if *is_conclusive {
                 "It has advertised for longer than their timeouts, so a failed start would have shown by now"
             } else {
@@ -103,7 +103,7 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
                 undo_hint(name, &peer.to_string(), *way_back)
             )
         }
-        TargetOutcome::Undone(abort, is_up) => {
+        TargetOutcome::RolledBack(abort, is_up) => {
             let state = if *is_up {
                 "this node is MASTER, with the VIP and all services"
             } else {
@@ -149,7 +149,7 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
             };
             format!("{name}: no node took over in {:.1} s; still MASTER{hint}", time.as_secs_f64())
         }
-        TargetOutcome::NoGrant(error) => format!(
+        TargetOutcome::LeaseUnavailable(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
              --force` releases the VIP anyway"
         ),
@@ -157,7 +157,7 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
             "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \
              --force to stop it anyway"
         ),
-        TargetOutcome::NoStore => format!(
+        TargetOutcome::EtcdUnreachable => format!(
             "{name}: the store does not answer, and without it no other node takes over; `vrrpd maintenance on {name} --force` \
              gives the address up all the same"
         ),
@@ -184,30 +184,32 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
             ConfirmationResult::Done => {
                 format!("{name}: {node} counts as switched off; its services may start elsewhere")
             }
-            ConfirmationResult::Unmarked => format!("{name}: no node is waiting for {node} to be fenced"),
+            ConfirmationResult::NoRecord => format!("{name}: no node is waiting for {node} to be fenced"),
             ConfirmationResult::Unknown(suggestion) => {
                 let suggestion =
                     suggestion.as_ref().map(|suggestion| format!("; did you mean `{suggestion}`?"));
                 format!("{name}: there is no `fence {node}`{}", suggestion.unwrap_or_default())
             }
-            ConfirmationResult::Serves => format!(
+            ConfirmationResult::HoldsLease => format!(
                 "{name}: the lease of {node} has not ended, so it may not be off. If it is, say so again in a moment"
             ),
-            ConfirmationResult::Itself => format!("{name}: {node} is this node, which is not off"),
-            ConfirmationResult::Silence => format!("{name}: the store does not answer; nothing was changed"),
+            ConfirmationResult::LocalNode => format!("{name}: {node} is this node, which is not off"),
+            ConfirmationResult::TimedOut => format!("{name}: the store does not answer; nothing was changed"),
         },
         TargetOutcome::NoFence => "no vrrp_takeover here has a `fence`".to_owned(),
-        TargetOutcome::Gone => format!("{name} has left the configuration meanwhile"),
+        TargetOutcome::Removed => format!("{name} has left the configuration meanwhile"),
     }
 }
 
-fn undo_hint(name: &str, peer: &str, way_back: WayBack) -> String {
+fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
     match way_back {
-        WayBack::MaintenanceOff => {
+        Failback::MaintenanceOff => {
             format!("{name} is in maintenance here until `vrrpd maintenance off {name}`")
         }
-        WayBack::SwitchoverBack => format!("It stays there; `vrrpd switchover --back {name}` brings it back"),
-        WayBack::SwitchoverOnPeer => {
+        Failback::SwitchoverBack => {
+            format!("It stays there; `vrrpd switchover --back {name}` brings it back")
+        }
+        Failback::SwitchoverOnPeer => {
             format!("It stays there; `vrrpd switchover {name}` on {peer} brings it back")
         }
     }
@@ -239,8 +241,8 @@ fn stop_error_text(error: Option<&FailedService>) -> String {
 }
 
 /// Converts the engine's result of a service command to the outcome that the operator sees.
-fn service_outcome(reply: &ServiceAnswer) -> Outcome {
-    let ServiceAnswer { service, action, outcome } = reply;
+fn service_outcome(reply: &ServiceReply) -> Outcome {
+    let ServiceReply { service, action, outcome } = reply;
     let failed = |reason: String| {
         Outcome::Failed(match action {
             ServiceAction::Cleanup => format!("Cleared the failures of service {service}, but {reason}"),

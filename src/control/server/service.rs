@@ -90,7 +90,7 @@ impl ControlService {
     /// Queues the SNMP traps for the virtual servers that were removed at shutdown. `last_status` is their
     /// final status.
     pub fn servers_removed(&self, last_status: StatusPage) {
-        self.update(|cache| cache.virtual_servers.add_part(last_status));
+        self.update(|cache| cache.virtual_servers.add_page(last_status));
         self.queue_trap(|_| TrapEvent::ServersStopped);
     }
 

@@ -90,7 +90,7 @@ fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notificatio
         let objects = vec![([&VRRP_V3[..], &[1, 2, 5, 1, 6], &row].concat(), Value::Integer(code))];
         is_enabled(cache, &VRRP_V3).then(|| Notification { oid: [&VRRP_V3[..], &[0, 2]].concat(), objects })
     };
-    match rejection.mistake {
+    match rejection.reason {
         RejectReason::AuthenticationType => authentication(1),
         RejectReason::AuthenticationMismatch => authentication(2),
         RejectReason::Authentication => authentication(3),

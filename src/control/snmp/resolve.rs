@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use chrono::{TimeDelta, Utc};
-use vrrpd_proto::balancer::{RealStatus, Serving, Traffic};
+use vrrpd_proto::balancer::{RealStatus, ServerState, Traffic};
 use vrrpd_proto::vrrp::{Reason, State};
 
 use super::value::Value;
@@ -49,20 +49,20 @@ pub(super) fn resolve(cache: &StateCache, variable: &Variable) -> Option<Value> 
         Variable::Server(index, server, variable) => {
             server_value(&cache.virtual_servers, index, server, variable)?
         }
-        Variable::Link(ref name) => Value::integer(cache.links.if_index(name)),
-        Variable::Hardware(ref name) => Value::Octets(cache.links.mac_address(name)?.to_vec()),
+        Variable::IfIndex(ref name) => Value::integer(cache.links.if_index(name)),
+        Variable::MacAddress(ref name) => Value::Octets(cache.links.mac_address(name)?.to_vec()),
         Variable::Script(index) => {
-            let check = global.checks.get(index as usize)?;
+            let check = global.scripts.get(index as usize)?;
             Value::Integer(match check.passes {
                 Some(true) => 3,
                 Some(false) => 2,
-                None if check.counts => 1,
+                None if check.is_effective => 1,
                 None => 5,
             })
         }
-        Variable::File(index) => Value::Integer(*global.numbers.get(index as usize)?),
-        Variable::Processes(index) => Value::integer(global.quorums.get(index as usize)?.0),
-        Variable::Quorum(index) => Value::truth(global.quorums.get(index as usize)?.1),
+        Variable::File(index) => Value::Integer(*global.file_values.get(index as usize)?),
+        Variable::Processes(index) => Value::integer(global.processes.get(index as usize)?.0),
+        Variable::Quorum(index) => Value::truth(global.processes.get(index as usize)?.1),
     })
 }
 
@@ -76,7 +76,7 @@ fn server_value(cache: &ServerCache, index: u32, server: Server, variable: Serve
         Server::Sorry => (None, status.sorry_traffic.or(zeros)),
         Server::Real(index) => reals.get(index as usize).map(|real| (Some(real), real.traffic.or(zeros)))?,
     };
-    let is_up = |real: &RealStatus| real.serving != Serving::Down;
+    let is_up = |real: &RealStatus| real.state != ServerState::Down;
     Some(match variable {
         ServerVariable::IsAlive => Value::truth(reals.iter().any(is_up)),
         ServerVariable::Up => Value::gauge(reals.iter().filter(|real| is_up(real)).count()),
@@ -93,7 +93,7 @@ fn server_value(cache: &ServerCache, index: u32, server: Server, variable: Serve
 /// Returns the VRRPV3-MIB reason why an instance became MASTER: `masterNoResponse` or `priority`. Preemption
 /// counts as `masterNoResponse`, because it also happens when the master down timer expires.
 pub(super) fn master_reason(reason: Reason) -> Value {
-    Value::Integer(if matches!(reason, Reason::Silence(..) | Reason::Preempted(..)) { 3 } else { 1 })
+    Value::Integer(if matches!(reason, Reason::MasterDown(..) | Reason::Preempted(..)) { 3 } else { 1 })
 }
 
 /// Converts a duration to SNMP `TimeTicks` (hundredths of a second). `None` and negative durations become 0.

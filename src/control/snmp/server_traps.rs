@@ -1,6 +1,6 @@
 //! KEEPALIVED-MIB's traps for virtual servers and real servers.
 
-use vrrpd_proto::balancer::{ServerTransition, Serving};
+use vrrpd_proto::balancer::{ServerState, ServerTransition};
 
 use super::resolve::resolve;
 use super::trap::{Notification, router_id};
@@ -22,7 +22,7 @@ const QUORUM_STATUS: u32 = 23;
 pub(super) fn state_change_trap(cache: &StateCache, transition: &ServerTransition) -> Option<Notification> {
     let (server, real) = cache.virtual_servers.position(transition)?;
     let server = ServerRow::at(cache, server)?;
-    let status = Value::truth(transition.to != Serving::Down);
+    let status = Value::truth(transition.to != ServerState::Down);
     let up = server.column(REAL_SERVERS_UP)?.1;
     match real {
         Some(real) => server.real_server_trap(real, status, up),
@@ -37,7 +37,7 @@ pub(super) fn at_shutdown(cache: &StateCache) -> Vec<Notification> {
     let servers = (0..).map_while(|position| cache.virtual_servers.at(position));
     for (position, (status, reals)) in servers.enumerate() {
         let Some(server) = ServerRow::at(cache, position) else { continue };
-        let alive = reals.iter().enumerate().filter(|(_, real)| real.serving != Serving::Down);
+        let alive = reals.iter().enumerate().filter(|(_, real)| real.state != ServerState::Down);
         let mut up = alive.clone().count();
         let uses_sorry_server = status.sorry.is_some() && !status.has_quorum;
         if cache.description().removes_real_servers_at_stop && !uses_sorry_server {

@@ -32,17 +32,15 @@ pub(crate) enum Variable {
     /// The most frequent protocol error in the packets that an instance received.
     LastError(u32),
     /// A VRRP statistic of one instance.
-    Counted(u32, Statistic, Form),
+    Counted(u32, Statistic, NumberType),
     /// A VRRP statistic summed over all instances.
-    Total(Statistic, Form),
+    Total(Statistic, NumberType),
     /// A value of a virtual server, or of its sorry server or one of its real servers.
     Server(u32, Server, ServerVariable),
     /// The ifIndex of an interface.
-    //=> IfIndex
-    Link(String),
+    IfIndex(String),
     /// The MAC address of an interface.
-    //=> MacAddress
-    Hardware(String),
+    MacAddress(String),
     /// The result of a `vrrp_script`.
     Script(u32),
     /// The number in a `track_file`.
@@ -80,33 +78,31 @@ pub(crate) enum ServerVariable {
     /// The number of the real server's health checks that have no result yet.
     NotRun,
     /// An IPVS traffic counter or rate, selected by its index in `Traffic::counts`.
-    Count(u8, Form),
+    Count(u8, NumberType),
     /// The number of active, inactive or persistent connections, by index in `Traffic::connections`.
     Connections(u8),
 }
 
 /// The SNMP type in which a 64-bit counter is exported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> NumberType
-pub(crate) enum Form {
+pub(crate) enum NumberType {
     /// SNMP `Gauge32`, which saturates at its maximum.
     Gauge,
     /// SNMP `Counter32`, which wraps around.
     Counter,
-    //=> Counter64
-    Long,
+    Counter64,
     /// The lower 32 bits of a 64-bit counter, as SNMP `Gauge32`.
     Low,
     /// The upper 32 bits of a 64-bit counter, as SNMP `Gauge32`.
     High,
 }
 
-impl Form {
+impl NumberType {
     pub(super) fn of(self, number: u64) -> Value {
         match self {
             Self::Gauge => Value::gauge(number),
             Self::Counter => Value::counter(number),
-            Self::Long => Value::Counter64(number),
+            Self::Counter64 => Value::Counter64(number),
             Self::Low => Value::gauge(number & u64::from(u32::MAX)),
             Self::High => Value::gauge(number >> 32),
         }

@@ -231,7 +231,7 @@ impl StateCache {
             reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.clock.at(at), applied }),
             instances,
             virtual_servers,
-            balancing_fault: self.virtual_servers.error().filter(|_| name.is_none()),
+            virtual_servers_error: self.virtual_servers.error().filter(|_| name.is_none()),
         })
     }
 
@@ -309,11 +309,11 @@ impl StateCache {
         let address = |(address, interface): &(String, Option<String>)| Address {
             address: address.clone(),
             interface: interface.clone(),
-            served: is_master,
+            is_held: is_master,
         };
         let (since, reason) = self.entered(&described.name, status);
         let weight = |one: &Contribution| Weight { tracked: one.tracked.clone(), weight: one.weight };
-        let no_master = status.lacks.is_some() && !is_master && !status.is_preempting;
+        let no_master = status.lease_blocker.is_some() && !is_master && !status.is_preempting;
         let no_lease = |since, detail| Box::new(NoLease { detail, since: self.clock.at(since), no_master });
         let fence = |FenceProblem { since, node, detail }| {
             Box::new(FenceStatus { node, detail, since: self.clock.at(since) })
@@ -355,11 +355,14 @@ impl StateCache {
             }),
             takeover: status.takeover.as_ref().map(|takeover| Box::new(Takeover::of(takeover, self.clock))),
             needs_lease: status.needs_lease,
-            lacks_lease: status.lacks.as_ref().map(|(since, why)| no_lease(*since, why.to_string())),
-            store_fault: status.store_fault.clone().map(|(since, why)| no_lease(since, why)),
+            missing_lease: status
+                .lease_blocker
+                .as_ref()
+                .map(|(since, why)| no_lease(*since, why.to_string())),
+            etcd_error: status.etcd_error.clone().map(|(since, why)| no_lease(since, why)),
             waits_for_fence: status.waits_for_fence.clone().map(fence),
-            fence_fault: status.fence_fault.clone().map(fence),
-            has_hooks: status.has_hooks,
+            fence_error: status.fence_error.clone().map(fence),
+            has_notify_scripts: status.is_notifying,
         })
     }
 
@@ -495,8 +498,8 @@ pub(crate) fn family_name(family: Family) -> &'static str {
 /// Returns who put the instance into the administrative state `kind`, and when. Returns `None` if the
 /// instance is not in that state.
 fn admin_status(status: &InstanceStatus, kind: AdminState) -> Option<Box<AdminStatus>> {
-    let active = status.ordered.as_ref().filter(|active| active.duty == kind)?;
-    let mut admin = AdminStatus::from(&*active.remark);
+    let active = status.admin_override.as_ref().filter(|active| active.state == kind)?;
+    let mut admin = AdminStatus::from(&*active.info);
     // A switchover hold always ends with a reboot.
     admin.until_boot |= kind == AdminState::Hold;
     Some(Box::new(admin))

@@ -82,8 +82,7 @@ impl Description {
     /// Sets whether the node has virtual servers. The VRRP process's copy of the configuration omits them, so
     /// a description built from that copy needs this correction.
     #[must_use]
-    //=> with_virtual_servers
-    pub fn with_balancing(self, has_virtual_servers: bool) -> Self {
+    pub fn with_virtual_servers(self, has_virtual_servers: bool) -> Self {
         Self { has_virtual_servers, ..self }
     }
 

@@ -14,4 +14,6 @@ pub use history::History;
 pub use identity::Identity;
 pub use servers::matches_server_name;
 pub(crate) use servers::{ServerCache, server_change};
-pub use updates::{AdvertDelays, CheckStatus, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch};
+pub use updates::{
+    AdvertDelays, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch, TrackScriptStatus,
+};

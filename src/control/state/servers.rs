@@ -4,7 +4,8 @@ use std::net::SocketAddr;
 
 use vrrpd_model::config::virtual_server::Forwarding;
 use vrrpd_proto::balancer::{
-    CheckStatus, RealStatus, ServerStatus, ServerTransition, Serving, StatusCursor, StatusItem, StatusPage,
+    CheckStatus, RealStatus, ServerState, ServerStatus, ServerTransition, StatusCursor, StatusItem,
+    StatusPage,
 };
 
 use crate::api::{
@@ -38,8 +39,7 @@ struct CachedServer {
 impl ServerCache {
     /// Stores one page of the checker process's status report. Returns the cursor of the next page, or `None`
     /// if the report is complete.
-    //=> add_page
-    pub fn add_part(&mut self, page: StatusPage) -> Option<StatusCursor> {
+    pub fn add_page(&mut self, page: StatusPage) -> Option<StatusCursor> {
         if page.is_first {
             self.incoming = Poll { servers: Vec::new(), error: page.error };
         }
@@ -156,16 +156,16 @@ impl CachedServer {
 
 fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
     let has_failed = real.checks.iter().any(|check| !check.is_up && check.last.is_some());
-    let state = match (real.serving, has_failed) {
-        (Serving::Up | Serving::Drained, _) if real.is_missing => "missing",
-        (Serving::Drained, _) => "drained",
-        (Serving::Up, _) if real.is_checked => "up",
-        (Serving::Down, true) if real.inhibits && !real.is_missing => "inhibited",
-        (Serving::Down, true) => "down",
-        (Serving::Up | Serving::Down, _) => "unchecked",
+    let state = match (real.state, has_failed) {
+        (ServerState::Up | ServerState::Drained, _) if real.is_missing => "missing",
+        (ServerState::Drained, _) => "drained",
+        (ServerState::Up, _) if real.is_checked => "up",
+        (ServerState::Down, true) if real.inhibits && !real.is_missing => "inhibited",
+        (ServerState::Down, true) => "down",
+        (ServerState::Up | ServerState::Down, _) => "unchecked",
     };
-    let order = real.order.as_ref().map(|order| ServerOverride {
-        order: order.task.to_string(),
+    let order = real.active_override.as_ref().map(|order| ServerOverride {
+        action: order.task.to_string(),
         by: order.by.clone(),
         reason: order.reason.clone(),
         since: clock.at(order.since),
@@ -178,7 +178,7 @@ fn real_to_api(real: &RealStatus, clock: WallClock) -> RealServer {
         weight: real.weight,
         configured_weight: real.configured,
         forwarding: forwarding_name(real.forwarding),
-        order,
+        admin_override: order,
         checks: real.checks.iter().map(|check| check_to_api(check, clock)).collect(),
     }
 }

@@ -1,7 +1,7 @@
 //! Tests of how virtual servers are cached, formatted and graded.
 
 use chrono::{DateTime, TimeDelta, Utc};
-use vrrpd_proto::balancer::{Cause, LastResult, Serving};
+use vrrpd_proto::balancer::{Cause, LastResult, ServerState};
 
 use super::*;
 use crate::api::Node;
@@ -22,7 +22,7 @@ fn real(name: &str, is_up: bool, reason: &str) -> StatusItem {
     };
     StatusItem::Real(RealStatus {
         name: name.to_owned(),
-        serving: if is_up { Serving::Up } else { Serving::Down },
+        state: if is_up { ServerState::Up } else { ServerState::Down },
         since: at(900),
         is_checked: true,
         inhibits: false,
@@ -31,7 +31,7 @@ fn real(name: &str, is_up: bool, reason: &str) -> StatusItem {
         traffic: None,
         configured: 1,
         forwarding: Forwarding::Nat,
-        order: None,
+        active_override: None,
         checks: vec![check],
     })
 }
@@ -57,7 +57,7 @@ fn server(name: &str, has_quorum: bool) -> StatusItem {
 
 fn servers(items: Vec<StatusItem>) -> ServerCache {
     let mut servers = ServerCache::default();
-    assert_eq!(servers.add_part(StatusPage { is_first: true, items, ..StatusPage::default() }), None);
+    assert_eq!(servers.add_page(StatusPage { is_first: true, items, ..StatusPage::default() }), None);
     servers
 }
 
@@ -69,7 +69,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         reload: None,
         instances: Vec::new(),
         virtual_servers: servers.to_api(name, CLOCK),
-        balancing_fault: servers.error(),
+        virtual_servers_error: servers.error(),
     }
 }
 
@@ -143,8 +143,8 @@ fn why_explains_the_state_of_a_virtual_server() {
             at: at(900),
             server: "fwmark:3".to_owned(),
             real: real.map(ToOwned::to_owned),
-            from: Serving::Up,
-            to: Serving::Down,
+            from: ServerState::Up,
+            to: ServerState::Down,
             cause,
             detail: detail.to_owned(),
         })
@@ -156,7 +156,7 @@ fn why_explains_the_state_of_a_virtual_server() {
         transition(None, Cause::Quorum, "weight 0 is up, quorum 1"),
     ]);
     let why = servers.explain("fwmark:3", CLOCK).unwrap();
-    let shown = text::explained(&crate::api::Explanation::Server(why), now());
+    let shown = text::explanation(&crate::api::Explanation::Server(why), now());
     // Mask the times, which depend on the local time zone.
     let shown =
         [500, 900].iter().fold(shown, |shown, second| shown.replace(&CLOCK.at(at(*second)).to_string(), "X"));
@@ -174,10 +174,10 @@ fn an_interrupted_poll_is_not_mixed_with_the_next() {
     let mut servers = ServerCache::default();
     let next = Some(StatusCursor::default());
     let page = |is_first, items, next| StatusPage { is_first, items, next, ..StatusPage::default() };
-    servers.add_part(page(true, vec![server("fwmark:1", true)], next));
+    servers.add_page(page(true, vec![server("fwmark:1", true)], next));
     assert!(servers.to_api(None, CLOCK).is_empty(), "there is more to come");
-    servers.add_part(page(true, vec![server("fwmark:2", true)], next));
-    servers.add_part(page(false, vec![real("10.0.0.7:80", true, "")], None));
+    servers.add_page(page(true, vec![server("fwmark:2", true)], next));
+    servers.add_page(page(false, vec![real("10.0.0.7:80", true, "")], None));
     let [only] = &servers.to_api(None, CLOCK)[..] else { panic!("one virtual server") };
     assert_eq!((&*only.name, only.real_servers.len()), ("fwmark:2", 1));
     servers.set_error("no response");
@@ -222,7 +222,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     };
     cache.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
     let why = cache.explain("fwmark:3").unwrap();
-    let text = text::explained(&why, now());
+    let text = text::explanation(&why, now());
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([
         { "session": "backend", "reason": "ttl", "detail": "the TTL is too low", "at": "1970-01-01T00:16:40.000Z" }

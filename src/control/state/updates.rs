@@ -30,8 +30,7 @@ pub struct InstanceTransition {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DaemonStatus {
     /// Number of times the VRRP process has been started.
-    //=> worker_starts
-    pub workers: u64,
+    pub worker_starts: u64,
     /// When the current configuration was loaded.
     pub configured: Instant,
     /// When the last reload finished, and whether its configuration was applied.
@@ -40,7 +39,7 @@ pub struct DaemonStatus {
 
 impl Default for DaemonStatus {
     fn default() -> Self {
-        Self { workers: 1, configured: Instant::ZERO, reload: None }
+        Self { worker_starts: 1, configured: Instant::ZERO, reload: None }
     }
 }
 
@@ -54,8 +53,7 @@ pub struct StatusBatch {
     pub identities: Vec<Identity>,
     /// The status of track scripts and other objects that belong to no instance. Only the last batch of a
     /// status poll carries it.
-    //=> global
-    pub overall: Option<GlobalStatus>,
+    pub global: Option<GlobalStatus>,
 }
 
 impl StatusBatch {
@@ -68,30 +66,25 @@ impl StatusBatch {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct GlobalStatus {
     /// The status of each `vrrp_script`, in configuration order.
-    //=> scripts
-    pub checks: Vec<CheckStatus>,
+    pub scripts: Vec<TrackScriptStatus>,
     /// The histogram of how late adverts were sent.
     pub delays: AdvertDelays,
     /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
-    //=> file_values
-    pub numbers: Vec<i32>,
+    pub file_values: Vec<i32>,
     /// For each `vrrp_track_process` in configuration order: the number of matching processes, and whether
     /// that meets the quorum.
-    //=> processes
-    pub quorums: Vec<(u32, bool)>,
+    pub processes: Vec<(u32, bool)>,
 }
 
 /// The status of a `vrrp_script`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> TrackScriptStatus
-pub struct CheckStatus {
+pub struct TrackScriptStatus {
     pub name: String,
     /// Whether the track script succeeds, or `None` before its first result.
     pub passes: Option<bool>,
     /// Whether the track script's result affects the instances. Some scripts take effect only after their
     /// first success.
-    //=> is_effective
-    pub counts: bool,
+    pub is_effective: bool,
     /// Number of termination signals sent to the running script, or `None` if it is not running.
     pub kills: Option<u32>,
 }

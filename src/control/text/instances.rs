@@ -68,12 +68,12 @@ pub(crate) fn notes(instance: &Instance) -> String {
     let conflicts = instance.conflicts.iter().map(|conflict| escape(&conflict.detail));
     let service = instance.waits_for.as_ref();
     let service = service.map(|one| format!("waits for {} to {}", escape(&one.service), escape(&one.task)));
-    let lease = instance.lacks_lease.as_ref();
+    let lease = instance.missing_lease.as_ref();
     let phrase = if instance.state == "master" { "serves without" } else { "waits for" };
     let lease = lease.map(|one| format!("{phrase} its lease: {}", escape(&one.detail)));
     let etcd = standby_etcd_error(instance).map(|one| format!("{ETCD_UNREACHABLE}: {}", escape(&one.detail)));
     let fences = instance.waits_for_fence.iter().map(|one| format!("waits for {}", fence(one)));
-    let fences = fences.chain(instance.fence_fault.iter().map(|one| format!("fence {}", fence(one))));
+    let fences = fences.chain(instance.fence_error.iter().map(|one| format!("fence {}", fence(one))));
     let others = admin::notes(instance).into_iter().chain(fences).chain(service).chain(lease);
     let others = others.chain(etcd).chain(conflicts).chain(services::notes(instance));
     faults.chain(lowered).chain(others).collect::<Vec<_>>().join(", ")
@@ -83,7 +83,7 @@ const ETCD_UNREACHABLE: &str = "the store of its lease does not answer";
 
 /// Returns the etcd error of an instance that is not yet trying to acquire its etcd lease.
 fn standby_etcd_error(instance: &Instance) -> Option<&NoLease> {
-    instance.store_fault.as_deref().filter(|_| instance.lacks_lease.is_none())
+    instance.etcd_error.as_deref().filter(|_| instance.missing_lease.is_none())
 }
 
 fn fence(FenceStatus { node, detail, .. }: &FenceStatus) -> String {
@@ -101,8 +101,7 @@ fn tracked(tracked: &Tracked) -> String {
 }
 
 /// Formats the output of `vrrpd why` for an instance or a virtual server.
-//=> explanation
-pub fn explained(explanation: &Explanation, now: DateTime<Utc>) -> String {
+pub fn explanation(explanation: &Explanation, now: DateTime<Utc>) -> String {
     match explanation {
         Explanation::Instance(instance) => why(instance),
         Explanation::Server(server) => virtual_servers::why(server, now),
@@ -126,7 +125,7 @@ fn why(why: &InstanceExplanation) -> String {
     if let Some(pending) = instance.waits_for_fence.as_deref() {
         text += &format!("Its services wait since {} for {}.\n", pending.since, fence(pending));
     }
-    if let Some(error @ FenceStatus { since, .. }) = instance.fence_fault.as_deref() {
+    if let Some(error @ FenceStatus { since, .. }) = instance.fence_error.as_deref() {
         text += &format!("Others may not be able to fence this node, since {since}: {}.\n", fence(error));
     }
     if let Some(PendingService { service, task, since, until }) = instance.waits_for.as_deref() {
@@ -135,7 +134,7 @@ fn why(why: &InstanceExplanation) -> String {
             "It waits for service {service} to {task}, since {since}, until {until} at the latest.\n"
         );
     }
-    if let Some(NoLease { detail, since, .. }) = instance.lacks_lease.as_deref() {
+    if let Some(NoLease { detail, since, .. }) = instance.missing_lease.as_deref() {
         let phrase = if instance.state == "master" { "serves without" } else { "would serve, and waits for" };
         text += &format!("It {phrase} its lease since {since}: {}.\n", escape(detail));
     }
@@ -158,7 +157,7 @@ fn why(why: &InstanceExplanation) -> String {
 /// Returns the line of `vrrpd why` that states when a backup will take over from the current master.
 fn takeover_condition(instance: &Instance) -> Option<String> {
     let Some(master) = &instance.master else {
-        let is_waiting = instance.waits_for.is_some() || instance.lacks_lease.is_some();
+        let is_waiting = instance.waits_for.is_some() || instance.missing_lease.is_some();
         return instance
             .takes_over_after
             .filter(|_| !is_waiting)
@@ -239,17 +238,17 @@ fn worst_problem(instance: &Instance, expected: &[(String, String)]) -> Option<(
         (CRITICAL, format!("{name} is in FAULT: {}", notes(instance)))
     } else if let Some(pending) = &instance.waits_for_fence {
         (CRITICAL, format!("{name} waits for {}", fence(pending)))
-    } else if let Some(error) = instance.store_fault.as_ref().filter(|error| error.no_master) {
+    } else if let Some(error) = instance.etcd_error.as_ref().filter(|error| error.no_master) {
         (CRITICAL, format!("{name} has no master and cannot get its lease: {}", escape(&error.detail)))
     } else if let Some(wanted) = wanted.filter(|wanted| **wanted != instance.state) {
         (CRITICAL, format!("{name} is {}, not {wanted}", instance.state))
     } else if let Some(note) = admin::notes(instance).first() {
         (WARNING, format!("{name} is {note}"))
-    } else if let Some(error) = &instance.fence_fault {
+    } else if let Some(error) = &instance.fence_error {
         (WARNING, format!("{name}: fence {}", fence(error)))
-    } else if let Some(error) = &instance.store_fault {
+    } else if let Some(error) = &instance.etcd_error {
         (WARNING, format!("{name}: {ETCD_UNREACHABLE}: {}", escape(&error.detail)))
-    } else if let Some(lease) = instance.lacks_lease.as_ref().filter(|lease| lease.no_master) {
+    } else if let Some(lease) = instance.missing_lease.as_ref().filter(|lease| lease.no_master) {
         (WARNING, format!("{name} waits for its lease: {}", escape(&lease.detail)))
     } else if let Some(conflict) = instance.conflicts.first() {
         (WARNING, format!("{name}: {}", escape(&conflict.detail)))

@@ -20,7 +20,7 @@ fn instance(name: &str) -> Instance {
         preempt: true,
         master: Some(Master { address: Some("10.0.0.2".parse().unwrap()), priority: 200, is_self: false }),
         takes_over_after: Some(3.414),
-        addresses: vec![Address { address: "10.0.0.101/24".to_owned(), interface: None, served: false }],
+        addresses: vec![Address { address: "10.0.0.101/24".to_owned(), interface: None, is_held: false }],
         faults: Vec::new(),
         weights: Vec::new(),
         hold: None,
@@ -29,11 +29,11 @@ fn instance(name: &str) -> Instance {
         waits_for: None,
         takeover: None,
         needs_lease: false,
-        lacks_lease: None,
-        store_fault: None,
+        missing_lease: None,
+        etcd_error: None,
         waits_for_fence: None,
-        fence_fault: None,
-        has_hooks: false,
+        fence_error: None,
+        has_notify_scripts: false,
     }
 }
 
@@ -45,14 +45,14 @@ fn node(instances: Vec<Instance>) -> Node {
         reload: None,
         instances,
         virtual_servers: Vec::new(),
-        balancing_fault: None,
+        virtual_servers_error: None,
     }
 }
 
 fn without_etcd() -> Instance {
     let web = instance("web");
     let fault = NoLease { detail: "TLS".to_owned(), since: web.since, no_master: false };
-    Instance { needs_lease: true, takes_over_after: None, store_fault: Some(Box::new(fault)), ..web }
+    Instance { needs_lease: true, takes_over_after: None, etcd_error: Some(Box::new(fault)), ..web }
 }
 
 #[test]
@@ -64,7 +64,7 @@ fn an_elected_node_without_its_lease_is_not_ok() {
         let reason = Box::new(NoLease { detail: "the cause".to_owned(), since: web.since, no_master });
         let store_fault = has_etcd_error.then(|| reason.clone());
         let (line, status) =
-            check(&node(vec![Instance { lacks_lease: Some(reason), store_fault, ..web }]), &[]);
+            check(&node(vec![Instance { missing_lease: Some(reason), etcd_error: store_fault, ..web }]), &[]);
         assert_eq!((status, line.contains("the cause")), (expected, expected != 0), "{line}");
     }
 }

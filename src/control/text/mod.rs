@@ -8,5 +8,5 @@ pub(crate) mod virtual_servers;
 
 pub(crate) use format::duration;
 pub use format::{change, escape};
-pub use instances::{check, explained, table};
+pub use instances::{check, explanation, table};
 pub(crate) use instances::{master_address, notes, priority, reason_text};

@@ -4,7 +4,7 @@ use vrrpd_proto::takeover::services::ServiceState;
 
 use super::admin;
 use super::format::{CRITICAL, WARNING, columns, escape};
-use crate::api::{GaveUp, Instance, Service, Takeover, Timestamp, takeovers};
+use crate::api::{Instance, Service, ServicePenalty, Takeover, Timestamp, takeovers};
 
 /// Formats an empty line and a table of all services, or nothing if there are no services.
 pub(crate) fn table(instances: &[Instance]) -> String {
@@ -56,7 +56,7 @@ pub(crate) fn sentences(instance: &Instance) -> String {
     if let Some(service) = &takeover.vip_blocked_by {
         text += &format!("It won the election, but service {} keeps the VIP down.\n", escape(service));
     }
-    if let Some(gave_up) = &takeover.gave_up {
+    if let Some(gave_up) = &takeover.penalty {
         text += &format!("This node {}", penalty_cause(gave_up));
         if let Some(until) = &gave_up.until {
             text += &format!(", and has the lowest priority until {}", time(until));
@@ -108,7 +108,7 @@ fn takeover_problems(takeover: &Takeover) -> Vec<(u8, String)> {
     let blocked =
         blocked.map(|name| (CRITICAL, format!("the VIP is down because of service {}", escape(name))));
     let removed = takeover.removed_service_may_run.then(|| (CRITICAL, REMOVED.to_owned()));
-    let gave_up = takeover.gave_up.as_ref().map(|gave_up| (WARNING, penalty_cause(gave_up)));
+    let gave_up = takeover.penalty.as_ref().map(|gave_up| (WARNING, penalty_cause(gave_up)));
     [blocked, removed, gave_up].into_iter().flatten().collect()
 }
 
@@ -140,7 +140,7 @@ fn condition(service: &Service) -> String {
     }
 }
 
-fn penalty_cause(gave_up: &GaveUp) -> String {
+fn penalty_cause(gave_up: &ServicePenalty) -> String {
     match &gave_up.service {
         Some(service) => format!("gave up because service {} failed", escape(service)),
         None => "gave up because a service failed".to_owned(),

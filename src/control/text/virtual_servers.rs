@@ -18,7 +18,7 @@ pub(crate) fn table(node: &Node, now: DateTime<Utc>) -> String {
         });
         text = columns(["VIRTUAL SERVER", "STATE", "SINCE", "WEIGHT", ""], rows);
     }
-    if let Some(error) = &node.balancing_fault {
+    if let Some(error) = &node.virtual_servers_error {
         text += &format!("Nobody knows how virtual servers are: {}\n", escape(error));
     }
     text
@@ -55,7 +55,7 @@ fn real_row(real: &RealServer, now: DateTime<Utc>) -> [String; 5] {
     if checks.is_empty() {
         checks.push("no checks".to_owned());
     }
-    let notes = real.order.iter().map(server_override).chain(checks).collect::<Vec<_>>();
+    let notes = real.admin_override.iter().map(server_override).chain(checks).collect::<Vec<_>>();
     let (state, since) = (real.state.to_ascii_uppercase(), duration(now - real.since.0));
     [format!("  {}", escape(&real.address)), state, since, weight(real), notes.join("; ")]
 }
@@ -64,7 +64,7 @@ fn real_row(real: &RealServer, now: DateTime<Utc>) -> [String; 5] {
 pub(crate) fn server_override(entry: &ServerOverride) -> String {
     let reason = entry.reason.as_ref().map_or_else(String::new, |reason| format!(": {}", escape(reason)));
     let until = entry.until.map_or_else(String::new, |until| format!(", until {until}"));
-    format!("{} by {}{reason}{until}", escape(&entry.order), escape(&entry.by))
+    format!("{} by {}{reason}{until}", escape(&entry.action), escape(&entry.by))
 }
 
 /// Formats a real server's IPVS weight, followed by the configured weight if that differs.
@@ -112,8 +112,12 @@ pub(super) fn why(why: &ServerExplanation, now: DateTime<Utc>) -> String {
     }
     for real in server.real_servers.iter().filter(|real| real.state != "up") {
         let checks = real.checks.iter().filter(|check| !check.up || check.result != "passed");
-        let checks: Vec<String> =
-            real.order.iter().map(server_override).chain(checks.map(|check| result(check, now))).collect();
+        let checks: Vec<String> = real
+            .admin_override
+            .iter()
+            .map(server_override)
+            .chain(checks.map(|check| result(check, now)))
+            .collect();
         let state = real.state.to_ascii_uppercase();
         let cause =
             if real.state == "missing" { "not in the IPVS table".to_owned() } else { checks.join("; ") };
@@ -137,7 +141,7 @@ pub(crate) fn problems(node: &Node) -> Vec<(u8, String)> {
             down.push(format!("{} of {name} is {}", escape(&real.address), real.state));
         }
     }
-    let error = node.balancing_fault.iter();
+    let error = node.virtual_servers_error.iter();
     critical.extend(error.map(|error| format!("virtual servers are not served: {}", escape(error))));
     let warnings = ipvs_errors.into_iter().chain(down).map(|text| (WARNING, text));
     let mut problems: Vec<_> = critical.into_iter().map(|text| (CRITICAL, text)).chain(warnings).collect();

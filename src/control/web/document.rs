@@ -40,7 +40,7 @@ pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Ut
             sections::summary(&mut out, &node, now);
             sections::instances(&mut out, cache, &node.instances, now);
             sections::services(&mut out, &node.instances);
-            sections::checks(&mut out, &cache.global().checks);
+            sections::checks(&mut out, &cache.global().scripts);
             sections::virtual_servers(&mut out, &node, now);
             sections::changes(&mut out, &cache.last_changes(sections::MAX_CHANGES));
         }

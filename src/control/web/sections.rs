@@ -7,7 +7,7 @@ use super::html::Html;
 use crate::api::{
     Change, Instance, Node, RealServer, Service, Takeover, Timestamp, VirtualServer, takeovers,
 };
-use crate::state::{CheckStatus, StateCache};
+use crate::state::{StateCache, TrackScriptStatus};
 use crate::text::{self, services, virtual_servers};
 
 /// Limit on the instances listed on the HTML status page.
@@ -95,7 +95,7 @@ fn instance_row(out: &mut Html, instance: &Instance, last: Option<&Change>, now:
 }
 
 /// Writes the result of each `vrrp_script`.
-pub(super) fn checks(out: &mut Html, checks: &[CheckStatus]) {
+pub(super) fn checks(out: &mut Html, checks: &[TrackScriptStatus]) {
     if checks.is_empty() {
         return;
     }
@@ -103,7 +103,7 @@ pub(super) fn checks(out: &mut Html, checks: &[CheckStatus]) {
     for check in checks {
         let (open_tag, end) = match check.passes {
             Some(true) => ("<li class=\"passes\">", " <b>passes</b></li>\n"),
-            Some(false) if check.counts => ("<li class=\"fails\">", " <b>fails</b></li>\n"),
+            Some(false) if check.is_effective => ("<li class=\"fails\">", " <b>fails</b></li>\n"),
             Some(false) => ("<li>", " <b>fails</b>, and does not count until it succeeds</li>\n"),
             None => ("<li>", " <b>no result yet</b></li>\n"),
         };
@@ -170,11 +170,11 @@ fn service_row(out: &mut Html, takeover: &Takeover, service: &Service) {
 
 /// Writes the table of virtual servers, each followed by its real servers.
 pub(super) fn virtual_servers(out: &mut Html, node: &Node, now: DateTime<Utc>) {
-    if node.virtual_servers.is_empty() && node.balancing_fault.is_none() {
+    if node.virtual_servers.is_empty() && node.virtual_servers_error.is_none() {
         return;
     }
     out.markup("<h2>Virtual servers</h2>\n");
-    if let Some(error) = &node.balancing_fault {
+    if let Some(error) = &node.virtual_servers_error {
         out.element("<p class=\"alarm\">Their status is unavailable: ", error, "</p>\n");
     }
     if node.virtual_servers.is_empty() {
@@ -211,7 +211,7 @@ fn real_row(out: &mut Html, real: &RealServer, now: DateTime<Utc>) {
     state_cell(out, server_class(&real.state), &real.state);
     since_cell(out, real.since, now);
     out.element("<td class=\"brief\" data-label=\"Weight\">", virtual_servers::weight(real), "</td><td>");
-    if let Some(entry) = &real.order {
+    if let Some(entry) = &real.admin_override {
         out.element("<span class=\"odd\">", virtual_servers::server_override(entry), "</span> ");
     }
     for check in &real.checks {

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_proto::balancer::{RealServerOverride, ServerTransition, StatusCursor, StatusPage};
-use vrrpd_proto::engine::Unserved;
+use vrrpd_proto::engine::FailedVirtualServers;
 use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
 
@@ -79,9 +79,9 @@ pub(crate) enum ToChecker {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum FromChecker {
     /// The configuration has been applied, except for the virtual servers that the kernel rejected.
-    Applied(Option<Unserved>),
+    Applied(Option<FailedVirtualServers>),
     /// The set of virtual servers that the kernel rejects has changed.
-    Refused(Option<Unserved>),
+    Refused(Option<FailedVirtualServers>),
     /// IPVS is unavailable, for this reason.
     CannotBalance(String),
     /// The status of a range of virtual servers.

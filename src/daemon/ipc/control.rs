@@ -63,8 +63,7 @@ pub(crate) enum ToControl {
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
     Servers(StatusPage),
     /// Up and down transitions of real servers, and of the quorums of virtual servers.
-    //=> ServerChanges
-    Turns(Vec<ServerTransition>),
+    ServerChanges(Vec<ServerTransition>),
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
     /// The result of [`FromControl::Connect`]. On success, the socket has been sent on the process's
@@ -88,6 +87,5 @@ pub(crate) enum FromControl {
     /// Requests a connection to the SNMP master agent or D-Bus, at startup or after the connection was lost.
     Connect(Peer),
     /// A command received over D-Bus.
-    //=> BusCommand
-    Order(BusCommand),
+    BusCommand(BusCommand),
 }

@@ -28,11 +28,9 @@ pub(crate) struct Request {
 
 /// A message from an etcd client process to the VRRP process.
 #[derive(Serialize, Deserialize)]
-//=> FromClient
-pub(crate) enum Report {
+pub(crate) enum FromClient {
     /// The response to a query, with the fencing token if this node holds the lease.
-    //=> Reply
-    Answer(QueryReply, Option<u64>),
+    Reply(QueryReply, Option<u64>),
     /// An etcd host name has been resolved to these addresses.
     Resolved(String, Vec<IpAddr>),
     /// etcd has accepted this password.

@@ -23,9 +23,9 @@ use vrrpd_sys::kernel::HangTimer;
 use vrrpd_sys::os::SharedWords;
 
 use super::state_records::{
-    COUNT, HEADER_WORDS, HEARTBEAT, HOOKS_WAIT, LEASE, LEASE_UNTIL, LEFT_RUNNING, RECORD_WORDS, SESSION_DOWN,
-    SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, condition, condition_word, name_hash, read_whole,
-    session_word, word,
+    COUNT, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, NOTIFY_PENDING, RECORD_WORDS,
+    SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, condition, condition_word, name_hash,
+    read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash, host_id};
 use crate::daemon::process::heartbeat;
@@ -190,7 +190,7 @@ impl StateWriter {
                 let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
                 // A reader of the half-written record sees an instance in INIT.
                 self.write(offset + 2, &[0]);
-                self.write(offset, &[build_hash(key), last_advert, record.map_or(0, word)]);
+                self.write(offset, &[build_hash(key), last_advert, record.map_or(0, state_word)]);
             }
             offset += RECORD_WORDS;
         }
@@ -319,15 +319,14 @@ impl StateWriter {
         self.store(
             self.instances.get(&id),
             2,
-            word(&Record { state, last_advert: Instant::ZERO, hooks_wait }),
+            state_word(&Record { state, last_advert: Instant::ZERO, notify_pending: hooks_wait }),
         );
     }
 
     /// Records that the notify scripts for an instance's current state have started.
-    //=> record_notify_started
-    pub(crate) fn record_hooks_started(&self, id: InstanceId) {
+    pub(crate) fn record_notify_started(&self, id: InstanceId) {
         if let Some(word) = self.instances.get(&id).and_then(|offset| self.words.get(offset + 2)) {
-            word.fetch_and(!HOOKS_WAIT, Ordering::Release);
+            word.fetch_and(!NOTIFY_PENDING, Ordering::Release);
         }
     }
 

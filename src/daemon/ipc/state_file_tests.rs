@@ -12,7 +12,7 @@ fn instances(vrids: &[u8]) -> Vec<(InstanceId, InstanceKey)> {
 }
 
 fn master(at: u64) -> Record {
-    Record { state: State::Master, last_advert: Instant::from_nanos(at), hooks_wait: false }
+    Record { state: State::Master, last_advert: Instant::from_nanos(at), notify_pending: false }
 }
 
 #[test]
@@ -27,8 +27,8 @@ fn the_supervisor_sees_what_the_worker_wrote_last() {
     writer.record_state(all[0].0, State::Master, true);
     writer.record_state(all[1].0, State::Fault, false);
     assert_eq!(file.last_heartbeat(), Some(Instant::from_nanos(9)));
-    assert_eq!(file.records().instance(&all[0].1), Some(&Record { hooks_wait: true, ..master(7) }));
-    writer.record_hooks_started(all[0].0);
+    assert_eq!(file.records().instance(&all[0].1), Some(&Record { notify_pending: true, ..master(7) }));
+    writer.record_notify_started(all[0].0);
     assert_eq!(file.records().instance(&all[0].1), Some(&master(7)));
     assert_eq!(file.records().instance(&all[1].1).unwrap().state, State::Fault);
     assert_eq!(file.records().count(State::Master), 1);
@@ -113,7 +113,7 @@ fn a_full_file_system_is_not_fatal() {
     let all = instances(&[1]);
     assert!(writer.arrange(&all, &[], &[], &[], &[]).is_err());
     writer.record_state(all[0].0, State::Master, true);
-    writer.record_hooks_started(all[0].0);
+    writer.record_notify_started(all[0].0);
     writer.heartbeat(Instant::from_nanos(9));
 }
 

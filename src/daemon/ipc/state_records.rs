@@ -29,8 +29,7 @@ pub(crate) const COUNT: usize = 3;
 /// advert, and its state.
 pub(crate) const RECORD_WORDS: usize = 3;
 /// Flag in the state field of an instance's record: the notify scripts for that state have not started.
-//=> NOTIFY_PENDING
-pub(crate) const HOOKS_WAIT: u64 = 1 << 8;
+pub(crate) const NOTIFY_PENDING: u64 = 1 << 8;
 /// State field value for a BFD session that is down. The BFD values follow the VRRP instance states 0 to 3.
 pub(crate) const SESSION_DOWN: u64 = 4;
 pub(crate) const SESSION_UP: u64 = 5;
@@ -60,8 +59,7 @@ pub(crate) struct Record {
     /// When the instance last sent an advert.
     pub(crate) last_advert: Instant,
     /// The notify scripts for `state` have not started.
-    //=> notify_pending
-    pub(crate) hooks_wait: bool,
+    pub(crate) notify_pending: bool,
 }
 
 /// The parsed contents of a state file. Everything is keyed by a hash of its name or key.
@@ -135,8 +133,11 @@ impl Records {
     /// nor revoked. Removed services that may still run are kept too.
     pub(crate) fn resumed(&self, past: &[ResumeState]) -> Self {
         let record = |past: &ResumeState| {
-            let ResumeState { key, state, last_advert, hooks_wait, .. } = past;
-            (build_hash(key), Record { state: *state, last_advert: *last_advert, hooks_wait: *hooks_wait })
+            let ResumeState { key, state, last_advert, is_notify_pending: hooks_wait, .. } = past;
+            (
+                build_hash(key),
+                Record { state: *state, last_advert: *last_advert, notify_pending: *hooks_wait },
+            )
         };
         let instances = past.iter().map(record).collect();
         Self { instances, sessions: FxHashMap::default(), services: FxHashMap::default(), ..self.clone() }
@@ -160,7 +161,9 @@ impl Records {
 
     pub(crate) fn to_bytes(&self, host: u64) -> Vec<u8> {
         let mut entries = Vec::new();
-        entries.extend(self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), word(one)]));
+        entries.extend(
+            self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), state_word(one)]),
+        );
         entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));
         entries.extend(self.services.iter().map(|(key, condition)| [*key, 0, condition_word(*condition)]));
         entries
@@ -183,14 +186,17 @@ pub(crate) fn read_whole(file: &File) -> io::Result<Vec<u8>> {
 }
 
 fn record(last_advert: u64, word: u64) -> Option<Record> {
-    let state = *STATES.get(usize::try_from(word & !HOOKS_WAIT).ok()?)?;
-    Some(Record { state, last_advert: Instant::from_nanos(last_advert), hooks_wait: word & HOOKS_WAIT != 0 })
+    let state = *STATES.get(usize::try_from(word & !NOTIFY_PENDING).ok()?)?;
+    Some(Record {
+        state,
+        last_advert: Instant::from_nanos(last_advert),
+        notify_pending: word & NOTIFY_PENDING != 0,
+    })
 }
 
-//=> state_word
-pub(crate) fn word(record: &Record) -> u64 {
+pub(crate) fn state_word(record: &Record) -> u64 {
     let state = STATES.iter().position(|state| *state == record.state).unwrap_or_default() as u64;
-    state | if record.hooks_wait { HOOKS_WAIT } else { 0 }
+    state | if record.notify_pending { NOTIFY_PENDING } else { 0 }
 }
 
 pub(crate) fn session_word(up: bool) -> u64 {

@@ -105,7 +105,7 @@ impl WorkerConfig {
         if model.global.snmp.checkers {
             return Description::of(&self.clone().into_model(), node);
         }
-        Description::of(model, node).with_balancing(!self.virtual_servers.is_empty())
+        Description::of(model, node).with_virtual_servers(!self.virtual_servers.is_empty())
     }
 
     /// Deserializes all virtual servers and returns the complete model.
@@ -231,16 +231,14 @@ impl StoredConfig {
 pub(crate) struct Start {
     pub(crate) config: PackedConfig,
     /// The instance states to resume from a previous VRRP process.
-    //=> resume_states
-    pub(crate) past: Vec<ResumeState>,
+    pub(crate) resume_states: Vec<ResumeState>,
     /// Kernel settings that a previous VRRP process changed and did not restore.
     pub(crate) settings: Vec<ChangedSetting>,
     /// The track scripts whose first success an earlier VRRP process has reported in [`FromVrrp::Proven`].
     pub(crate) proven: Vec<Test>,
     /// The administrative states that an operator has set for instances, as last reported in
-    /// [`FromVrrp::Duties`].
-    //=> admin_states
-    pub(crate) duties: Vec<(InstanceKey, AdminOverride)>,
+    /// [`FromVrrp::AdminStates`].
+    pub(crate) admin_states: Vec<(InstanceKey, AdminOverride)>,
     /// The services that an operator has set to unmanaged, as last reported in [`FromVrrp::Unmanaged`].
     pub(crate) unmanaged: Unmanaged,
     /// Which virtual servers are in the IPVS table, as last sent in [`ToVrrp::Balanced`].
@@ -303,8 +301,7 @@ pub(crate) enum FromVrrp {
     Rejections(Vec<Rejection>),
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
-    //=> AdminStates
-    Duties(Vec<(InstanceKey, AdminOverride)>),
+    AdminStates(Vec<(InstanceKey, AdminOverride)>),
     /// All services that an operator has set to unmanaged; sent before the response to the command that
     /// changed the list.
     Unmanaged(Unmanaged),

@@ -51,7 +51,7 @@ impl PidFiles {
     /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
     pub(crate) fn acquire(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
         // Checked first, because a pid file that has been acquired is removed on failure.
-        let timeout = if systemd::started_us() { OTHER_DAEMON_TIMEOUT } else { LOCK_RELEASE_TIMEOUT };
+        let timeout = if systemd::is_listening() { OTHER_DAEMON_TIMEOUT } else { LOCK_RELEASE_TIMEOUT };
         wait_for_other_daemon(&paths, options, timeout)?;
         paths.create_directories();
         let directories = PidDirectories(paths);

@@ -10,7 +10,7 @@ use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_model::config::Model;
 use vrrpd_proto::vrrp::{ResumeState, State};
 use vrrpd_sys::log::{LogHandle, LogSettings, LogThread};
-use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Hooks, Mailer};
+use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Mailer, NotifyRunner};
 use vrrpd_sys::{kernel, os};
 
 use super::children::{
@@ -231,7 +231,7 @@ impl<'a> Supervisor<'a> {
     /// Handles an event of a child process. An error is the exit status with which the daemon gives up.
     async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), Exit> {
         match event {
-            ChildrenEvent::Report(message) => self.handle_vrrp_message(message),
+            ChildrenEvent::VrrpMessage(message) => self.handle_vrrp_message(message),
             ChildrenEvent::StatesChanged => self.service.states_changed(),
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
@@ -266,7 +266,7 @@ impl<'a> Supervisor<'a> {
                 self.reject_reload(Some(reason));
             }
             Some(FromVrrp::ReloadRequested) => self.request_reload(),
-            Some(FromVrrp::Duties(states)) => self.commands.admin_state().set_instances(states),
+            Some(FromVrrp::AdminStates(states)) => self.commands.admin_state().set_instances(states),
             Some(FromVrrp::Unmanaged(services)) => self.commands.admin_state().set_unmanaged(services),
             Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
             Some(FromVrrp::Interfaces(names)) => self.reload.record_interfaces(names),
@@ -288,7 +288,7 @@ impl<'a> Supervisor<'a> {
         match request {
             Request::Vrrp(command) => {
                 let vrrp = self.children.vrrp_mut();
-                if self.commands.await_vrrp(command.number, vrrp.is_running()) {
+                if self.commands.await_vrrp(command.id, vrrp.is_running()) {
                     vrrp.send(&ToVrrp::Command(command));
                 }
             }
@@ -382,10 +382,10 @@ impl<'a> Supervisor<'a> {
         let (duties, unmanaged) = self.commands.admin_state().state();
         let start = Start {
             config: self.config.config.clone(),
-            past,
+            resume_states: past,
             settings: self.recovery.changed_settings(),
             proven: self.recovery.proven_checks(),
-            duties,
+            admin_states: duties,
             unmanaged,
             balanced: self.children.balanced(),
             takeover_file: self.recovery.states().takeover_file(),
@@ -754,7 +754,7 @@ impl<'a> Supervisor<'a> {
 
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
-        let scripts = Hooks::longest_stop(self.config.global.child_wait_time);
+        let scripts = NotifyRunner::longest_stop(self.config.global.child_wait_time);
         let on_message =
             |message| drop(record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer));
         let vrrp = self.children.vrrp_mut();

@@ -31,7 +31,7 @@ impl ServiceStatus {
 
     /// Schedules an update of the status line that `systemctl status` shows.
     pub(super) fn states_changed(&mut self) {
-        if systemd::started_us() {
+        if systemd::is_listening() {
             self.status_at.get_or_insert(kernel::now() + STATUS_DELAY);
         }
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Change, CheckId, Hook, Probe, ServerTransition};
+use super::{Change, CheckId, NotifyScript, Probe, ServerTransition};
 
 /// Work that the balancer requests from the checker process. Results come back as an [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
@@ -12,10 +12,10 @@ pub enum Action {
     Check(CheckId, Arc<Probe>),
     /// Abort the running probe of this health check and discard its result.
     Cancel(CheckId),
-    /// Queue a notify script in the [`super::HookQueue`], without waiting for it to exit.
-    Run(Hook),
+    /// Queue a notify script in the [`super::NotifyQueue`], without waiting for it to exit.
+    Run(NotifyScript),
     /// Delay `notify_up` and `quorum_up` scripts until the `notify_down` and `quorum_down` scripts queued so
-    /// far have exited ([`super::HookQueue::await_down_scripts`]).
+    /// far have exited ([`super::NotifyQueue::await_down_scripts`]).
     AwaitDownScripts,
     /// Write a newline-terminated line to `lvs_notify_fifo` and `notify_fifo`.
     FifoLine(String),

@@ -160,8 +160,7 @@ impl Balancer {
 
     /// Returns the `MISC_CHECK` commands that have succeeded at least once, so that their failures are no
     /// longer ignored.
-    //=> succeeded_commands
-    pub fn proven(&mut self) -> &mut SucceededCommands {
+    pub fn succeeded_commands(&mut self) -> &mut SucceededCommands {
         self.factory.succeeded_commands()
     }
 
@@ -202,7 +201,7 @@ impl Balancer {
         if matches!(self.phase, Phase::Stopped) {
             return;
         }
-        if !matches!(event, Event::Refused(..)) {
+        if !matches!(event, Event::Rejected(..)) {
             self.table.rejections_mut().end_retries();
         }
         let before = out.len();
@@ -235,7 +234,7 @@ impl Balancer {
                     self.apply_result(now, location, &result, out);
                 }
             }
-            Event::Refused(change, reason) => self.table.record_rejection(now, &change, &reason),
+            Event::Rejected(change, reason) => self.table.record_rejection(now, &change, &reason),
             Event::Table(entries) => {
                 self.observe_table(&entries);
                 // Changes short of a flush are assumed to be deliberate, and last until the next reload.

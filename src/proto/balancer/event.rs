@@ -15,8 +15,7 @@ pub enum Event {
     /// A health check probe has completed.
     Checked(CheckId, Outcome),
     /// The kernel rejected this IPVS change, with the error message.
-    //=> Rejected
-    Refused(Change, String),
+    Rejected(Change, String),
     /// The kernel's current IPVS table, which other programs may have changed.
     Table(Vec<TableEntry>),
     /// The kernel's IPVS table, read after a reload. Every configured entry that differs is corrected.

@@ -17,8 +17,8 @@ pub struct ServerTransition {
     pub server: String,
     /// The display name of the real server; `None` for a change of the quorum.
     pub real: Option<String>,
-    pub from: Serving,
-    pub to: Serving,
+    pub from: ServerState,
+    pub to: ServerState,
     pub cause: Cause,
     /// Details of the state change for operators, such as the failed health check or the remaining weight.
     pub detail: String,
@@ -26,8 +26,7 @@ pub struct ServerTransition {
 
 /// The state of a real server or a quorum, as shown to operators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServerState
-pub enum Serving {
+pub enum ServerState {
     /// The server gets traffic, or the quorum is met.
     Up,
     /// The server gets no traffic, or the quorum is lost.
@@ -36,7 +35,7 @@ pub enum Serving {
     Drained,
 }
 
-impl Serving {
+impl ServerState {
     /// Returns the name of a real server's or quorum's state in status output.
     pub fn as_str(self) -> &'static str {
         match self {
@@ -74,12 +73,12 @@ impl Cause {
 
 /// The last recorded state of a real server or quorum, and when it was entered.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct LastState(Option<(Instant, Serving)>);
+pub(super) struct LastState(Option<(Instant, ServerState)>);
 
 impl LastState {
     /// Records the current state of a real server or quorum. Returns the previous state if there was one and
     /// it differs.
-    pub(super) fn update(&mut self, now: Instant, state: Serving) -> Option<Serving> {
+    pub(super) fn update(&mut self, now: Instant, state: ServerState) -> Option<ServerState> {
         let before = self.0.map(|(_, was)| was);
         if before != Some(state) {
             self.0 = Some((now, state));

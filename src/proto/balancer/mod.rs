@@ -32,13 +32,13 @@ pub use check::status::{CheckSnapshot, CheckStatus, LastResult};
 pub use check_plan::Timing;
 pub use dispatch::Balancer;
 pub use event::Event;
-pub use history::{Cause, ServerTransition, Serving};
+pub use history::{Cause, ServerState, ServerTransition};
 pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry, Traffic,
     TrafficCounters,
 };
 pub use names::titles;
-pub use notify_queue::{Hook, HookId, HookQueue, HookSubject};
+pub use notify_queue::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use probe::{CheckId, HttpProbe, Outcome, Probe, ProbeKind, Target};

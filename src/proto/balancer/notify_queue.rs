@@ -2,7 +2,7 @@
 //! processes.
 //!
 //! The scripts of one server run in sequence, and a newer script replaces a queued script, so the last state
-//! is always reported. A script that runs longer than [`HookQueue::WAIT_TIMEOUT`] might never exit, so other
+//! is always reported. A script that runs longer than [`NotifyQueue::WAIT_TIMEOUT`] might never exit, so other
 //! scripts stop waiting for it.
 
 use std::collections::{HashMap, VecDeque};
@@ -14,9 +14,8 @@ use vrrpd_model::units::Instant;
 
 /// A notify script to run for a state change of a real server or quorum.
 #[derive(Clone, Debug, PartialEq, Eq)]
-//=> NotifyScript
-pub struct Hook {
-    pub subject: HookSubject,
+pub struct NotifyScript {
+    pub subject: NotifySubject,
     /// Whether the script is `quorum_up` or `notify_up`.
     pub is_up: bool,
     pub command: Command,
@@ -24,33 +23,30 @@ pub struct Hook {
 
 /// Identifies the virtual or real server that a notify script is about.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-//=> NotifySubject
-pub struct HookSubject {
+pub struct NotifySubject {
     pub(super) pool: u32,
     pub(super) real: Option<(IpAddr, u16)>,
 }
 
 /// Identifies one run of a notify script; never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-//=> NotifyId
-pub struct HookId(u64);
+pub struct NotifyId(u64);
 
 /// A running notify script whose exit the queued scripts still wait for.
 #[derive(Debug)]
 struct Awaited {
-    id: HookId,
-    subject: HookSubject,
+    id: NotifyId,
+    subject: NotifySubject,
     is_up: bool,
     until: Instant,
 }
 
 /// The queue that decides when each notify script starts.
 #[derive(Debug, Default)]
-//=> NotifyQueue
-pub struct HookQueue {
+pub struct NotifyQueue {
     /// The virtual and real servers that have a queued notify script, oldest first.
-    order: VecDeque<HookSubject>,
-    waiting: HashMap<HookSubject, Hook>,
+    order: VecDeque<NotifySubject>,
+    waiting: HashMap<NotifySubject, NotifyScript>,
     /// The number of queued `notify_down` and `quorum_down` scripts.
     waiting_down: usize,
     /// The running notify scripts whose exit the queued scripts still wait for, oldest first; at most
@@ -65,7 +61,7 @@ pub struct HookQueue {
     last: u64,
 }
 
-impl HookQueue {
+impl NotifyQueue {
     /// Maximum number of running notify scripts, not counting those older than [`Self::WAIT_TIMEOUT`].
     pub const MAX_AWAITED: usize = 64;
     /// How long queued notify scripts wait for a running script to exit.
@@ -79,7 +75,7 @@ impl HookQueue {
     const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Queues a notify script. If it replaces a queued script of the same server, returns that script.
-    pub fn push(&mut self, script: Hook) -> Option<Hook> {
+    pub fn push(&mut self, script: NotifyScript) -> Option<NotifyScript> {
         let subject = script.subject;
         self.waiting_down += usize::from(!script.is_up);
         let replaced = self.waiting.insert(subject, script);
@@ -107,7 +103,7 @@ impl HookQueue {
 
     /// Removes and returns the next notify script that may start. The caller must report its exit to
     /// [`Self::ended`].
-    pub fn next(&mut self, now: Instant) -> Option<(HookId, Hook)> {
+    pub fn next(&mut self, now: Instant) -> Option<(NotifyId, NotifyScript)> {
         self.expire(now);
         if self.awaited.len() >= Self::MAX_AWAITED || self.running >= Self::MAX_RUNNING {
             return None;
@@ -116,7 +112,7 @@ impl HookQueue {
         if is_down_first && self.waiting_down == 0 {
             return None;
         }
-        let may_start = |subject: &HookSubject| {
+        let may_start = |subject: &NotifySubject| {
             let is_held = is_down_first && self.waiting[subject].is_up;
             !is_held && self.awaited.iter().all(|script| script.subject != *subject)
         };
@@ -125,7 +121,7 @@ impl HookQueue {
         let script = self.waiting.remove(&subject)?;
         self.waiting_down -= usize::from(!script.is_up);
         self.last += 1;
-        let id = HookId(self.last);
+        let id = NotifyId(self.last);
         self.awaited.push_back(Awaited { id, subject, is_up: script.is_up, until: now + Self::WAIT_TIMEOUT });
         self.running += 1;
         Some((id, script))
@@ -139,7 +135,7 @@ impl HookQueue {
     }
 
     /// Records that a notify script has exited, or could not be started.
-    pub fn ended(&mut self, id: HookId) {
+    pub fn ended(&mut self, id: NotifyId) {
         self.running = self.running.saturating_sub(1);
         self.awaited.retain(|script| script.id != id);
     }
@@ -160,23 +156,23 @@ impl HookQueue {
 mod tests {
     use super::*;
 
-    fn script(pool: u32, label: &str) -> Hook {
+    fn script(pool: u32, label: &str) -> NotifyScript {
         let command = Command { argv: vec![label.to_owned()], account: None };
-        Hook { subject: HookSubject { pool, real: None }, is_up: label.contains("up"), command }
+        NotifyScript { subject: NotifySubject { pool, real: None }, is_up: label.contains("up"), command }
     }
 
-    fn start(queue: &mut HookQueue, now: Instant) -> Vec<(HookId, String)> {
+    fn start(queue: &mut NotifyQueue, now: Instant) -> Vec<(NotifyId, String)> {
         let next = || queue.next(now).map(|(id, script)| (id, script.command.argv[0].clone()));
         std::iter::from_fn(next).collect()
     }
 
-    fn labels(started: &[(HookId, String)]) -> Vec<&str> {
+    fn labels(started: &[(NotifyId, String)]) -> Vec<&str> {
         started.iter().map(|(_, label)| &**label).collect()
     }
 
     #[test]
     fn scripts_of_one_server_run_in_sequence_and_the_latest_replaces_waiting_ones() {
-        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        let (mut queue, now) = (NotifyQueue::default(), Instant::ZERO);
         queue.push(script(1, "a down"));
         queue.push(script(2, "b down"));
         let first = start(&mut queue, now);
@@ -194,12 +190,12 @@ mod tests {
 
     #[test]
     fn hanging_script_delays_the_next_for_ten_seconds() {
-        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        let (mut queue, now) = (NotifyQueue::default(), Instant::ZERO);
         queue.push(script(1, "down"));
         let endless = start(&mut queue, now);
         assert_eq!(queue.deadline(), None);
         queue.push(script(1, "up"));
-        let later = now + HookQueue::WAIT_TIMEOUT;
+        let later = now + NotifyQueue::WAIT_TIMEOUT;
         assert_eq!(queue.deadline(), Some(later));
         assert!(start(&mut queue, later - Duration::from_millis(1)).is_empty());
         assert_eq!(labels(&start(&mut queue, later)), ["up"]);
@@ -210,13 +206,13 @@ mod tests {
 
     #[test]
     fn concurrent_scripts_are_limited() {
-        let (mut queue, mut now, mut completed) = (HookQueue::default(), Instant::ZERO, 0);
+        let (mut queue, mut now, mut completed) = (NotifyQueue::default(), Instant::ZERO, 0);
         for server in 0..10_000 {
             queue.push(script(server, "down"));
         }
         let mut running = start(&mut queue, now);
         while let Some((id, _)) = running.pop() {
-            assert!(running.len() < HookQueue::MAX_AWAITED);
+            assert!(running.len() < NotifyQueue::MAX_AWAITED);
             completed += 1;
             queue.ended(id);
             running.extend(start(&mut queue, now));
@@ -229,16 +225,16 @@ mod tests {
         let mut endless = 0;
         for _ in 0..100 {
             let started = start(&mut queue, now).len();
-            assert!(started <= HookQueue::MAX_AWAITED);
+            assert!(started <= NotifyQueue::MAX_AWAITED);
             endless += started;
-            now = now + HookQueue::WAIT_TIMEOUT;
+            now = now + NotifyQueue::WAIT_TIMEOUT;
         }
-        assert_eq!(endless, HookQueue::MAX_RUNNING);
+        assert_eq!(endless, NotifyQueue::MAX_RUNNING);
     }
 
     #[test]
     fn up_scripts_of_a_reload_wait_for_down_scripts() {
-        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        let (mut queue, now) = (NotifyQueue::default(), Instant::ZERO);
         queue.push(script(1, "old down"));
         let old = start(&mut queue, now);
         queue.await_down_scripts(now);
@@ -258,8 +254,8 @@ mod tests {
 
     #[test]
     fn hanging_down_scripts_delay_up_scripts_for_a_bounded_time() {
-        for (count, delay) in [(1, HookQueue::WAIT_TIMEOUT), (3, HookQueue::DOWN_FIRST_TIMEOUT)] {
-            let (mut queue, mut now) = (HookQueue::default(), Instant::ZERO);
+        for (count, delay) in [(1, NotifyQueue::WAIT_TIMEOUT), (3, NotifyQueue::DOWN_FIRST_TIMEOUT)] {
+            let (mut queue, mut now) = (NotifyQueue::default(), Instant::ZERO);
             queue.push(script(0, "down"));
             queue.await_down_scripts(now);
             queue.push(script(9, "up"));
@@ -274,11 +270,11 @@ mod tests {
 
     #[test]
     fn every_waiting_script_starts_one_second_after_a_stop() {
-        let (mut queue, now) = (HookQueue::default(), Instant::ZERO);
+        let (mut queue, now) = (NotifyQueue::default(), Instant::ZERO);
         for pool in 0..200 {
             queue.push(script(pool, "up"));
         }
-        assert_eq!(start(&mut queue, now).len(), HookQueue::MAX_AWAITED);
+        assert_eq!(start(&mut queue, now).len(), NotifyQueue::MAX_AWAITED);
         for pool in 0..200 {
             queue.push(script(pool, "down"));
         }

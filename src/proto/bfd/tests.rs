@@ -564,8 +564,7 @@ impl Path {
 
 proptest! {
     #[test]
-    //=> a_session_comes_up_and_detects_a_cut_in_either_direction_in_time
-    fn both_ends_meet_and_see_a_cut_of_either_direction_in_time(
+    fn a_session_comes_up_and_detects_a_cut_in_either_direction_in_time(
         seed in any::<u32>(),
         delay in 0_u64..8,
         cut in 0_usize..2,
@@ -590,8 +589,7 @@ proptest! {
     }
 
     #[test]
-    //=> occasional_packet_loss_keeps_the_session_up
-    fn lost_packets_that_are_few_end_no_session(seed in any::<u32>(), loses in 4_u64..50) {
+    fn occasional_packet_loss_keeps_the_session_up(seed in any::<u32>(), loses in 4_u64..50) {
         let mut path = Path::new(seed.into());
         path.loses = loses;
         path.run(20_000 * MS);
@@ -613,8 +611,7 @@ proptest! {
     }
 
     #[test]
-    //=> invalid_packets_cause_no_panic_and_no_state_change
-    fn no_bytes_cause_a_panic_and_none_but_a_packet_a_change(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
+    fn invalid_packets_cause_no_panic_and_no_state_change(bytes in prop::collection::vec(any::<u8>(), 0..40)) {
         let mut sessions = two_up();
         let before: Vec<Session> = sessions.all().to_vec();
         sessions.handle_packet(at(3), &arrival(2), &bytes, &mut Vec::new());

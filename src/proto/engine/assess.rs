@@ -76,7 +76,7 @@ pub(super) fn assess(
         assessment.faults.push(Fault::AuthenticationUnusable);
     }
     if has_socket_failed {
-        assessment.faults.push(Fault::Deaf);
+        assessment.faults.push(Fault::SocketFailed);
     }
     InstanceConditions {
         path: source.and_then(|source| path(settings, source, host.interfaces)),

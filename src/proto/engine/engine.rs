@@ -18,7 +18,7 @@ use super::commands::{
     AdminOverride, AdminStates, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, ServiceCommands, TargetOutcome, Unmanaged,
 };
-use super::event::{Event, IpvsStatus, Unserved};
+use super::event::{Event, FailedVirtualServers, IpvsStatus};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::index::Index;
@@ -269,7 +269,7 @@ impl Engine {
             instances: (0..self.instances.len()).map(instance).collect(),
             checks: self.checks().cloned().collect(),
             quorums: self.tracking.quorums().to_vec(),
-            numbers: self.tracking.file_values().clone(),
+            file_values: self.tracking.file_values().clone(),
             sessions: self.tracking.sessions().clone(),
             interfaces: self.interfaces.clone(),
         }
@@ -309,7 +309,7 @@ impl Engine {
 
 /// Replies to operator commands, and the state that a restarted VRRP process needs.
 impl Engine {
-    /// Whether [`Self::take_proven`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
+    /// Whether [`Self::take_first_successes`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
     /// anything to return.
     pub fn has_updates(&self) -> bool {
         self.tracking.has_first_successes()
@@ -320,8 +320,7 @@ impl Engine {
 
     /// Returns the track scripts that have succeeded for the first time since the last call. Until its first
     /// success, such a script did not affect its instances.
-    //=> take_first_successes
-    pub fn take_proven(&mut self) -> Vec<Test> {
+    pub fn take_first_successes(&mut self) -> Vec<Test> {
         self.tracking.take_first_successes()
     }
 
@@ -380,8 +379,8 @@ impl Engine {
             key: instance.settings().key(),
             state: instance.reported_state(),
             last_advert: instance.last_advert().unwrap_or(Instant::ZERO),
-            hooks_wait: false,
-            memory: instance.replay_state(),
+            is_notify_pending: false,
+            replay: instance.replay_state(),
         };
         self.instances().map(state).collect()
     }
@@ -483,7 +482,7 @@ impl Engine {
             Event::WokeLate(delay) => self.on_late_wakeup(now, delay),
             Event::Suspended(duration) => self.on_suspend(now, duration, out),
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
-            Event::Balanced(status) => {
+            Event::Ipvs(status) => {
                 self.balancer = status;
                 self.reassess_all(now, 0..self.instances.len(), out);
             }
@@ -1004,7 +1003,7 @@ impl Engine {
         match &self.balancer {
             // An address owner would become MASTER at once, and take the VIP from a node whose IPVS table is ready.
             IpvsStatus::NotYet => own.waiting |= self.index.is_balanced(settings),
-            IpvsStatus::Except(unserved) if self.is_unserved(slot, unserved) => {
+            IpvsStatus::Except(unserved) if self.has_only_failed_servers(slot, unserved) => {
                 own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
             }
             IpvsStatus::All | IpvsStatus::Except(_) => {}
@@ -1032,8 +1031,7 @@ impl Engine {
     /// Whether an instance's VIPs belong to virtual servers, and IPVS has rejected all of those. Returns
     /// `false` if any virtual server of the instance's sync group works, because FAULT would release every
     /// VIP of the group, usually on all nodes.
-    //=> has_only_failed_servers
-    fn is_unserved(&self, slot: usize, unserved: &Unserved) -> bool {
+    fn has_only_failed_servers(&self, slot: usize, unserved: &FailedVirtualServers) -> bool {
         // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
         let Some(failed) = &unserved.addresses else {
             return self.index.is_balanced(&self.model.instances[slot]);
@@ -1379,7 +1377,7 @@ impl Engine {
                 self.commands.reply(number, OperatorReply::Ended(outcomes.collect()));
             }
             TakeoverEffect::FenceRemoved(number, name) => {
-                self.commands.reply(number, OperatorReply::Ended(vec![(name, TargetOutcome::Gone)]));
+                self.commands.reply(number, OperatorReply::Ended(vec![(name, TargetOutcome::Removed)]));
             }
         }
     }
@@ -1389,10 +1387,10 @@ impl Engine {
 impl Engine {
     fn accept_command(&mut self, now: Instant, command: &OperatorCommand, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
-        if command.task == OperatorAction::ConfirmFenced {
-            if !self.takeovers.confirm_fenced(now, command.number, &command.names) {
+        if command.action == OperatorAction::ConfirmFenced {
+            if !self.takeovers.confirm_fenced(now, command.id, &command.names) {
                 let outcomes = vec![("".into(), TargetOutcome::NoFence)];
-                self.commands.reply(command.number, OperatorReply::Ended(outcomes));
+                self.commands.reply(command.id, OperatorReply::Ended(outcomes));
             }
             return;
         }
@@ -1404,16 +1402,16 @@ impl Engine {
     }
 
     fn execute_command(&mut self, now: Instant, command: &OperatorCommand, out: &mut Vec<Action>) {
-        if let OperatorAction::Service(action) = command.task {
+        if let OperatorAction::Service(action) = command.action {
             if let Some(reply) = self.service_commands.begin(now, command, action, &mut self.takeovers) {
-                self.commands.reply(command.number, OperatorReply::Service(reply));
+                self.commands.reply(command.id, OperatorReply::Service(reply));
             }
             return;
         }
         let (commands, view) = self.commands_and_view();
         let targets = match commands.targets(command, view) {
             Ok(targets) => targets,
-            Err(rejection) => return commands.reply(command.number, rejection),
+            Err(rejection) => return commands.reply(command.id, rejection),
         };
         let mut outcomes = Vec::new();
         for target in targets {
@@ -1423,7 +1421,7 @@ impl Engine {
             let (commands, view) = self.commands_and_view();
             outcomes.extend(commands.conclude(now, command, target, progress, view));
         }
-        self.commands.add_outcomes(command.number, outcomes);
+        self.commands.add_outcomes(command.id, outcomes);
     }
 
     /// Executes the deferred commands whose etcd probes have ended, and advances the switchovers. Returns

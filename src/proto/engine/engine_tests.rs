@@ -124,8 +124,7 @@ fn releases(actions: &[Action]) -> usize {
 }
 
 #[test]
-//=> interface_tracking_added_by_a_reload_takes_effect
-fn an_interface_tracked_since_a_reload_counts() {
+fn interface_tracking_added_by_a_reload_takes_effect() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     reload(&mut engine, [tracking("eth1", multicast(51, &["10.0.0.100"]))]);
     assert_eq!(states(&engine), [State::Master]);
@@ -164,8 +163,7 @@ fn receive_buffer_is_the_sum_over_the_instances_of_a_socket() {
 }
 
 #[test]
-//=> wall_clock_applies_to_instances_added_by_a_reload
-fn a_clock_that_is_set_counts_for_instances_of_a_later_reload_too() {
+fn wall_clock_applies_to_instances_added_by_a_reload() {
     let hmac = vrrpd_model::config::Hmac {
         keys: vec![vrrpd_model::config::HmacKey { id: 1, secret: vec![1; 32] }],
         active: 1,
@@ -265,8 +263,7 @@ fn instances_with_one_key_each_resume_after_a_restart() {
 }
 
 #[test]
-//=> vip_moved_between_instances_is_removed_once_before_it_is_added
-fn an_address_that_moves_between_instances_is_given_up_once_and_first() {
+fn vip_moved_between_instances_is_removed_once_before_it_is_added() {
     let before = [multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101", "10.0.0.102"])];
     let mut engine = started(before);
     // The instance that loses a VIP fails in the same reload.
@@ -339,8 +336,7 @@ fn stopped_engine_ignores_events_and_has_no_deadline() {
 }
 
 #[test]
-//=> shutdown_sends_priority_0_first_and_removes_vips_in_reverse_order
-fn at_a_stop_all_send_release_first_and_addresses_go_in_the_order_that_costs_the_kernel_least() {
+fn shutdown_sends_priority_0_first_and_removes_vips_in_reverse_order() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
     let actions = handle(&mut engine, 100, Event::Stop);
     let is_release = |action: &Action| matches!(action, Action::Vrrp(_, VrrpAction::Send(_)));
@@ -400,8 +396,7 @@ fn instances_that_are_due_together_act_in_one_wake_up() {
 }
 
 #[test]
-//=> masters_started_together_advertise_in_batches_and_on_time
-fn masters_that_began_together_advertise_in_groups_and_none_of_them_late() {
+fn masters_started_together_advertise_in_batches_and_on_time() {
     let mut engine =
         started((1..=255).map(|vrid| multicast(vrid, &[&format!("10.0.1.{vrid}")])).collect::<Vec<_>>());
     let interval = engine.model().instances[0].advert_interval.duration();

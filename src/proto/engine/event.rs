@@ -99,8 +99,7 @@ pub enum Event<'a> {
     Clock(Duration),
     /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
     /// not provide.
-    //=> Ipvs
-    Balanced(IpvsStatus),
+    Ipvs(IpvsStatus),
     /// Reload: switch to the given configuration.
     Reload(Box<Model>),
     /// An operator command. [`super::Engine::take_replies`] returns the reply.
@@ -119,19 +118,18 @@ pub enum IpvsStatus {
     /// No virtual server is known to have failed.
     All,
     /// IPVS has rejected some or all of the virtual servers.
-    Except(Unserved),
+    Except(FailedVirtualServers),
 }
 
-impl From<Option<Unserved>> for IpvsStatus {
-    fn from(unserved: Option<Unserved>) -> Self {
+impl From<Option<FailedVirtualServers>> for IpvsStatus {
+    fn from(unserved: Option<FailedVirtualServers>) -> Self {
         unserved.map_or(Self::All, Self::Except)
     }
 }
 
 /// The virtual servers that IPVS does not provide.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> FailedVirtualServers
-pub struct Unserved {
+pub struct FailedVirtualServers {
     /// The IPVS error message, for the log.
     pub reason: Arc<str>,
     /// The addresses of the failed virtual servers; `None` means all virtual servers, for example when they

@@ -280,8 +280,7 @@ fn a_fault_of_one_is_a_fault_of_all_and_each_sends_one_release_in_the_same_turn(
 }
 
 #[test]
-//=> member_without_a_link_sends_nothing_and_the_others_send_priority_0
-fn a_lost_link_silences_its_member_and_the_others_send_release() {
+fn member_without_a_link_sends_nothing_and_the_others_send_priority_0() {
     let mut host = master_group();
     let trace = host.handle(4_000, Event::Link(link(1, false)));
     assert_eq!(trace, ["V1 removes", "V1 FAULT", "V2 sends 0", "V2 removes", "V2 FAULT", "G FAULT"]);
@@ -403,8 +402,7 @@ fn a_reload_that_changes_nothing_changes_nothing() {
 }
 
 #[test]
-//=> member_added_by_a_reload_runs_its_own_election_while_the_others_stay_master
-fn a_member_added_by_a_reload_joins_after_its_own_election_and_the_others_serve_on() {
+fn member_added_by_a_reload_runs_its_own_election_while_the_others_stay_master() {
     let mut host = master_group();
     let trace = host.handle(4_000, Event::Reload(Box::new(grouped(members(&[150, 150, 150])))));
     assert_eq!(trace, ["V3 removes", "V3 BACKUP"]);
@@ -424,8 +422,7 @@ fn added_member_that_finds_a_master_moves_the_group_to_backup() {
 }
 
 #[test]
-//=> members_are_independent_after_a_reload_removes_their_group
-fn a_reload_that_ends_a_group_sets_its_members_free() {
+fn members_are_independent_after_a_reload_removes_their_group() {
     let mut host = master_group();
     let free = Model { instances: members(&[150, 150]), ..Model::default() };
     assert_eq!(host.handle(4_000, Event::Reload(Box::new(free))), Vec::<String>::new());
@@ -446,8 +443,7 @@ fn group_added_by_a_reload_is_notified() {
 }
 
 #[test]
-//=> pending_track_script_keeps_the_whole_group_in_init
-fn a_run_of_a_script_that_is_pending_keeps_the_whole_group_undecided() {
+fn pending_track_script_keeps_the_whole_group_in_init() {
     let (mut host, trace) = Host::started_with(with_script(grouped(members(&[150, 150]))), &[]);
     assert_eq!(trace, ["V1 removes", "V2 removes"]);
     assert_eq!(host.states(), [State::Init, State::Init]);

@@ -27,13 +27,13 @@ mod tracking;
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
 pub use commands::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, OperatorAction, OperatorCommand, OperatorReply,
-    ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, Unmanaged, WayBack,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, Failback, OperatorAction, OperatorCommand,
+    OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub use engine::Engine;
-pub use event::{Event, IpvsStatus, Unserved};
+pub use event::{Event, FailedVirtualServers, IpvsStatus};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;
 
-pub use crate::takeover::coordinator::{EtcdQuery, FailedService, GaveUp, SavedLease, SavedTakeover};
+pub use crate::takeover::coordinator::{EtcdQuery, FailedService, FailurePenalty, SavedLease, SavedTakeover};
 pub use crate::vrrp::InstanceId;

@@ -32,8 +32,7 @@ pub struct Snapshot {
     /// The state of each `vrrp_track_process`, in the order of [`Model::track_processes`].
     pub quorums: Vec<Quorum>,
     /// The value of each tracked file that has been read, by path.
-    //=> file_values
-    pub numbers: FxHashMap<Box<str>, i32>,
+    pub file_values: FxHashMap<Box<str>, i32>,
     /// Whether each `bfd_instance` that has reported is up, by name.
     pub sessions: FxHashMap<String, bool>,
     pub interfaces: Interfaces,
@@ -72,8 +71,7 @@ pub struct InstanceStatus {
     pub last_advert: Option<Instant>,
     pub counters: Counters,
     /// The maintenance or switchover command in effect for the instance, if any.
-    //=> admin_override
-    pub ordered: Option<AdminOverride>,
+    pub admin_override: Option<AdminOverride>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
     /// The service whose start or stop the instance's `vrrp_takeover` block is waiting for.
@@ -83,23 +81,19 @@ pub struct InstanceStatus {
     /// Whether the instance may be MASTER only while it holds an etcd lease.
     pub needs_lease: bool,
     /// Since when and why the instance cannot acquire its etcd lease although it won the election.
-    //=> lease_blocker
-    pub lacks: Option<(Instant, BlockedBy)>,
+    pub lease_blocker: Option<(Instant, BlockedBy)>,
     /// Whether the instance is waiting for a lower-priority master to give up the etcd lease.
     pub is_preempting: bool,
     /// The etcd error that prevents this node from acquiring the lease, and since when. Also reported on a
     /// backup, which does not need the lease yet.
-    //=> etcd_error
-    pub store_fault: Option<(Instant, String)>,
+    pub etcd_error: Option<(Instant, String)>,
     /// The node that must be fenced before the services may start on this node.
     pub waits_for_fence: Option<FenceProblem>,
     /// Why peers may be unable to fence this node.
-    //=> fence_error
-    pub fence_fault: Option<FenceProblem>,
+    pub fence_error: Option<FenceProblem>,
     /// Whether notify scripts of the instance are queued or running. Set by the engine's caller, which runs
     /// the scripts.
-    //=> is_notifying
-    pub has_hooks: bool,
+    pub is_notifying: bool,
 }
 
 impl Deref for InstanceSnapshot {
@@ -126,17 +120,17 @@ impl InstanceStatus {
             master_interval: instance.master_interval(),
             last_advert: instance.last_advert(),
             counters: instance.counters(),
-            ordered: admin.filter(|admin| admin.duty != AdminState::Ordinary).cloned(),
+            admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),
             conflicts: instance.conflicts().collect(),
             pending: None,
             takeover: None,
             needs_lease: false,
-            lacks: None,
+            lease_blocker: None,
             is_preempting: false,
-            store_fault: None,
+            etcd_error: None,
             waits_for_fence: None,
-            fence_fault: None,
-            has_hooks: false,
+            fence_error: None,
+            is_notifying: false,
         }
     }
 
@@ -144,10 +138,10 @@ impl InstanceStatus {
         self.pending = entry.services().pending();
         self.takeover = services;
         self.needs_lease = entry.needs_lease();
-        self.lacks = entry.lease_blocker().map(|(since, blocker)| (since, blocker.clone()));
-        self.store_fault = entry.store_error().cloned();
+        self.lease_blocker = entry.lease_blocker().map(|(since, blocker)| (since, blocker.clone()));
+        self.etcd_error = entry.etcd_error().cloned();
         self.waits_for_fence = entry.fencing().and_then(Fencing::blocker).cloned();
-        self.fence_fault = entry.fencing().and_then(Fencing::self_check_problem).cloned();
+        self.fence_error = entry.fencing().and_then(Fencing::self_check_problem).cloned();
     }
 }
 

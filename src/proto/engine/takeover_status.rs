@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::commands::{CommandInfo, ServiceCommands};
-use crate::takeover::coordinator::GaveUp;
+use crate::takeover::coordinator::FailurePenalty;
 use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
 /// The status of a `vrrp_takeover` block that has services.
@@ -17,8 +17,7 @@ pub struct TakeoverStatus {
     /// `vrrpd service unmanage` command.
     pub services: Vec<(ServiceStatus, Option<Arc<CommandInfo>>)>,
     /// The service failure for which this node currently has a lowered priority, if any.
-    //=> demoted_by
-    pub gave_up: Option<GaveUp>,
+    pub demoted_by: Option<FailurePenalty>,
     /// Whether the node stays out of the election, because it is backing off after a service failure or has
     /// an unmanaged service.
     pub abstains: bool,
@@ -53,7 +52,7 @@ impl TakeoverStatus {
         Some(Box::new(Self {
             name: takeover.settings().name.clone(),
             services: services.into_iter().map(with_command).collect(),
-            gave_up: GaveUp::of(takeover),
+            demoted_by: FailurePenalty::of(takeover),
             abstains: !is_elected && takeover.abstains(),
             vip_blocked_by,
             removed_service_may_run: takeover.has_failed_stop() && !has_failed_stop,

@@ -7,7 +7,7 @@ use vrrpd_model::config::virtual_server::Service;
 
 use super::*;
 use crate::bfd::SessionUpdate;
-use crate::engine::{IpvsStatus, Unserved};
+use crate::engine::{FailedVirtualServers, IpvsStatus};
 
 fn tracked(name: &str, weight: i16, reverse: bool) -> Tracked {
     Tracked { name: name.into(), weight: Weight::new(weight).unwrap(), reverse }
@@ -18,8 +18,7 @@ fn priorities(host: &Host) -> Vec<u8> {
 }
 
 #[test]
-//=> tracked_file_changes_the_priority_or_causes_a_fault
-fn a_number_in_a_file_moves_a_priority_and_may_be_a_fault() {
+fn tracked_file_changes_the_priority_or_causes_a_fault() {
     let mut model = Model { instances: members(&[100, 100]), ..Model::default() };
     let (name, path) = ("f".to_owned(), "/run/number".to_owned());
     model.track_files.push(TrackFile { name, weight: Weight::FAULT, reverse: false, path, initial: None });
@@ -42,11 +41,12 @@ fn rejected_virtual_server_puts_the_instance_with_its_vip_into_fault() {
     let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
     let mut host =
         Host::started(Model { virtual_servers: vec![VirtualServer::of(service)], ..without.clone() });
-    let unserved = Unserved { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
-    assert_eq!(host.handle(1, Event::Balanced(IpvsStatus::Except(unserved.clone()))), ["V2 FAULT"]);
-    assert_eq!(host.handle(2, Event::Balanced(IpvsStatus::All)), ["V2 BACKUP"]);
+    let unserved =
+        FailedVirtualServers { reason: "no scheduler".into(), addresses: Some(vec![ip("10.0.2.100")]) };
+    assert_eq!(host.handle(1, Event::Ipvs(IpvsStatus::Except(unserved.clone()))), ["V2 FAULT"]);
+    assert_eq!(host.handle(2, Event::Ipvs(IpvsStatus::All)), ["V2 BACKUP"]);
     // Removing the last virtual server also ends the checker process, which would have reported the recovery.
-    assert_eq!(host.handle(3, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(host.handle(3, Event::Ipvs(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
     assert_eq!(host.handle(4, Event::Reload(Box::new(without))), ["V2 BACKUP"]);
 }
 
@@ -56,7 +56,7 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
     let virtual_servers =
         Vec::from(addresses.map(|address| VirtualServer::of(Service::Address { address, port: 80 })));
     let losing = |lost: &[IpAddr]| {
-        Event::Balanced(IpvsStatus::Except(Unserved {
+        Event::Ipvs(IpvsStatus::Except(FailedVirtualServers {
             reason: "no scheduler".into(),
             addresses: Some(lost.to_vec()),
         }))
@@ -79,24 +79,29 @@ fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
         let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
         let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
         let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
-        host.handle(0, Event::Balanced(IpvsStatus::NotYet));
+        host.handle(0, Event::Ipvs(IpvsStatus::NotYet));
         let trace = host.handle(0, Event::Start(saved));
         (host, trace.into_iter().filter(|line| line.contains("sends")).collect::<Vec<_>>())
     };
     let (mut host, trace) = started(&[]);
     assert_eq!(trace, ["V1 sends 255"]);
-    assert_eq!(host.handle(1, Event::Balanced(IpvsStatus::All))[0], "V2 sends 255");
-    let unserved = Unserved { reason: "no IPVS".into(), addresses: None };
-    assert_eq!(started(&[]).0.handle(1, Event::Balanced(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
+    assert_eq!(host.handle(1, Event::Ipvs(IpvsStatus::All))[0], "V2 sends 255");
+    let unserved = FailedVirtualServers { reason: "no IPVS".into(), addresses: None };
+    assert_eq!(started(&[]).0.handle(1, Event::Ipvs(IpvsStatus::Except(unserved))), ["V2 FAULT"]);
     // The IPVS table of a killed daemon is still in the kernel, so its master resumes.
     let (key, memory) = (member(2, 255).key(), Default::default());
-    let saved = ResumeState { key, state: State::Master, last_advert: at(0), hooks_wait: false, memory };
+    let saved = ResumeState {
+        key,
+        state: State::Master,
+        last_advert: at(0),
+        is_notify_pending: false,
+        replay: memory,
+    };
     assert_eq!(started(&[saved]).1, ["V2 sends 255", "V1 sends 255"]);
 }
 
 #[test]
-//=> process_quorum_applies_at_once_and_later_changes_after_their_delays
-fn a_quorum_of_processes_counts_at_once_and_then_after_its_delays() {
+fn process_quorum_applies_at_once_and_later_changes_after_their_delays() {
     let block = TrackProcess {
         name: "p".into(),
         weight: Weight::FAULT,

@@ -111,8 +111,7 @@ mod tests {
     const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
     #[test]
-    //=> our_own_announcements_are_parsed
-    fn what_is_announced_is_understood() {
+    fn our_own_announcements_are_parsed() {
         let address = Ipv4Addr::new(10, 0, 0, 100);
         let claim = Claim { address: address.into(), mac: MAC };
         assert_eq!(claim_by_arp(&gratuitous_arp(MAC, address)[14..]), Some(claim));

@@ -87,8 +87,7 @@ mod tests {
     ];
 
     #[test]
-    //=> a_captured_ip_header_is_parsed
-    fn a_captured_header_is_taken_off() {
+    fn a_captured_ip_header_is_parsed() {
         let datagram = ipv4_datagram(&CAPTURED).unwrap();
         assert_eq!(datagram.source, IpAddr::from([10, 0, 0, 1]));
         assert_eq!(datagram.destination, IpAddr::from([224, 0, 0, 18]));
@@ -106,8 +105,7 @@ mod tests {
     }
 
     #[test]
-    //=> a_truncated_or_malformed_ip_header_is_rejected
-    fn what_is_no_whole_header_is_refused() {
+    fn a_truncated_or_malformed_ip_header_is_rejected() {
         for len in 0..20 {
             assert_eq!(ipv4_datagram(&CAPTURED[..len]), Err(DecodeError::Truncated { got: len, need: 20 }));
         }

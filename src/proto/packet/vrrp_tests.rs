@@ -196,8 +196,7 @@ fn golden_demands(golden: &Golden) -> Demands<'static> {
 }
 
 #[test]
-//=> encoded_adverts_match_those_of_keepalived_and_frr
-fn we_send_what_keepalived_and_frr_send() {
+fn encoded_adverts_match_those_of_keepalived_and_frr() {
     for golden in golden() {
         let mut sent = Vec::new();
         let (source, destination) = (ip(golden.source), ip(golden.destination));
@@ -207,8 +206,7 @@ fn we_send_what_keepalived_and_frr_send() {
 }
 
 #[test]
-//=> adverts_of_keepalived_and_frr_are_decoded
-fn we_understand_what_keepalived_and_frr_send() {
+fn adverts_of_keepalived_and_frr_are_decoded() {
     for golden in golden() {
         let payload = bytes(golden.hex);
         let received =
@@ -376,8 +374,7 @@ fn a_list_is_of_one_family_and_at_most_255() {
 }
 
 #[test]
-//=> a_captured_ipv4_packet_is_decoded
-fn a_captured_ipv4_packet_is_understood_whole() {
+fn a_captured_ipv4_packet_is_decoded() {
     let packet = bytes("45c0002000010000ff70a6aa0a0000010a0000023133c8010064e7830a000064");
     let unicast = Demands { multicast: false, ..demands(v3(100)) };
     let received = decode(&ipv4_datagram(&packet).unwrap(), &unicast).unwrap();

@@ -121,8 +121,7 @@ pub enum NoticeKind {
     },
     /// A lasting lease, fencing or service failure in the instance's `vrrp_takeover` block has begun or ended
     /// (`notify_alert`).
-    //=> Alert
-    Trouble {
+    Alert {
         what: TakeoverAlert,
         state: State,
         /// True when the failure ends, false when it begins.

@@ -9,8 +9,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TakeoverAlert {
     /// etcd does not respond, or rejects requests for the lease.
-    //=> Etcd
-    Store,
+    Etcd,
     /// Another node holds the etcd lease, but its adverts do not reach this node.
     Path,
     /// Another node is MASTER although no node holds the lease.
@@ -23,12 +22,12 @@ pub enum TakeoverAlert {
 }
 
 impl TakeoverAlert {
-    pub const ALL: [Self; 5] = [Self::Store, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
+    pub const ALL: [Self; 5] = [Self::Etcd, Self::Path, Self::Unguarded, Self::Fence, Self::Unclean];
 
     /// Returns the code used in JSON output and notify scripts.
     pub fn code(self) -> &'static str {
         match self {
-            Self::Store => "store",
+            Self::Etcd => "store",
             Self::Path => "path",
             Self::Unguarded => "unguarded",
             Self::Fence => "fence",
@@ -40,7 +39,7 @@ impl TakeoverAlert {
 impl fmt::Display for TakeoverAlert {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Store => "the store of its lease does not answer",
+            Self::Etcd => "the store of its lease does not answer",
             Self::Path => "another node has the lease, and its adverts are not heard here",
             Self::Unguarded => "another node serves without the lease",
             Self::Fence => "a node cannot be fenced",

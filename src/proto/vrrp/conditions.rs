@@ -44,7 +44,7 @@ impl InstanceConditions {
         let prevents_adverts = |fault: &Fault| {
             matches!(
                 fault,
-                Fault::NoMulticast(_) | Fault::NoPeers | Fault::Deaf | Fault::AuthenticationUnusable
+                Fault::NoMulticast(_) | Fault::NoPeers | Fault::SocketFailed | Fault::AuthenticationUnusable
             )
         };
         self.path.as_ref().zip(self.release_path).is_some_and(is_link_up)
@@ -95,8 +95,7 @@ pub enum Fault {
     NoPeers,
     /// The receive socket could not be opened. An instance that cannot receive adverts must not become
     /// MASTER.
-    //=> SocketFailed
-    Deaf,
+    SocketFailed,
     /// A tracked script with weight 0 failed.
     Script(String),
     /// The value of this tracked file indicates a fault.
@@ -125,7 +124,7 @@ impl fmt::Display for Fault {
             Self::NoSource => f.write_str("no source address"),
             Self::NoPeers => f.write_str("no unicast peer"),
             Self::AuthenticationUnusable => f.write_str("the configured authentication is unusable"),
-            Self::Deaf => f.write_str("cannot receive"),
+            Self::SocketFailed => f.write_str("cannot receive"),
             Self::Script(name) => write!(f, "script {name} failed"),
             Self::File(name) => write!(f, "tracked file {name}"),
             Self::Process(name) => write!(f, "process {name} has no quorum"),

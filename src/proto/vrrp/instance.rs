@@ -458,7 +458,7 @@ impl Instance {
             (Wait::Skew, Some(from), _) => Reason::Release(from),
             (Wait::OwnInterval, ..) => Reason::Start,
             (.., Some((from, priority))) => Reason::Preempted(from, priority),
-            (.., None) => Reason::Silence(now.since(backup.since), last),
+            (.., None) => Reason::MasterDown(now.since(backup.since), last),
         }
     }
 
@@ -536,10 +536,10 @@ impl Instance {
             // `vrrp_startup_delay` applies to the start of the daemon, not to the restart of the VRRP
             // process.
             self.quiet_until = now;
-            self.authenticator.restore(&saved.memory);
+            self.authenticator.restore(&saved.replay);
         }
         self.notified = saved.map(|saved| saved.state);
-        self.must_renotify = saved.is_some_and(|saved| saved.hooks_wait);
+        self.must_renotify = saved.is_some_and(|saved| saved.is_notify_pending);
         let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
         if let Some(saved) = saved.filter(|_| was_master && is_eligible && !self.lacks_lease()) {
             self.conditions = conditions;
@@ -594,10 +594,14 @@ impl Instance {
             Err(error) => {
                 self.counters.rare().count(error);
                 if self.log_limiter.admit(now, PacketMessage::Dropped(error)) {
-                    let rejected = Rejected { from, why: error, ours: self.settings.version() };
+                    let rejected = Rejected { from, error, ours: self.settings.version() };
                     warn!(instance = %self.name, "{rejected}");
                     if let Some(mistake) = RejectReason::of(error) {
-                        out.push(Action::Reject(Rejection { name: self.name.clone(), from, mistake }));
+                        out.push(Action::Reject(Rejection {
+                            name: self.name.clone(),
+                            from,
+                            reason: mistake,
+                        }));
                     }
                 }
                 if let Some(difference) = Difference::of(error) {
@@ -884,7 +888,7 @@ impl Instance {
         let why = if self.conditions.admin_state == AdminState::Yielding {
             Reason::Switchover(Some(peer))
         } else {
-            Reason::BetterMaster(peer.0, peer.1)
+            Reason::HigherPriority(peer.0, peer.1)
         };
         self.enter_backup(now, Wait::MasterDown, why, out);
     }
@@ -1129,7 +1133,7 @@ impl Instance {
     pub fn notify_alert(&mut self, what: TakeoverAlert, is_over: bool, out: &mut Vec<Action>) {
         self.alerts.retain(|alert| *alert != what);
         self.alerts.extend((!is_over).then_some(what));
-        self.notify(NoticeKind::Trouble { what, state: self.reported_state(), is_over }, out);
+        self.notify(NoticeKind::Alert { what, state: self.reported_state(), is_over }, out);
     }
 }
 
@@ -1795,7 +1799,7 @@ impl Instance {
     /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
     /// does not take over.
     pub fn yield_lease_to(&mut self, now: Instant, (address, priority): Peer, out: &mut Vec<Action>) {
-        self.resign(now, Wait::Challenger, Reason::BetterMaster(address, priority), out);
+        self.resign(now, Wait::Challenger, Reason::HigherPriority(address, priority), out);
     }
 
     /// Whether another master has advertised since the lease was last verified in etcd.

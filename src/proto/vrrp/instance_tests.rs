@@ -161,7 +161,7 @@ fn describe(action: &Action) -> String {
         Action::Notify(Notice { kind: NoticeKind::Entered(state), .. }) => state.to_string(),
         Action::Notify(Notice { kind, .. }) => format!("{kind:?}"),
         Action::SaveReplayState(..) => "Remember".to_owned(),
-        Action::Reject(rejection) => format!("{:?}", rejection.mistake),
+        Action::Reject(rejection) => format!("{:?}", rejection.reason),
     }
 }
 
@@ -345,8 +345,7 @@ fn packets_are_blocked_before_the_addresses_come_and_until_they_are_gone() {
 }
 
 #[test]
-//=> reload_that_changes_accept_mode_blocks_or_unblocks_the_vips
-fn a_master_blocks_what_it_holds_when_a_reload_asks_for_it_and_unblocks_it_again() {
+fn reload_that_changes_accept_mode_blocks_or_unblocks_the_vips() {
     let closed = || VrrpInstance { accept: false, ..settings() };
     for (before, after, expected) in [
         (settings(), closed(), "block"),
@@ -370,8 +369,8 @@ fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
         key: closed.key(),
         state: State::Master,
         last_advert,
-        hooks_wait: false,
-        memory: ReplayState::default(),
+        is_notify_pending: false,
+        replay: ReplayState::default(),
     };
     let mut instance = Instance::new(Arc::new(closed.clone()), at(0));
     let mut out = Vec::new();
@@ -435,8 +434,7 @@ fn refreshes_of_an_earlier_mastership_are_gone() {
 }
 
 #[test]
-//=> routes_and_rules_are_added_after_the_vips_and_removed_before_them
-fn routes_and_rules_are_taken_after_the_addresses_and_given_up_before_them() {
+fn routes_and_rules_are_added_after_the_vips_and_removed_before_them() {
     let owner = Arc::new(VrrpInstance { priority: Priority::OWNER, ..settings() });
     let mut conditions = healthy(&owner);
     let rule = Routing::Rule(Box::new(Rule::plain(Family::V4, 5, RuleAction::Nop)));
@@ -464,7 +462,7 @@ fn reason_distinguishes_preemption_from_a_silent_master() {
         instance.due(at(5_000), &mut Vec::new());
     }
     assert_eq!(preempts.reason(), Reason::Preempted(BELOW.into(), Priority::new(90).unwrap()));
-    assert_eq!(alone.reason(), Reason::Silence(Duration::from_secs(5), None));
+    assert_eq!(alone.reason(), Reason::MasterDown(Duration::from_secs(5), None));
 }
 
 #[test]

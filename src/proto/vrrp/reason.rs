@@ -15,15 +15,13 @@ pub enum Reason {
     Start,
     Stop,
     /// No advert was accepted for the given time. The address is that of the last master, if there was one.
-    //=> MasterDown
-    Silence(Duration, Option<IpAddr>),
+    MasterDown(Duration, Option<IpAddr>),
     /// The instance preempted a lower-priority master. The fields are that master's address and priority.
     Preempted(IpAddr, Priority),
     /// The master with the given address sent a priority 0 advert.
     Release(IpAddr),
     /// Another router won the election. The fields are its address and priority.
-    //=> HigherPriority
-    BetterMaster(IpAddr, Priority),
+    HigherPriority(IpAddr, Priority),
     /// An interface or a tracked object failed.
     Fault,
     /// The last fault has cleared.
@@ -51,10 +49,10 @@ impl Reason {
         match self {
             Self::Start => "start",
             Self::Stop => "stop",
-            Self::Silence(..) => "silence",
+            Self::MasterDown(..) => "silence",
             Self::Preempted(..) => "preempted",
             Self::Release(_) => "release",
-            Self::BetterMaster(..) => "better_master",
+            Self::HigherPriority(..) => "better_master",
             Self::Fault => "fault",
             Self::Recovered => "recovered",
             Self::Group => "group",
@@ -72,13 +70,15 @@ impl Reason {
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Silence(silent, Some(from)) => {
+            Self::MasterDown(silent, Some(from)) => {
                 write!(f, "no advert of {from} for {:.3} s", silent.as_secs_f64())
             }
-            Self::Silence(silent, None) => write!(f, "no master was heard for {:.3} s", silent.as_secs_f64()),
+            Self::MasterDown(silent, None) => {
+                write!(f, "no master was heard for {:.3} s", silent.as_secs_f64())
+            }
             Self::Preempted(from, priority) => write!(f, "{from} has the lower priority, {priority}"),
             Self::Release(from) => write!(f, "{from} gave the address up"),
-            Self::BetterMaster(from, priority) | Self::Switchover(Some((from, priority))) => {
+            Self::HigherPriority(from, priority) | Self::Switchover(Some((from, priority))) => {
                 write!(f, "{from}, priority {priority}")
             }
             Self::Start

@@ -15,8 +15,7 @@ use crate::packet::{DecodeError, HeaderError};
 pub struct Rejection {
     pub name: Arc<str>,
     pub from: IpAddr,
-    //=> reason
-    pub mistake: RejectReason,
+    pub reason: RejectReason,
 }
 
 /// The packet errors that the VRRP MIBs distinguish.
@@ -63,14 +62,13 @@ impl RejectReason {
 pub(super) struct Rejected {
     pub(super) from: IpAddr,
     /// The first error that was found.
-    //=> error
-    pub(super) why: DecodeError,
+    pub(super) error: DecodeError,
     pub(super) ours: Version,
 }
 
 impl fmt::Display for Rejected {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { from, why, ours } = self;
+        let Self { from, error: why, ours } = self;
         match why {
             DecodeError::Password => write!(f, "received an invalid passwd from {from}!"),
             DecodeError::AuthenticationMismatch { got, want } => {
@@ -134,7 +132,7 @@ mod tests {
             ),
         ];
         for (why, message) in cases {
-            let rejected = Rejected { from: IpAddr::from([192, 0, 2, 65]), why, ours: Version::V2 };
+            let rejected = Rejected { from: IpAddr::from([192, 0, 2, 65]), error: why, ours: Version::V2 };
             assert_eq!(rejected.to_string(), message);
         }
     }

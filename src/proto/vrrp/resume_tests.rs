@@ -8,8 +8,8 @@ fn saved_state_decides_how_an_instance_starts() {
         key: settings().key(),
         state,
         last_advert,
-        hooks_wait: false,
-        memory: ReplayState::default(),
+        is_notify_pending: false,
+        replay: ReplayState::default(),
     };
     let resumed: &[&str] = &["advert 100", "add", "announce 5"];
     let cases = [
@@ -39,8 +39,8 @@ fn pending_notify_scripts_run_once_after_a_restart() {
             key: settings().key(),
             state,
             last_advert: at(0),
-            hooks_wait: true,
-            memory: ReplayState::default(),
+            is_notify_pending: true,
+            replay: ReplayState::default(),
         };
         let mut instance = Instance::new(Arc::new(settings()), at(0));
         let mut out = Vec::new();
@@ -56,8 +56,8 @@ fn leftover_vips_are_removed_even_without_a_source_address() {
         key: settings().key(),
         state: State::Master,
         last_advert: at(0),
-        hooks_wait: false,
-        memory: ReplayState::default(),
+        is_notify_pending: false,
+        replay: ReplayState::default(),
     };
     for saved in [None, Some(&saved)] {
         let mut instance = Instance::new(Arc::new(settings()), at(0));
@@ -74,8 +74,8 @@ fn resumed_master_with_a_fault_sends_priority_0() {
         key: settings().key(),
         state: State::Master,
         last_advert: at(0),
-        hooks_wait: false,
-        memory: ReplayState::default(),
+        is_notify_pending: false,
+        replay: ReplayState::default(),
     };
     let fault = Fault::Script("check".to_owned());
     let open = healthy(&settings()).release_path;

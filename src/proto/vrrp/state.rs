@@ -76,8 +76,6 @@ pub struct ResumeState {
     /// A lower bound for the time of the last advert.
     pub last_advert: Instant,
     /// Whether the notify scripts for `state` had not been started yet.
-    //=> is_notify_pending
-    pub hooks_wait: bool,
-    //=> replay
-    pub memory: ReplayState,
+    pub is_notify_pending: bool,
+    pub replay: ReplayState,
 }

@@ -178,15 +178,13 @@ impl Host {
 
     /// Returns the administrative states that `vrrpd switchover` and `vrrpd maintenance` have set on the
     /// host.
-    //=> admin_states
-    pub fn duties(&self) -> &[(InstanceKey, AdminOverride)] {
+    pub fn admin_states(&self) -> &[(InstanceKey, AdminOverride)] {
         &self.admin_states
     }
 
     /// Returns the replies to operator commands that [`Lan::take_replies`](super::Lan::take_replies) has not removed
     /// yet, each with the ID of its command.
-    //=> replies
-    pub fn answers(&self) -> &[(u32, OperatorReply)] {
+    pub fn replies(&self) -> &[(u32, OperatorReply)] {
         &self.replies
     }
 

@@ -49,6 +49,6 @@ pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;
 pub use random::Random;
 pub use services::AgentBehavior;
-pub use simulator::{Holder, Lan};
-pub use store::Store;
+pub use simulator::{AddressHolder, Lan};
+pub use store::Etcd;
 pub use wiring::wire;

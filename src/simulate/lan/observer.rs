@@ -60,8 +60,7 @@ pub enum Cause<'a> {
     /// Another program removed a route or a rule.
     RoutingGone,
     /// The machine woke from suspend.
-    //=> Suspend
-    Slept,
+    Suspend,
     /// A run of a track script ended.
     Check {
         name: &'a str,
@@ -78,8 +77,7 @@ pub enum Cause<'a> {
     /// A peer announced a VIP that a switchover is moving.
     Announcement,
     /// A response from etcd arrived.
-    //=> Etcd
-    Store,
+    Etcd,
     Command,
     Reload,
     /// The daemon received a stop request.

@@ -19,8 +19,8 @@ use super::host::{Input, MAX_HOSTS};
 use super::queue::{Queue, Scheduled};
 use super::settle_time::longest_wait;
 use super::{
-    AgentBehavior, Cause, Error, History, Host, HostState, Machine, Network, Observer, Packet, Random, Step,
-    Store,
+    AgentBehavior, Cause, Error, Etcd, History, Host, HostState, Machine, Network, Observer, Packet, Random,
+    Step,
 };
 
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
@@ -40,8 +40,7 @@ pub struct Lan<W = History> {
     pub lateness: Duration,
     /// The observer, which is called after every event of every host.
     pub observer: W,
-    //=> etcd
-    pub store: Store,
+    pub etcd: Etcd,
     /// How all fence agents behave.
     pub fence_agents: AgentBehavior,
     /// How many times a fence agent has powered a host off.
@@ -63,8 +62,7 @@ pub struct Lan<W = History> {
 
 /// A simulated host that holds a given IP address.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-//=> AddressHolder
-pub struct Holder {
+pub struct AddressHolder {
     pub host: usize,
     /// When the host added the address.
     pub since: Instant,
@@ -96,7 +94,7 @@ impl<W: Observer> Lan<W> {
             bfd_peers: pair_sessions(&hosts.iter().map(Host::model).collect::<Vec<_>>(), &[]),
             lateness: Duration::ZERO,
             observer,
-            store: Store::default(),
+            etcd: Etcd::default(),
             fence_agents: AgentBehavior::default(),
             fence_count: 0,
             hosts,
@@ -119,8 +117,9 @@ impl<W: Observer> Lan<W> {
     }
 
     /// Returns the hosts that have `address`. There are several during a split brain.
-    pub fn holders(&self, address: IpAddr) -> Vec<Holder> {
-        let holder = |(host, of): (usize, &Host)| Some(Holder { host, since: of.holds_since(address)? });
+    pub fn holders(&self, address: IpAddr) -> Vec<AddressHolder> {
+        let holder =
+            |(host, of): (usize, &Host)| Some(AddressHolder { host, since: of.holds_since(address)? });
         self.hosts.iter().enumerate().filter_map(holder).collect()
     }
 
@@ -270,7 +269,7 @@ impl<W: Observer> Lan<W> {
             Input::AgentEnded(_, id, result) => {
                 self.dispatch(host, Cause::Service, Event::AgentFinished(id, result))
             }
-            Input::EtcdResponse(_, reply) => self.dispatch(host, Cause::Store, Event::EtcdResponse(reply)),
+            Input::EtcdResponse(_, reply) => self.dispatch(host, Cause::Etcd, Event::EtcdResponse(reply)),
         }
     }
 

@@ -12,8 +12,7 @@ const CHALLENGE_TTL: Duration = Duration::from_secs(4);
 
 /// The simulated etcd cluster that all hosts share.
 #[derive(Debug, Default)]
-//=> Etcd
-pub struct Store {
+pub struct Etcd {
     /// Probability, per thousand, of each of these faults: a delayed request, a lost request and a lost
     /// response.
     pub loss: u64,
@@ -39,7 +38,7 @@ pub struct Store {
     pub ignores_requests: bool,
 }
 
-impl Store {
+impl Etcd {
     /// Whether etcd currently responds to every host without loss or delay.
     pub fn is_healthy(&self, now: Instant) -> bool {
         let elects = self.election_end(now).is_some();
@@ -67,14 +66,14 @@ impl Store {
         self.challenges.retain(|(.., ends)| *ends > now);
         let holder = self.holders.iter().find(|(takeover, ..)| *takeover == query.takeover);
         let held_by = holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone()));
-        match query.question {
+        match query.query {
             Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::Probe(_)
                 if self.is_full =>
             {
                 Response::Failed("etcd is full".to_owned())
             }
             Query::Release(id) => {
-                self.records.retain(|(_, record)| record.lease != id || query.mark.is_none());
+                self.records.retain(|(_, record)| record.lease != id || query.fencing_name.is_none());
                 self.leases.retain(|(other, ..)| *other != id);
                 Response::Free
             }
@@ -89,18 +88,19 @@ impl Store {
             }
             Query::Acquire(id) if holder.is_none() => {
                 debug_assert!(self.leases.iter().all(|(other, ..)| *other != id), "a number is used again");
-                self.leases.push((id, now + query.store.ttl, query.store.ttl));
+                self.leases.push((id, now + query.etcd.ttl, query.etcd.ttl));
                 self.holders.push((query.takeover.clone(), id, query.node.clone()));
                 self.write_record(id, query);
                 self.challenges.retain(|(takeover, ..)| *takeover != query.takeover);
-                Response::Granted(query.store.ttl)
+                Response::Granted(query.etcd.ttl)
             }
             Query::ListRecords | Query::WriteRecord(_) | Query::DeleteRecord(_) => {
                 let held = holder.map(|(_, lease, _)| *lease);
-                match query.question {
+                match query.query {
                     Query::WriteRecord(id) if held == Some(id) => self.write_record(id, query),
                     Query::DeleteRecord(id) => self.records.retain(|(_, record)| {
-                        record.lease != id || (held == Some(id) && query.mark.as_ref() != Some(&record.node))
+                        record.lease != id
+                            || (held == Some(id) && query.fencing_name.as_ref() != Some(&record.node))
                     }),
                     _ => {}
                 }
@@ -136,7 +136,7 @@ impl Store {
     }
 
     fn write_record(&mut self, lease: LeaseId, query: &EtcdQuery) {
-        let Some(node) = &query.mark else { return };
+        let Some(node) = &query.fencing_name else { return };
         self.records.retain(|(takeover, record)| (takeover, &record.node) != (&query.takeover, node));
         self.records.push((query.takeover.clone(), FencingRecord { node: node.clone(), lease }));
     }

@@ -187,7 +187,7 @@ impl TlsContext {
     /// A context that accepts any server certificate, as keepalived does. Reads the configured files, which
     /// may block.
     pub(super) fn new(client: &TlsClient) -> Result<Self, TlsError> {
-        let this = Self::begin()?;
+        let this = Self::allocate()?;
         let Self { library, context } = this;
         // SAFETY: the context is valid.
         unsafe {
@@ -203,7 +203,7 @@ impl TlsContext {
     pub(super) fn verifying(client: &TlsClient) -> Result<Self, TlsError> {
         const TLS_1_2: c_long = 0x303;
         const VERIFY_PEER: c_int = 1;
-        let this = Self::begin()?;
+        let this = Self::allocate()?;
         let Self { library, context } = this;
         // SAFETY: the context is valid, and a null callback selects OpenSSL's own verification.
         unsafe {
@@ -217,8 +217,7 @@ impl TlsContext {
         Ok(this)
     }
 
-    //=> allocate
-    fn begin() -> Result<Self, TlsError> {
+    fn allocate() -> Result<Self, TlsError> {
         let library = OpenSsl::loaded()?;
         // SAFETY: the calls take no pointers of ours, and the result is checked for null before use.
         let context = unsafe { (library.SSL_CTX_new)((library.TLS_client_method)()) };

@@ -141,8 +141,7 @@ impl FileWatch {
     }
 
     /// Whether this file is being watched.
-    //=> is_watching
-    pub fn follows(&self, path: &str) -> bool {
+    pub fn is_watching(&self, path: &str) -> bool {
         self.files.iter().any(|tracked| tracked.path == path)
     }
 

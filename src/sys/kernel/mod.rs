@@ -49,7 +49,7 @@ pub use neighbour::{Announcer, Claims};
 pub use netlink::NetlinkError;
 pub use network_namespace::{enter_first_network_namespace, enter_network_namespace};
 pub use own_interface::{OwnInterfaces, Removal, choose_names};
-pub use owners::Holder;
+pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
 pub use routing::{AddressChange, RoutingError, RoutingTables};
 pub use sysctl::ChangedSetting;

@@ -4,25 +4,24 @@
 use vrrpd_proto::engine::InstanceId;
 
 /// The owner of an address, route or rule: an instance, or `None` for the `static_*` blocks.
-//=> OwnerId
-pub type Holder = Option<InstanceId>;
+pub type OwnerId = Option<InstanceId>;
 
 /// The owners (instances or `static_*` blocks) of one address, route or rule.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Owners(Vec<Holder>);
+pub(super) struct Owners(Vec<OwnerId>);
 
 impl Owners {
-    pub(super) fn insert(&mut self, owner: Holder) {
+    pub(super) fn insert(&mut self, owner: OwnerId) {
         if !self.0.contains(&owner) {
             self.0.push(owner);
         }
     }
 
-    pub(super) fn remove(&mut self, owner: Holder) {
+    pub(super) fn remove(&mut self, owner: OwnerId) {
         self.0.retain(|other| *other != owner);
     }
 
-    pub(super) fn iter(&self) -> impl Iterator<Item = Holder> {
+    pub(super) fn iter(&self) -> impl Iterator<Item = OwnerId> {
         self.0.iter().copied()
     }
 
@@ -30,7 +29,7 @@ impl Owners {
         self.0.is_empty()
     }
 
-    pub(super) fn is_only(&self, owner: Holder) -> bool {
+    pub(super) fn is_only(&self, owner: OwnerId) -> bool {
         self.0 == [owner]
     }
 }

@@ -9,4 +9,4 @@ mod runner;
 
 pub use fifo::{FifoFiles, FifoWriters};
 pub use mail::{Alert, Alerts, Envelope, Mailer};
-pub use runner::{HookEvent, Hooks};
+pub use runner::{NotifyRunEvent, NotifyRunner};

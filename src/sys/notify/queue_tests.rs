@@ -56,8 +56,7 @@ fn at(milliseconds: u64) -> Instant {
 }
 
 #[test]
-//=> scripts_of_one_state_start_together_and_those_of_the_next_after_all_of_them
-fn hooks_of_one_state_start_together_and_those_of_the_next_after_all_of_them() {
+fn scripts_of_one_state_start_together_and_those_of_the_next_after_all_of_them() {
     let mut lab = Fixture::default();
     assert_eq!(lab.state(0, A, &["backup", "every1"]), "backup every1");
     assert_eq!(lab.state(10, A, &["master", "every2"]), "");
@@ -78,8 +77,7 @@ fn instances_do_not_wait_for_each_other() {
 }
 
 #[test]
-//=> a_script_that_never_ends_delays_the_next_state_by_ten_seconds_only
-fn a_hook_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
+fn a_script_that_never_ends_delays_the_next_state_by_ten_seconds_only() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
     assert_eq!(lab.state(5_000, A, &["second"]), "");
@@ -109,8 +107,7 @@ fn stop_scripts_run_after_those_already_queued() {
 }
 
 #[test]
-//=> a_stop_waits_one_second_for_a_script_that_does_not_end
-fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
+fn a_stop_waits_one_second_for_a_script_that_does_not_end() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["endless"]);
     lab.state(1, A, &["waiting"]);
@@ -128,8 +125,7 @@ fn a_stop_waits_one_second_for_a_hook_that_does_not_end() {
 }
 
 #[test]
-//=> a_stop_without_scripts_leaves_nothing_behind
-fn a_stop_without_hooks_leaves_nothing_behind() {
+fn a_stop_without_scripts_leaves_nothing_behind() {
     let mut lab = Fixture::default();
     assert_eq!(lab.stop(0, A, &[]), "");
     assert!(lab.queue.is_empty() && !lab.queue.is_stopping());
@@ -148,8 +144,7 @@ fn oldest_states_are_dropped_when_the_queue_is_full() {
 }
 
 #[test]
-//=> endless_scripts_are_bounded_except_by_a_stop
-fn endless_hooks_are_bounded_except_by_a_stop() {
+fn endless_scripts_are_bounded_except_by_a_stop() {
     let mut lab = Fixture::default();
     let mut started = 0;
     for round in 0..100 {
@@ -164,8 +159,7 @@ fn endless_hooks_are_bounded_except_by_a_stop() {
 }
 
 #[test]
-//=> the_script_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time
-fn the_hook_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time() {
+fn the_script_of_a_losing_advert_belongs_to_the_state_and_runs_once_at_a_time() {
     let mut lab = Fixture::default();
     lab.state(0, A, &["master"]);
     assert_eq!(lab.lower_priority_advert(A, "lower1"), "lower1");
@@ -188,8 +182,7 @@ fn duplicate_exit_is_ignored() {
 }
 
 #[test]
-//=> a_shutdown_also_starts_scripts_of_queues_without_a_stop_notice
-fn a_shutdown_also_starts_scripts_of_lanes_without_a_stop_notice() {
+fn a_shutdown_also_starts_scripts_of_queues_without_a_stop_notice() {
     let mut lab = Fixture::default();
     lab.state(0, B, &["endless"]);
     lab.state(1, B, &["deleted"]);

@@ -21,8 +21,7 @@ use crate::script::{Group, ScriptPermissions, Starter, TaskEvent, Tasks};
 ///
 /// A script is never killed for running long; only [`Self::kill_all`] ends it.
 #[derive(Debug, Default)]
-//=> NotifyRunner
-pub struct Hooks {
+pub struct NotifyRunner {
     permissions: ScriptPermissions,
     queue: Queue<Call>,
     /// Notify scripts that are ready to start, each with the time at which it became ready.
@@ -40,10 +39,9 @@ pub struct Hooks {
 /// Reports that a notify script has exited, or has run long enough for another to start. Pass it to
 /// [`NotifyRunner::ended`].
 #[derive(Debug)]
-//=> NotifyRunEvent
-pub struct HookEvent(TaskEvent<RunId, RunId>);
+pub struct NotifyRunEvent(TaskEvent<RunId, RunId>);
 
-impl Hooks {
+impl NotifyRunner {
     /// Maximum number of notify scripts that are starting at once, so that adverts stay on time when a
     /// thousand instances become MASTER. It also limits how many scripts a worker crash can lose, since the
     /// next worker assumes that they ran.
@@ -91,7 +89,7 @@ impl Hooks {
                     self.queue.lower_priority_advert(instance, call);
                 }
             }
-            NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => {
+            NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => {
                 self.queue.state(now, alerts_of(instance), calls);
             }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
@@ -127,7 +125,7 @@ impl Hooks {
                 on_last(instance);
             }
             if !self.start(id, call) {
-                self.ended(now, HookEvent(TaskEvent::Finished(id)));
+                self.ended(now, NotifyRunEvent(TaskEvent::Finished(id)));
             }
         }
     }
@@ -138,12 +136,12 @@ impl Hooks {
 
     /// Waits until a notify script exits, or has run long enough for another to start; forever while none
     /// runs. Cancel-safe.
-    pub async fn next(&mut self) -> HookEvent {
-        HookEvent(self.tasks.next().await)
+    pub async fn next(&mut self) -> NotifyRunEvent {
+        NotifyRunEvent(self.tasks.next().await)
     }
 
     /// Handles an event from [`Self::next`], which may make queued scripts ready.
-    pub fn ended(&mut self, now: Instant, ended: HookEvent) {
+    pub fn ended(&mut self, now: Instant, ended: NotifyRunEvent) {
         let (TaskEvent::Progress(id) | TaskEvent::Finished(id)) = ended.0;
         self.starting.remove(&id);
         if let TaskEvent::Finished(_) = ended.0 {

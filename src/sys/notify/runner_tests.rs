@@ -22,13 +22,13 @@ const BACKUP: NoticeKind = NoticeKind::Entered(State::Backup);
 /// A temporary directory with scripts that write to `log`, and a virtual clock.
 struct Fixture {
     directory: TempDir,
-    runner: Hooks,
+    runner: NotifyRunner,
     now: Instant,
 }
 
 impl Fixture {
     fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), runner: Hooks::default(), now: Instant::ZERO }
+        Self { directory: tempfile::tempdir().unwrap(), runner: NotifyRunner::default(), now: Instant::ZERO }
     }
 
     /// A script that runs `text`, in which `$L` is the log file.
@@ -67,7 +67,7 @@ impl Fixture {
         let mut has_ended = false;
         while !has_ended {
             let event = timeout(LIMIT, self.runner.next()).await.expect("a script ends in time");
-            has_ended = matches!(event, HookEvent(TaskEvent::Finished(_)));
+            has_ended = matches!(event, NotifyRunEvent(TaskEvent::Finished(_)));
             self.runner.ended(self.now, event);
             self.drive();
         }
@@ -85,8 +85,7 @@ impl Fixture {
 }
 
 #[tokio::test]
-//=> scripts_of_successive_states_run_in_order_with_keepaliveds_arguments
-async fn hooks_of_successive_states_run_in_order_with_keepaliveds_arguments() {
+async fn scripts_of_successive_states_run_in_order_with_keepaliveds_arguments() {
     let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
         master: lab.script("master", "sleep 0.1; echo \"master $#:$*\" >>$L"),
@@ -105,8 +104,7 @@ async fn hooks_of_successive_states_run_in_order_with_keepaliveds_arguments() {
 }
 
 #[tokio::test]
-//=> a_script_that_never_ends_is_left_running_until_the_end_of_the_stop
-async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
+async fn a_script_that_never_ends_is_left_running_until_the_end_of_the_stop() {
     let mut lab = Fixture::new();
     let scripts = Arc::new(NotifyScripts {
         master: lab.script("master", "echo started >>$L; sleep 600 & wait"),
@@ -141,8 +139,7 @@ async fn a_hook_that_never_ends_is_left_running_until_the_end_of_the_stop() {
 }
 
 #[tokio::test]
-//=> a_script_that_cannot_be_started_holds_nothing_up
-async fn a_hook_that_cannot_be_started_holds_nothing_up() {
+async fn a_script_that_cannot_be_started_holds_nothing_up() {
     let mut lab = Fixture::new();
     let broken = lab.script("broken", "");
     write_executable(&lab.path("broken"), "#!/nonexistent/interpreter\n");
@@ -160,8 +157,7 @@ async fn a_hook_that_cannot_be_started_holds_nothing_up() {
 }
 
 #[tokio::test]
-//=> a_hundred_instances_start_a_few_scripts_at_a_time
-async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
+async fn a_hundred_instances_start_a_few_scripts_at_a_time() {
     let mut lab = Fixture::new();
     let scripts =
         Arc::new(NotifyScripts { master: lab.script("master", "exit 0"), ..NotifyScripts::default() });
@@ -177,12 +173,12 @@ async fn a_hundred_instances_start_a_few_hooks_at_a_time() {
     }
     let mut reported = Vec::new();
     lab.runner.due(lab.now, |instance| reported.push(instance));
-    assert_eq!(lab.runner.groups.len(), Hooks::BURST);
+    assert_eq!(lab.runner.groups.len(), NotifyRunner::BURST);
     assert_eq!(reported, [InstanceId(0), InstanceId(1)], "the next worker need not repeat these");
     assert_eq!(lab.runner.deadline(), Some(lab.now), "the others are ready");
     lab.drive();
     let started = (lab.runner.groups.len(), lab.runner.deadline());
-    assert_eq!(started, (Hooks::MAX_STARTING, None), "until one of these has ended or waits");
+    assert_eq!(started, (NotifyRunner::MAX_STARTING, None), "until one of these has ended or waits");
     lab.all_end().await;
 }
 

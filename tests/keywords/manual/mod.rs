@@ -10,8 +10,7 @@ use vrrpd::config::keywords;
 use crate::assert_up_to_date;
 
 #[test]
-//=> the_manual_pages_are_up_to_date
-fn the_manual_is_fresh() {
+fn the_manual_pages_are_up_to_date() {
     assert_up_to_date("docs/man/vrrpd.8", &daemon::page());
     assert_up_to_date("docs/man/vrrpd.conf.5", &file::page(&keywords()));
 }

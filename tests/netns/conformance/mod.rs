@@ -101,8 +101,7 @@ const HARMFUL_STALL: Duration = Duration::from_millis(80);
 type TestResult = Result<(), String>;
 
 #[test]
-//=> the_published_conformance_tests_pass
-fn the_published_list_is_kept() {
+fn the_published_conformance_tests_pass() {
     let cells = TESTS.iter().flat_map(|title| COLUMNS.iter().map(move |column| (title, column.1)));
     let is_applicable = |number, protocol| !NOT_APPLICABLE.contains(&(number, protocol));
     // `TITLE=2.7` runs one row.

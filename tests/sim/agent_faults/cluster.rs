@@ -227,8 +227,11 @@ impl<'a> Cluster<'a> {
             Change::Command(task) => {
                 let number = lan.observer.record_command(node, task);
                 let names = vec![self.layout.takeover().to_owned()];
-                lan.send_command(node, OperatorCommand { number, names, task, remark: Arc::default() })
-                    .unwrap();
+                lan.send_command(
+                    node,
+                    OperatorCommand { id: number, names, action: task, info: Arc::default() },
+                )
+                .unwrap();
             }
             Change::Reload(revision) => {
                 lan.reload(node, revised(self.models[node].clone(), revision)).unwrap()
@@ -245,7 +248,7 @@ impl<'a> Cluster<'a> {
             Change::KillSupervisor => lan.kill_supervisor(node).unwrap(),
             Change::KillStoreProcess => {
                 self.next_store_crash = now + STORE_CRASH_INTERVAL;
-                lan.kill_store_process(node).unwrap();
+                lan.kill_etcd_client(node).unwrap();
             }
             Change::Shutdown => lan.stop(node).unwrap(),
             Change::PowerLoss => {
@@ -331,7 +334,7 @@ impl<'a> Cluster<'a> {
         let host = &self.lan.hosts()[node];
         if host.model().takeovers != self.models[node].takeovers {
             self.apply(Event { target, change: Change::Reload(Revision::Original) });
-        } else if host.duties().iter().any(|(_, ordered)| ordered.duty == AdminState::Maintenance) {
+        } else if host.admin_states().iter().any(|(_, ordered)| ordered.state == AdminState::Maintenance) {
             self.apply(Event { target, change: Change::Command(Command::LeaveMaintenance) });
         }
     }

@@ -214,7 +214,7 @@ impl Invariants {
         }
         for action in step.actions {
             if let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action
-                && let NoticeKind::Trouble { what: TakeoverAlert::Unclean, is_over, .. } = notice.kind
+                && let NoticeKind::Alert { what: TakeoverAlert::Unclean, is_over, .. } = notice.kind
             {
                 self.alerts[step.host] = !is_over;
             }
@@ -272,7 +272,7 @@ impl Invariants {
         for command in std::mem::take(&mut self.commands) {
             let host = &step.hosts[command.node];
             let is_replaced = step.host == command.node && matches!(step.cause, Cause::Start | Cause::Resume);
-            match host.answers().iter().find(|(number, _)| *number == command.number) {
+            match host.replies().iter().find(|(number, _)| *number == command.number) {
                 Some((_, answer)) => self.check_answer(step, &command, answer),
                 None if is_replaced || host.engine().is_none() => {}
                 None => self.commands.push(command),

@@ -106,7 +106,7 @@ impl Cluster {
         self.lan
             .send_command(
                 node,
-                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::default() },
+                OperatorCommand { id: 1, names: Vec::new(), action: task, info: Arc::default() },
             )
             .unwrap();
     }
@@ -114,7 +114,7 @@ impl Cluster {
     fn reply(&mut self, node: usize) -> Reply {
         let began = self.lan.now();
         while self.lan.now().since(began) < secs(200) {
-            if let Some((_, answer)) = self.lan.answers(node).pop() {
+            if let Some((_, answer)) = self.lan.take_replies(node).pop() {
                 let took = self.lan.now().since(began);
                 return match outcome_of(&answer) {
                     Outcome::Done(text) => Reply { succeeded: true, text, took },
@@ -138,7 +138,7 @@ impl Cluster {
     fn assert_undone(&mut self, reply: &Reply, words: &str, case: &str) {
         assert!(!reply.succeeded && reply.text.contains(words), "{case}: {reply:?}");
         assert_eq!(self.active(), Some(0), "{case}: {reply:?}");
-        assert!(self.lan.hosts()[0].duties().is_empty(), "{case}");
+        assert!(self.lan.hosts()[0].admin_states().is_empty(), "{case}");
         let releases = self.lan.observer.releases;
         self.lan.run_for(secs(100));
         assert_eq!((self.active(), self.lan.observer.releases), (Some(0), releases), "{case}");
@@ -386,10 +386,10 @@ fn maintenance_off_ends_the_wait_for_the_peer() {
     cluster.send(0, MAINTENANCE);
     cluster.lan.run_for(secs(5));
     cluster.send(0, OperatorAction::LeaveMaintenance);
-    let outcomes: Vec<_> = cluster.lan.answers(0).iter().map(|(_, answer)| outcome_of(answer)).collect();
+    let outcomes: Vec<_> = cluster.lan.take_replies(0).iter().map(|(_, answer)| outcome_of(answer)).collect();
     assert!(matches!(outcomes[..], [Outcome::Failed(_), Outcome::Done(_)]), "{outcomes:?}");
     cluster.lan.run_for(secs(60));
-    assert!(cluster.lan.hosts()[0].duties().is_empty());
+    assert!(cluster.lan.hosts()[0].admin_states().is_empty());
 }
 
 #[test]

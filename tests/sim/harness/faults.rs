@@ -30,11 +30,11 @@ pub(crate) fn inject_fault<W: Observer>(
         }
         2 => lan.network.partition(0, &[&[host], &[other]]),
         3 => lan.network.heal(),
-        4 => lan.store.cut.push(host),
-        5 => lan.store.cut.clear(),
-        6 => lan.store.is_down = !lan.store.is_down,
+        4 => lan.etcd.cut.push(host),
+        5 => lan.etcd.cut.clear(),
+        6 => lan.etcd.is_down = !lan.etcd.is_down,
         7 => lan.elect_leader(ms([300, 1_700, 5_000][random.below(3)])),
-        8 => lan.store.loss = [0, 100, 500][random.below(3)],
+        8 => lan.etcd.loss = [0, 100, 500][random.below(3)],
         9 if runs => lan.kill_worker(host).unwrap(),
         10 if state == HostState::WorkerDead => lan.respawn_worker(host).unwrap(),
         11 if matches!(state, HostState::WorkerDead | HostState::Off | HostState::Stopped) => {
@@ -48,7 +48,12 @@ pub(crate) fn inject_fault<W: Observer>(
             let task = OperatorAction::SwitchOver { release: random.below(2) == 0 };
             lan.send_command(
                 host,
-                OperatorCommand { number: 1, names: Vec::new(), task, remark: Arc::<CommandInfo>::default() },
+                OperatorCommand {
+                    id: 1,
+                    names: Vec::new(),
+                    action: task,
+                    info: Arc::<CommandInfo>::default(),
+                },
             )
             .unwrap();
         }
@@ -63,9 +68,9 @@ pub(crate) fn inject_fault<W: Observer>(
 /// Repairs all faults of the network, etcd and the hosts.
 pub(crate) fn repair_all<W: Observer>(lan: &mut Lan<W>) {
     lan.network.heal();
-    lan.store.cut.clear();
-    lan.store.is_down = false;
-    lan.store.loss = 0;
+    lan.etcd.cut.clear();
+    lan.etcd.is_down = false;
+    lan.etcd.loss = 0;
     for host in 0..3 {
         lan.set_link(host, &IfName::new("eth0").unwrap(), true).unwrap();
         match lan.hosts()[host].state() {

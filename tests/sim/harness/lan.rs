@@ -429,7 +429,7 @@ impl Monitor {
             lan::Cause::Link(_) => Cause::LinkDown,
             lan::Cause::Address(_) => Cause::Address,
             lan::Cause::AddressGone(_) => Cause::AddressGone,
-            lan::Cause::Slept => Cause::Slept,
+            lan::Cause::Suspend => Cause::Slept,
             lan::Cause::Check { passed: true, .. } => Cause::ScriptPassed,
             lan::Cause::Check { passed: false, .. } => Cause::ScriptFailed,
             lan::Cause::Reload => Cause::Reload,
@@ -439,7 +439,7 @@ impl Monitor {
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
-            | lan::Cause::Store
+            | lan::Cause::Etcd
             | lan::Cause::Command
             | lan::Cause::LinkGone
             | lan::Cause::RoutingGone => {

@@ -35,7 +35,7 @@ fn write(
     let row = table.row(&index).address(2, Some(address.prefix.address())).gauge(5, address.prefix.length());
     row.optional(4, (address.prefix.family() == Family::V4).then_some(broadcast))
         .integer(6, scope(address.scope))
-        .dynamic(7, Variable::Link(device.to_owned()))
+        .dynamic(7, Variable::IfIndex(device.to_owned()))
         .text(8, device)
         .optional(9, address.label.as_deref().map(Value::from))
         .installed(10, index[0])

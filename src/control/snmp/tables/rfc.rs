@@ -8,7 +8,7 @@ use vrrpd_model::units::{AdvertInterval, Family, Version};
 use super::columns::numbered;
 use crate::snmp::objects::{RowBuilder, Table};
 use crate::snmp::value::{VRRP_V2, VRRP_V3, Value};
-use crate::snmp::variable::{Form, Statistic, Variable};
+use crate::snmp::variable::{NumberType, Statistic, Variable};
 
 /// An SNMP `TimeStamp` of 0, which means that the event has not occurred.
 const NEVER: Value = Value::Ticks(0);
@@ -37,9 +37,9 @@ pub(super) fn v2_tables(model: &Model) -> Vec<Table> {
     let [mut errors, mut statistics] = [at(&[2]), at(&[2, 4, 1])];
     errors
         .row(&[0])
-        .dynamic(1, Variable::Total(Statistic::ChecksumErrors, Form::Counter))
-        .dynamic(2, Variable::Total(Statistic::VersionErrors, Form::Counter))
-        .dynamic(3, Variable::Total(Statistic::VridErrors, Form::Counter));
+        .dynamic(1, Variable::Total(Statistic::ChecksumErrors, NumberType::Counter))
+        .dynamic(2, Variable::Total(Statistic::VersionErrors, NumberType::Counter))
+        .dynamic(3, Variable::Total(Statistic::VridErrors, NumberType::Counter));
     for (index, instance) in numbered(&model.instances) {
         let AdvertInterval::V2(interval) = instance.advert_interval else { continue };
         if instance.family == Family::V6 {
@@ -55,7 +55,7 @@ pub(super) fn v2_tables(model: &Model) -> Vec<Table> {
         let vrid = u32::from(instance.vrid.get());
         routers
             .row_by_link(link, &[vrid])
-            .dynamic(2, Variable::Hardware(advert_interface.to_owned()))
+            .dynamic(2, Variable::MacAddress(advert_interface.to_owned()))
             .dynamic(3, Variable::Role(position))
             .integer(4, 1)
             .integer(5, instance.priority.get())
@@ -76,7 +76,7 @@ pub(super) fn v2_tables(model: &Model) -> Vec<Table> {
         }
         let mut row = statistics.row_by_link(link, &[vrid]);
         for (column, count) in (1..).zip(COUNTS) {
-            row = row.dynamic(column, Variable::Counted(position, count, Form::Counter));
+            row = row.dynamic(column, Variable::Counted(position, count, NumberType::Counter));
         }
     }
     vec![node, routers, addresses, errors, statistics]
@@ -89,9 +89,9 @@ pub(super) fn v3_tables(model: &Model) -> Vec<Table> {
     let [mut errors, mut statistics] = [at(&[1, 2]), at(&[1, 2, 5, 1])];
     errors
         .row(&[0])
-        .dynamic(1, Variable::Total(Statistic::ChecksumErrors, Form::Long))
-        .dynamic(2, Variable::Total(Statistic::VersionErrors, Form::Long))
-        .dynamic(3, Variable::Total(Statistic::VridErrors, Form::Long))
+        .dynamic(1, Variable::Total(Statistic::ChecksumErrors, NumberType::Counter64))
+        .dynamic(2, Variable::Total(Statistic::VersionErrors, NumberType::Counter64))
+        .dynamic(3, Variable::Total(Statistic::VridErrors, NumberType::Counter64))
         .value(4, NEVER);
     for (index, instance) in numbered(&model.instances) {
         let family = if instance.family == Family::V4 { 1 } else { 2 };
@@ -115,7 +115,7 @@ fn v3_router(row: RowBuilder<'_>, position: u32, instance: &VrrpInstance, advert
     let accepts = instance.version() == Version::V2 || instance.accept;
     row.dynamic(3, Variable::Master(position, true))
         .dynamic(4, Variable::Source(position, true))
-        .dynamic(5, Variable::Hardware(advert_interface.to_owned()))
+        .dynamic(5, Variable::MacAddress(advert_interface.to_owned()))
         .dynamic(6, Variable::Role(position))
         .gauge(7, instance.priority.get())
         .integer(8, instance.addresses.len())
@@ -127,8 +127,8 @@ fn v3_router(row: RowBuilder<'_>, position: u32, instance: &VrrpInstance, advert
 }
 
 fn v3_statistics(row: RowBuilder<'_>, position: u32, instance: &VrrpInstance) {
-    let long = |count| Variable::Counted(position, count, Form::Long);
-    row.dynamic(1, Variable::Counted(position, Statistic::BecameMaster, Form::Counter))
+    let long = |count| Variable::Counted(position, count, NumberType::Counter64);
+    row.dynamic(1, Variable::Counted(position, Statistic::BecameMaster, NumberType::Counter))
         .dynamic(2, Variable::MasterReason(position))
         .dynamic(3, long(Statistic::Received))
         .dynamic(4, long(Statistic::IntervalErrors))

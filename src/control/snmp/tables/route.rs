@@ -81,7 +81,7 @@ fn add_next_hops(table: &mut Table, index: [u32; 2], route: &Route) {
 fn device<'t>(row: RowBuilder<'t>, column: u8, device: Option<&IfName>) -> RowBuilder<'t> {
     match device {
         Some(device) => {
-            row.dynamic(column, Variable::Link(device.to_string())).text(column + 1, device.as_str())
+            row.dynamic(column, Variable::IfIndex(device.to_string())).text(column + 1, device.as_str())
         }
         None => row,
     }

@@ -6,7 +6,7 @@ use vrrpd_model::units::Family;
 use super::columns::{numbered, vrrp};
 use crate::snmp::objects::Table;
 use crate::snmp::value::Value;
-use crate::snmp::variable::Form;
+use crate::snmp::variable::NumberType;
 
 pub(super) fn table(model: &Model) -> Table {
     let mut table = vrrp(8);
@@ -58,8 +58,8 @@ fn write(table: &mut Table, index: [u32; 2], rule: &Rule) {
         .gauge(25, rule.priority)
         .optional(26, rule.suppress_prefix_length.map(Value::Gauge))
         .optional(27, rule.suppress_group.map(|group| group.to_string().as_str().into()))
-        .optional(28, rule.tunnel_id.map(|id| Form::High.of(id)))
-        .optional(29, rule.tunnel_id.map(|id| Form::Low.of(id)))
+        .optional(28, rule.tunnel_id.map(|id| NumberType::High.of(id)))
+        .optional(29, rule.tunnel_id.map(|id| NumberType::Low.of(id)))
         .optional(30, rule.users.map(|(first, _)| Value::Gauge(first)))
         .optional(31, rule.users.map(|(_, last)| Value::Gauge(last)))
         .optional(32, (rule.action == RuleAction::L3mdev).then_some(Value::truth(true)))

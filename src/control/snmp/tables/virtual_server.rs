@@ -13,7 +13,7 @@ use vrrpd_model::units::Family;
 use super::columns::{family, numbered};
 use crate::snmp::objects::{RowBuilder, Table};
 use crate::snmp::value::{KEEPALIVED, Value};
-use crate::snmp::variable::{Form, Server, ServerVariable, Variable};
+use crate::snmp::variable::{NumberType, Server, ServerVariable, Variable};
 
 fn check(rest: &[u32]) -> Table {
     Table::new(&[&KEEPALIVED[..], &[3], rest].concat())
@@ -166,20 +166,20 @@ fn statistics(row: RowBuilder<'_>, position: u32, server: Server, first: [u8; 7]
     let [connections, packets, bytes, rates, long, halves, long_rates] = first;
     let count = |which, form| Variable::Server(position, server, ServerVariable::Count(which, form));
     let mut row = row
-        .dynamic(connections, count(0, Form::Gauge))
-        .dynamic(packets, count(1, Form::Counter))
-        .dynamic(packets + 1, count(2, Form::Counter))
-        .dynamic(bytes, count(3, Form::Long))
-        .dynamic(bytes + 1, count(4, Form::Long));
+        .dynamic(connections, count(0, NumberType::Gauge))
+        .dynamic(packets, count(1, NumberType::Counter))
+        .dynamic(packets + 1, count(2, NumberType::Counter))
+        .dynamic(bytes, count(3, NumberType::Counter64))
+        .dynamic(bytes + 1, count(4, NumberType::Counter64));
     for which in 0..3 {
-        row = row.dynamic(long + which, count(which, Form::Long));
+        row = row.dynamic(long + which, count(which, NumberType::Counter64));
     }
     for which in 0..5 {
         row = row
-            .dynamic(rates + which, count(5 + which, Form::Gauge))
-            .dynamic(halves + 2 * which, count(5 + which, Form::Low))
-            .dynamic(halves + 2 * which + 1, count(5 + which, Form::High))
-            .dynamic(long_rates + which, count(5 + which, Form::Long));
+            .dynamic(rates + which, count(5 + which, NumberType::Gauge))
+            .dynamic(halves + 2 * which, count(5 + which, NumberType::Low))
+            .dynamic(halves + 2 * which + 1, count(5 + which, NumberType::High))
+            .dynamic(long_rates + which, count(5 + which, NumberType::Counter64));
     }
 }
 

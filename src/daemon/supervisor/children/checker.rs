@@ -11,7 +11,7 @@ use tracing::info;
 use vrrpd_control::{RealServerAction, RealServerCommand};
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
 use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, StatusCursor, StatusPage};
-use vrrpd_proto::engine::{IpvsStatus, Unserved};
+use vrrpd_proto::engine::{FailedVirtualServers, IpvsStatus};
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
@@ -114,7 +114,7 @@ pub(super) enum CheckerEvent {
     Balanced(IpvsStatus),
     /// The checker process has crashed, hung or failed to start. This matters only if the IPVS table has
     /// never been filled.
-    Failed(Unserved),
+    Failed(FailedVirtualServers),
     /// A message to forward to the control process.
     Forward(Box<ToControl>),
     /// The reply to the `vrrpd server` command with this ID.
@@ -318,7 +318,10 @@ impl CheckerProcess {
                 return CheckerEvent::Reply(self.lost_commands.remove(0), DEFERRED.to_owned());
             }
             if std::mem::take(&mut self.has_failed) {
-                return CheckerEvent::Failed(Unserved { reason: NOT_RUNNING.into(), addresses: None });
+                return CheckerEvent::Failed(FailedVirtualServers {
+                    reason: NOT_RUNNING.into(),
+                    addresses: None,
+                });
             }
             match self.process.next().await {
                 Event::Message(message) => {
@@ -344,7 +347,7 @@ impl CheckerProcess {
             FromChecker::Refused(unserved) => return Some(CheckerEvent::Balanced(unserved.into())),
             FromChecker::CannotBalance(reason) => {
                 self.error = Some(reason.clone());
-                let unserved = Unserved { reason: reason.into(), addresses: None };
+                let unserved = FailedVirtualServers { reason: reason.into(), addresses: None };
                 return Some(CheckerEvent::Balanced(IpvsStatus::Except(unserved)));
             }
             FromChecker::Mail(alert) => return Some(CheckerEvent::Mail(alert)),
@@ -352,7 +355,7 @@ impl CheckerProcess {
                 return Some(CheckerEvent::Forward(ToControl::Servers(status).into()));
             }
             FromChecker::Transitions(changes) => {
-                return Some(CheckerEvent::Forward(ToControl::Turns(changes).into()));
+                return Some(CheckerEvent::Forward(ToControl::ServerChanges(changes).into()));
             }
             FromChecker::RealServer(id, reply) => {
                 self.pending_commands.retain(|pending| *pending != id);

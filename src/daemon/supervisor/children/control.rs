@@ -192,7 +192,7 @@ impl ControlProcess {
 
     /// Counts a restart of the VRRP process.
     pub(super) fn record_vrrp_restart(&mut self) {
-        self.daemon.workers += 1;
+        self.daemon.worker_starts += 1;
         self.send(&ToControl::Daemon(self.daemon));
     }
 
@@ -211,7 +211,7 @@ impl ControlProcess {
                 Some(FromControl::Instances(first)) => return ControlEvent::Instances(first),
                 Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 // SNMP and D-Bus are served only by the unprivileged process.
-                Some(FromControl::Order(_) | FromControl::Connect(_)) => {}
+                Some(FromControl::BusCommand(_) | FromControl::Connect(_)) => {}
                 None => self.embedded = None,
             }
         }
@@ -236,7 +236,7 @@ impl ControlProcess {
             match event {
                 Event::Message(FromControl::Instances(first)) => return ControlEvent::Instances(first),
                 Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
-                Event::Message(FromControl::Order(command)) => self.bus_commands.add(command),
+                Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
                 Event::Exited(exit) => {
                     self.connections.cancel();

@@ -32,8 +32,7 @@ pub(crate) struct Children {
 /// An event of a child process that concerns the rest of the supervisor.
 pub(crate) enum ChildrenEvent {
     /// A message from the VRRP process that is not meant for another child.
-    //=> VrrpMessage
-    Report(FromVrrp),
+    VrrpMessage(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
     VrrpExited(ChildExit),
@@ -171,9 +170,9 @@ impl Children {
             FromVrrp::CommandResults(_) => {
                 // The next status request must show the effect of the command.
                 self.control.send(&ToControl::Invalidate);
-                return Some(ChildrenEvent::Report(message));
+                return Some(ChildrenEvent::VrrpMessage(message));
             }
-            _ => return Some(ChildrenEvent::Report(message)),
+            _ => return Some(ChildrenEvent::VrrpMessage(message)),
         }
         None
     }

@@ -204,8 +204,8 @@ fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)
         return Err(io::Error::other(format!("it has the form {format}, not {FORMAT}")));
     }
     let is_kept = |admin: &AdminOverride| {
-        admin.duty == AdminState::Maintenance && !admin.remark.until_boot
-            || stored_boot == boot && admin.duty != AdminState::Ordinary
+        admin.state == AdminState::Maintenance && !admin.info.until_boot
+            || stored_boot == boot && admin.state != AdminState::Ordinary
     };
     let entries = instances.into_iter().filter(|entry| is_kept(&entry.admin));
     Ok((entries.map(|entry| (entry.instance, entry.admin)).collect(), unmanaged_services))
@@ -255,7 +255,7 @@ mod tests {
         let key = VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval).key();
         let remark =
             CommandInfo { at: 1, by: "alice".into(), reason: "ü\n".into(), until: Some(9), until_boot };
-        (key, AdminOverride { duty, remark: remark.into() })
+        (key, AdminOverride { state: duty, info: remark.into() })
     }
 
     #[test]
@@ -284,7 +284,7 @@ mod tests {
     fn unmanaged_services_outlive_a_boot_and_are_optional() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join(NAME);
-        let unmanaged = Unmanaged::from([("db".to_owned(), admin(1, AdminState::Ordinary, false).1.remark)]);
+        let unmanaged = Unmanaged::from([("db".to_owned(), admin(1, AdminState::Ordinary, false).1.info)]);
         replace(&file, &serialize(&[], &unmanaged).unwrap()).unwrap();
         assert_eq!(read(&file, "another").unwrap(), (Vec::new(), unmanaged));
         fs::write(&file, r#"{"form":1,"boot":"","instances":[]}"#).unwrap();

@@ -44,7 +44,7 @@ impl Request {
     /// Creates a request to announce the VIPs of these instances, for which no reply is sent.
     pub(crate) fn announce(names: Vec<String>) -> Self {
         let (task, remark) = (OperatorAction::Announce, Arc::default());
-        Self::Vrrp(OperatorCommand { number: CommandId::default(), names, task, remark })
+        Self::Vrrp(OperatorCommand { id: CommandId::default(), names, action: task, info: remark })
     }
 }
 
@@ -145,7 +145,7 @@ impl Commands {
             task,
             OperatorAction::EnterMaintenance { .. } | OperatorAction::Service(ServiceAction::Unmanage)
         );
-        let command = OperatorCommand { number: id, names, task, remark: Arc::new(remark) };
+        let command = OperatorCommand { id, names, action: task, info: Arc::new(remark) };
         if must_persist {
             // These states must survive a reboot, so the command starts only if its result can be saved.
             self.admin_state.check_space(command);
@@ -160,7 +160,7 @@ impl Commands {
         match (then, failure) {
             (AfterWrite::Begin(command), None) => return Some(Request::Vrrp(command)),
             (AfterWrite::Begin(command), Some(failure)) => {
-                self.reply(command.number, Outcome::Failed(failure + "; nothing was changed"));
+                self.reply(command.id, Outcome::Failed(failure + "; nothing was changed"));
             }
             (AfterWrite::Reply(id, mut outcome), failure) => {
                 if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, failure)

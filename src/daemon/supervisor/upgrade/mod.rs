@@ -15,6 +15,6 @@ mod state;
 pub(super) use handover::{CheckerState, Handover, OpenBfd, OpenFifo, OpenFiles, SavedInstance};
 pub(super) use inherited::InheritedBfd;
 pub(crate) use inherited::InheritedState;
-pub use preflight::{CANDIDATE_ROLE, run_candidate};
 pub(super) use preflight::{NewBinary, PreparedConfig};
+pub use preflight::{PREFLIGHT_ARGUMENTS, run_preflight};
 pub(super) use state::{Step, Upgrade, UpgradeError};

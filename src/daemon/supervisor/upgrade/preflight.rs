@@ -28,8 +28,7 @@ use crate::exit::Exit;
 
 /// The arguments that make a binary run the preflight check of an upgrade. A binary that does not know
 /// `__upgrade` exits because of `--version`, instead of starting a daemon.
-//=> PREFLIGHT_ARGUMENTS
-pub const CANDIDATE_ROLE: [&str; 2] = ["__upgrade", "--version"];
+pub const PREFLIGHT_ARGUMENTS: [&str; 2] = ["__upgrade", "--version"];
 /// Timeout for the first line from the new binary.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for the new binary to read the configuration.
@@ -162,7 +161,7 @@ fn spawn(
     if let Some(name) = args.next() {
         command.arg0(name);
     }
-    command.args(CANDIDATE_ROLE).args(args).stdin(exec::handover_file(handover)?);
+    command.args(PREFLIGHT_ARGUMENTS).args(args).stdin(exec::handover_file(handover)?);
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     if let Some(directory) = directory {
         command.current_dir(directory);
@@ -216,8 +215,7 @@ enum Refusal {
 }
 
 /// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
-//=> run_preflight
-pub fn run_candidate(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Exit {
+pub fn run_preflight(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Exit {
     config_reader::limit_resources(READ_TIMEOUT);
     // A write error means that the supervisor no longer waits for the result.
     if report(name, args).is_ok() { Exit::Success } else { Exit::Failure }

@@ -1,4 +1,4 @@
-//! Runs the notify scripts of real servers and quorums, in the order set by a [`HookQueue`].
+//! Runs the notify scripts of real servers and quorums, in the order set by a [`NotifyQueue`].
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -7,9 +7,9 @@ use nix::sys::signal::Signal;
 use tokio::task::{Id, JoinSet};
 use tracing::{info, warn};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{Hook, HookId, HookQueue, HookSubject};
+use vrrpd_proto::balancer::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 use vrrpd_sys::kernel;
-use vrrpd_sys::notify::Hooks;
+use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
 
 use crate::daemon::process::supervised::sleep_until;
@@ -22,15 +22,15 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 pub(super) struct Scripts {
     permissions: ScriptPermissions,
     starter: Starter,
-    queue: HookQueue,
+    queue: NotifyQueue,
     tasks: JoinSet<()>,
     running: HashMap<Id, Running>,
     is_stopping: bool,
 }
 
 struct Running {
-    id: HookId,
-    subject: HookSubject,
+    id: NotifyId,
+    subject: NotifySubject,
     command_line: String,
     group: Group,
     started: Instant,
@@ -43,7 +43,7 @@ impl Scripts {
     }
 
     /// Queues a notify script, and starts it unless it must wait for earlier ones.
-    pub(super) fn run(&mut self, script: Hook) {
+    pub(super) fn run(&mut self, script: NotifyScript) {
         if let Some(replaced) = self.queue.push(script) {
             info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
         }
@@ -56,7 +56,7 @@ impl Scripts {
     }
 
     fn start(&mut self) {
-        while let Some((id, Hook { subject, command, .. })) = self.queue.next(kernel::now()) {
+        while let Some((id, NotifyScript { subject, command, .. })) = self.queue.next(kernel::now()) {
             let command_line = command.argv.join(" ");
             let permission = match self.permissions.get(&command) {
                 Ok(permission) => permission.clone(),
@@ -86,7 +86,7 @@ impl Scripts {
 
     /// Sends SIGTERM to the running notify scripts of `subject`, so that a slow `quorum_up` cannot finish
     /// after the final `quorum_down` and undo it.
-    fn terminate_outdated(&self, subject: HookSubject) {
+    fn terminate_outdated(&self, subject: NotifySubject) {
         for script in self.running.values().filter(|script| script.subject == subject) {
             warn!("Script {} reports an outdated state at shutdown; terminating it", script.command_line);
             script.group.end(Signal::SIGTERM);
@@ -115,7 +115,7 @@ impl Scripts {
     ///
     /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
     pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
-        let (stopped, limit) = (kernel::now(), child_wait_time.max(Hooks::MIN_TIME_AT_STOP));
+        let (stopped, limit) = (kernel::now(), child_wait_time.max(NotifyRunner::MIN_TIME_AT_STOP));
         self.begin_stop();
         self.queue.stop(stopped);
         while !self.running.is_empty() || !self.queue.is_empty() {

@@ -11,7 +11,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{
     Action, Balancer, Change, Event, Outage, ServerTransition, StatusCursor, TableEntry,
 };
-use vrrpd_proto::engine::{Snapshot, Unserved};
+use vrrpd_proto::engine::{FailedVirtualServers, Snapshot};
 use vrrpd_sys::checker::{ProbeContext, Vips};
 use vrrpd_sys::kernel::{
     self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
@@ -155,7 +155,7 @@ struct Worker {
     traffic: TrafficWatch,
     table_watch: TableWatch,
     /// The rejected virtual servers as last reported to the supervisor.
-    refused: Option<Unserved>,
+    refused: Option<FailedVirtualServers>,
     /// Changes were sent to the kernel since `refused` was computed.
     table_changed: bool,
     /// [`FromChecker::QuorumReported`] has yet to be sent.
@@ -219,7 +219,7 @@ impl Worker {
         if start.quorum_pending {
             worker.balancer.mark_daemon_start();
         }
-        worker.balancer.proven().extend(start.proven);
+        worker.balancer.succeeded_commands().extend(start.proven);
         worker.handle(Event::Overrides(start.overrides));
         for change in links {
             worker.handle_link_event(change);
@@ -245,7 +245,7 @@ impl Worker {
             }
             self.report_transitions();
             self.report_rejections();
-            let proven = self.balancer.proven().take_unreported();
+            let proven = self.balancer.succeeded_commands().take_unreported();
             if !proven.is_empty() {
                 self.sender.report(&FromChecker::Proven(proven));
             }
@@ -365,7 +365,7 @@ impl Worker {
             unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
             ..Snapshot::default()
         };
-        let source = DumpSource { standing: self.balancer.snapshot(), ..snapshot.into() };
+        let source = DumpSource { balancer: self.balancer.snapshot(), ..snapshot.into() };
         self.dumps.write(DumpFile::CheckData, source);
     }
 
@@ -497,7 +497,7 @@ impl Worker {
         let results = self.ipvs.perform(&changes);
         let failed =
             changes.into_iter().zip(results).filter_map(|(change, result)| Some((change, result.err()?)));
-        failed.map(|(change, error)| Event::Refused(change, error.to_string())).collect()
+        failed.map(|(change, error)| Event::Rejected(change, error.to_string())).collect()
     }
 
     fn report_applied(&mut self) {
@@ -518,9 +518,9 @@ impl Worker {
         }
     }
 
-    fn unserved(&self) -> Option<Unserved> {
+    fn unserved(&self) -> Option<FailedVirtualServers> {
         let Outage { reason, addresses } = self.balancer.outage()?;
-        Some(Unserved { reason: reason.into(), addresses })
+        Some(FailedVirtualServers { reason: reason.into(), addresses })
     }
 
     fn stop(&mut self) {

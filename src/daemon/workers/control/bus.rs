@@ -37,7 +37,7 @@ impl Bus {
     pub(super) async fn next_request(&mut self) -> FromControl {
         match self.requests.recv().await {
             Some(BusRequest::Connect) => FromControl::Connect(Peer::MessageBus),
-            Some(BusRequest::Command(command)) => FromControl::Order(command),
+            Some(BusRequest::Command(command)) => FromControl::BusCommand(command),
             None => std::future::pending().await,
         }
     }

@@ -62,7 +62,7 @@ impl InstanceQueries {
         for one in self.named.extract_if(.., |one| batch_start(one.index) == batch.first) {
             one.complete(&batch);
         }
-        let StatusBatch { first, instances, overall, .. } = batch;
+        let StatusBatch { first, instances, global: overall, .. } = batch;
         let is_last = overall.is_some();
         service.update(|cache| {
             cache.set_statuses(instances);
@@ -123,7 +123,7 @@ impl ServerQuery {
     pub(super) fn record(&mut self, page: StatusPage, service: &ControlService) -> Option<FromControl> {
         // Ignore responses to an earlier query.
         let step = self.0.take_if(|step| step.from == page.requested)?;
-        let next = service.update(|cache| cache.virtual_servers.add_part(page));
+        let next = service.update(|cache| cache.virtual_servers.add_page(page));
         if next.is_none() {
             service.servers_polled(step.started);
         }
@@ -150,7 +150,7 @@ mod tests {
                 first,
                 instances: Vec::new(),
                 identities: Vec::new(),
-                overall: is_last.then(GlobalStatus::default),
+                global: is_last.then(GlobalStatus::default),
             };
             indexes(queries.record(batch, &service))
         };

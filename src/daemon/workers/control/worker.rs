@@ -155,7 +155,9 @@ pub(super) async fn serve(
             ToControl::Instances(batch) => requests.extend(queries.record(batch, service)),
             ToControl::Servers(page) => requests.extend(server_query.record(page, service)),
             ToControl::Changes(changes) => changes.iter().for_each(|change| service.publish_change(change)),
-            ToControl::Turns(changes) => changes.iter().for_each(|one| service.publish_server_change(one)),
+            ToControl::ServerChanges(changes) => {
+                changes.iter().for_each(|one| service.publish_server_change(one))
+            }
             ToControl::Rejections(all) => all.into_iter().for_each(|one| service.publish_rejection(one)),
             ToControl::BfdProblems(problems) => service.update(|cache| cache.set_bfd_problems(problems)),
             ToControl::Connection(peer, result) => {

@@ -32,14 +32,14 @@ pub(crate) struct EtcdCache {
 impl EtcdCache {
     /// Builds the request for an etcd client process: `query`, with the cached addresses and password.
     pub(crate) fn request(&self, query: EtcdQuery) -> Request {
-        let is_used = |name: &String| query.store.hosts.iter().any(|host| host.name == *name);
+        let is_used = |name: &String| query.etcd.hosts.iter().any(|host| host.name == *name);
         let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
         let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
         // An etcd access test must fail if the password file is wrong, because the next VRRP process has no
         // cached password.
-        let is_probe = matches!(query.question, Query::Probe(_));
+        let is_probe = matches!(query.query, Query::Probe(_));
         let accepted =
-            self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.store && !is_probe);
+            self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.etcd && !is_probe);
         Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }
     }
 

@@ -12,7 +12,7 @@ use vrrpd_sys::kernel;
 
 use super::secrets::{Credentials, PasswordError};
 use super::transport::Transport;
-use crate::daemon::ipc::etcd::{Report, Request};
+use crate::daemon::ipc::etcd::{FromClient, Request};
 
 /// Minimum time between rejected logins. Each costs etcd about 100 ms of CPU time.
 const LOGIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,7 +44,7 @@ pub(super) struct Client {
     token: Option<String>,
     /// When and why the latest login was rejected.
     rejection: Option<(Instant, LoginError)>,
-    reports: Vec<Report>,
+    reports: Vec<FromClient>,
 }
 
 impl Client {
@@ -62,11 +62,11 @@ impl Client {
     /// Runs an etcd query. Returns its result, with the fencing token if this node holds the lease.
     pub(super) fn run(&mut self, request: &Request) -> (Response, Option<u64>) {
         let query = &request.query;
-        let is_renewal = matches!(query.question, Query::Renew(_));
-        self.transport.begin(&query.store, &request.addresses, query.timeouts, is_renewal);
-        let EtcdQuery { takeover, store, node, .. } = query;
-        let subject = Subject { takeover, node, ttl: store.ttl, fence_name: query.mark.as_deref() };
-        etcd::run(query.question, subject, &mut |path, body| self.post(path, &body))
+        let is_renewal = matches!(query.query, Query::Renew(_));
+        self.transport.begin(&query.etcd, &request.addresses, query.timeouts, is_renewal);
+        let EtcdQuery { takeover, etcd: store, node, .. } = query;
+        let subject = Subject { takeover, node, ttl: store.ttl, fence_name: query.fencing_name.as_deref() };
+        etcd::run(query.query, subject, &mut |path, body| self.post(path, &body))
     }
 
     /// Whether the certificates or the password were rejected, so that reading the files again may help.
@@ -85,7 +85,7 @@ impl Client {
     }
 
     /// Takes the pending messages for the VRRP process, such as resolved addresses and warnings.
-    pub(super) fn take_reports(&mut self) -> Vec<Report> {
+    pub(super) fn take_reports(&mut self) -> Vec<FromClient> {
         self.reports.drain(..).chain(self.transport.take_reports()).collect()
     }
 
@@ -121,11 +121,11 @@ impl Client {
                 Login::Accepted(token) => {
                     self.token = Some(token);
                     self.reports.push(match from_file {
-                        Ok(current) if current == password => Report::LoggedIn(password.clone()),
-                        Ok(_) => Report::Warning(format!(
+                        Ok(current) if current == password => FromClient::LoggedIn(password.clone()),
+                        Ok(_) => FromClient::Warning(format!(
                             "etcd rejected the login of user {name} with the password in {path}; using the previous password"
                         )),
-                        Err(error) => Report::Warning(format!("Using the previous etcd password: {error}")),
+                        Err(error) => FromClient::Warning(format!("Using the previous etcd password: {error}")),
                     });
                 }
             }
@@ -185,10 +185,12 @@ mod tests {
         assert_eq!(client(server, Err("no file"), Some("old")).post(KEEPALIVE, "{}").unwrap().0, 200);
         let mut client = client(server, Ok("new"), Some("old"));
         assert_eq!(client.post(KEEPALIVE, "{}").unwrap().0, 200);
-        assert!(matches!(&client.take_reports()[..], [Report::Warning(text)] if text.contains("/password")));
+        assert!(
+            matches!(&client.take_reports()[..], [FromClient::Warning(text)] if text.contains("/password"))
+        );
         *password.lock().unwrap() = "new";
         assert_eq!(client.post(KEEPALIVE, "{}").unwrap().0, 200);
-        assert!(matches!(&client.take_reports()[..], [Report::LoggedIn(password)] if password == "new"));
+        assert!(matches!(&client.take_reports()[..], [FromClient::LoggedIn(password)] if password == "new"));
     }
 
     #[test]

@@ -11,7 +11,7 @@ use vrrpd_model::config::HostPort;
 use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel;
 
-use crate::daemon::ipc::etcd::{HostAddresses, MAX_ADDRESSES, Report};
+use crate::daemon::ipc::etcd::{FromClient, HostAddresses, MAX_ADDRESSES};
 
 /// Time between lookups of a name while etcd responds.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
@@ -25,7 +25,7 @@ pub(super) struct Resolver {
     hosts: BTreeMap<String, Host>,
     sender: Sender<(String, Addresses)>,
     results: Receiver<(String, Addresses)>,
-    reports: Vec<Report>,
+    reports: Vec<FromClient>,
     /// The function that resolves a host name; tests replace it.
     lookup: fn(&str) -> Addresses,
     spawn: fn(Box<dyn FnOnce() + Send>) -> io::Result<()>,
@@ -123,8 +123,9 @@ impl Resolver {
             Err(error) => {
                 let fallback =
                     if host.addresses.is_empty() { "" } else { "; using its last known addresses" };
-                self.reports
-                    .push(Report::Warning(format!("Cannot resolve the etcd host {name}: {error}{fallback}")));
+                self.reports.push(FromClient::Warning(format!(
+                    "Cannot resolve the etcd host {name}: {error}{fallback}"
+                )));
                 return false;
             }
         };
@@ -136,7 +137,7 @@ impl Resolver {
             return false;
         }
         host.addresses.clone_from(&addresses);
-        self.reports.push(Report::Resolved(name, addresses));
+        self.reports.push(FromClient::Resolved(name, addresses));
         true
     }
 
@@ -152,7 +153,7 @@ impl Resolver {
     }
 
     /// Takes the lookup results and warnings that have not been sent to the VRRP process yet.
-    pub(super) fn take_reports(&mut self) -> Vec<Report> {
+    pub(super) fn take_reports(&mut self) -> Vec<FromClient> {
         std::mem::take(&mut self.reports)
     }
 }
@@ -179,7 +180,7 @@ mod tests {
         assert!(!resolver.collect(TIMEOUT));
         assert_eq!(resolver.addresses("known.test"), [IpAddr::from(OLD)]);
         assert_eq!(resolver.error().as_deref(), Some("cannot resolve new.test: SERVFAIL"));
-        assert!(matches!(resolver.take_reports()[..], [Report::Warning(_), Report::Warning(_)]));
+        assert!(matches!(resolver.take_reports()[..], [FromClient::Warning(_), FromClient::Warning(_)]));
     }
 
     #[test]

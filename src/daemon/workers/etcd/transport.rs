@@ -16,7 +16,7 @@ use vrrpd_sys::checker::{TlsError, VerifyingClient, parse_http_response};
 use vrrpd_sys::kernel;
 
 use super::resolver::Resolver;
-use crate::daemon::ipc::etcd::{HostAddresses, Report};
+use crate::daemon::ipc::etcd::{FromClient, HostAddresses};
 
 /// Connect timeout for the first attempt at each endpoint, so that a dead host costs little.
 const FAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
@@ -140,7 +140,7 @@ impl Transport {
     }
 
     /// Takes the results of host name lookups that have not been sent to the VRRP process yet.
-    pub(super) fn take_reports(&mut self) -> Vec<Report> {
+    pub(super) fn take_reports(&mut self) -> Vec<FromClient> {
         self.resolver.collect(Duration::ZERO);
         self.resolver.take_reports()
     }

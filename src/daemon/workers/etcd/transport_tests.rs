@@ -122,7 +122,9 @@ fn every_current_address_of_a_name_is_tried_with_the_name_in_the_host_header() {
 
     let mut moved = named(port, &[[127, 0, 0, 3].into()], resolver());
     assert!((0..100).any(|_| moved.post(RANGE, "{}", None).is_ok()));
-    assert!(matches!(&moved.take_reports()[..], [Report::Resolved(_, addresses)] if addresses.len() == 2));
+    assert!(
+        matches!(&moved.take_reports()[..], [FromClient::Resolved(_, addresses)] if addresses.len() == 2)
+    );
 }
 
 #[test]

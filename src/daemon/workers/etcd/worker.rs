@@ -14,7 +14,7 @@ use super::resolver::Resolver;
 use super::secrets::{FileWatch, Secrets};
 use super::transport::Transport;
 use crate::daemon::ipc::channel;
-use crate::daemon::ipc::etcd::{Report, Request};
+use crate::daemon::ipc::etcd::{FromClient, Request};
 use crate::daemon::process::role;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
@@ -45,7 +45,7 @@ fn work() -> io::Result<()> {
     worker.set_read_timeout(Some(IDLE_TIMEOUT))?;
     // A read error means that the worker has exited or has no further query.
     let Ok(mut request) = channel::read::<Request>(&mut worker) else { return Ok(()) };
-    let (started, store) = (kernel::now(), request.query.store.clone());
+    let (started, store) = (kernel::now(), request.query.etcd.clone());
     let mut files = FileWatch::new(&store.access, started);
     let secrets = Secrets::read(&store.access);
     drop_privileges(fallback_user)?;
@@ -64,10 +64,10 @@ fn work() -> io::Result<()> {
             send_reports(client, &mut worker)?;
         }
         let reply = QueryReply { query_id: request.query.id, sent, response };
-        channel::write(&mut worker, &Report::Answer(reply, token))?;
+        channel::write(&mut worker, &FromClient::Reply(reply, token))?;
 
         let now = kernel::now();
-        let is_urgent = !succeeded && matches!(request.query.question, Query::Renew(_));
+        let is_urgent = !succeeded && matches!(request.query.query, Query::Renew(_));
         let interval = if is_urgent { URGENT_REREAD_INTERVAL } else { REREAD_INTERVAL };
         let is_file_missing = client.as_ref().map_or(true, Client::is_password_missing);
         let is_rejected = !succeeded && client.as_ref().is_ok_and(Client::is_rejected);

@@ -14,7 +14,7 @@ use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{Action, Announcement, HeldResources, InterfaceAddress, Routing, Transmission};
-use vrrpd_sys::kernel::{FirewallTicket, Holder};
+use vrrpd_sys::kernel::{FirewallTicket, OwnerId};
 
 use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Released, Slice, Work};
 use super::round_robin::RoundRobin;
@@ -41,7 +41,7 @@ pub(super) struct Backlog {
     is_blocked: bool,
     /// The instances (`None` for static entries) that may have a queued addition or announcement, which a
     /// removal would cancel.
-    adding: HashSet<Holder>,
+    adding: HashSet<OwnerId>,
 }
 
 #[derive(Debug)]
@@ -104,7 +104,7 @@ impl Backlog {
 
     /// Cancels the queued additions and announcements of the addresses `released`, which the instance `owner` is
     /// releasing. `None` stands for the static addresses.
-    fn cancel_addresses(&mut self, owner: Holder, released: &[InterfaceAddress]) {
+    fn cancel_addresses(&mut self, owner: OwnerId, released: &[InterfaceAddress]) {
         if !self.adding.contains(&owner) {
             return;
         }
@@ -119,7 +119,7 @@ impl Backlog {
         }
     }
 
-    fn cancel(&mut self, owner: Holder, released: &Released<'_>) {
+    fn cancel(&mut self, owner: OwnerId, released: &Released<'_>) {
         if !self.adding.contains(&owner) {
             return;
         }

@@ -20,7 +20,7 @@ use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_sys::kernel;
 
 use super::tokens::Tokens;
-use crate::daemon::ipc::etcd::{Report, Request};
+use crate::daemon::ipc::etcd::{FromClient, Request};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
@@ -57,10 +57,10 @@ struct EtcdClient;
 
 impl WorkerKind for EtcdClient {
     type ToWorker = Request;
-    type FromWorker = Report;
+    type FromWorker = FromClient;
     const NAME: &'static str = "the etcd client process";
 
-    fn spawn(&mut self) -> io::Result<Child<Request, Report>> {
+    fn spawn(&mut self) -> io::Result<Child<Request, FromClient>> {
         Child::spawn("store", &Role::Etcd, Stdio::null(), &[])
     }
 }
@@ -78,7 +78,7 @@ enum Purpose {
 
 impl Purpose {
     fn of(query: &EtcdQuery) -> Self {
-        match query.question {
+        match query.query {
             Query::Probe(_) => Self::Probe,
             other if other.is_about_records() => Self::FencingRecords,
             _ => Self::Lease,
@@ -114,7 +114,7 @@ impl Client {
         Self {
             takeover: query.takeover.clone(),
             purpose: Purpose::of(query),
-            store: query.store.clone(),
+            store: query.etcd.clone(),
             has_answered: false,
             starting: Some(blocking::spawn_or_run(start)),
             process: None,
@@ -124,7 +124,7 @@ impl Client {
     }
 
     fn send(&mut self, request: Request) {
-        self.store = request.query.store.clone();
+        self.store = request.query.etcd.clone();
         self.unanswered.push((request.query.clone(), kernel::now()));
         match &mut self.process {
             Some(process) => process.send(&request),
@@ -134,7 +134,7 @@ impl Client {
 
     /// Waits for the next message or the exit of the client process. Fails if it cannot be started.
     /// Cancel-safe.
-    async fn next(&mut self) -> io::Result<Event<Report>> {
+    async fn next(&mut self) -> io::Result<Event<FromClient>> {
         if let Some(starting) = &mut self.starting {
             let started = starting.await;
             self.starting = None;
@@ -162,9 +162,9 @@ impl EtcdClients {
     /// Sends a query to etcd. A lease revocation is held back until [`Self::send_revocations`]. Must be
     /// called within the tokio runtime.
     pub(super) fn query(&mut self, query: EtcdQuery) {
-        if matches!(query.question, Query::Release(_)) {
+        if matches!(query.query, Query::Release(_)) {
             // The engine repeats the revocation for as long as a VIP remains.
-            self.held_revocations.retain(|one| one.question != query.question);
+            self.held_revocations.retain(|one| one.query != query.query);
             self.held_revocations.push(query);
         } else {
             self.send(query);
@@ -181,9 +181,9 @@ impl EtcdClients {
 
     fn send(&mut self, query: EtcdQuery) {
         let now = kernel::now();
-        if matches!(query.question, Query::Release(_)) {
-            self.record_deletions.retain(|one| one.question != query.question);
-            self.record_deletions.extend(query.mark.is_some().then(|| query.clone()));
+        if matches!(query.query, Query::Release(_)) {
+            self.record_deletions.retain(|one| one.query != query.query);
+            self.record_deletions.extend(query.fencing_name.is_some().then(|| query.clone()));
         }
         let request = self.cache.request(query);
         match self.client(now, &request.query) {
@@ -193,7 +193,7 @@ impl EtcdClients {
     }
 
     fn client(&mut self, now: Instant, query: &EtcdQuery) -> io::Result<&mut Client> {
-        let (takeover, access) = (&query.takeover, &query.store.access);
+        let (takeover, access) = (&query.takeover, &query.etcd.access);
         // Drop the clients with outdated access settings. Their pending queries stay unanswered, and they
         // exit by themselves.
         self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
@@ -238,10 +238,10 @@ impl EtcdClients {
         }
     }
 
-    fn handle_report(&mut self, index: usize, report: Report) {
+    fn handle_report(&mut self, index: usize, report: FromClient) {
         let Client { takeover, store, unanswered, has_answered, .. } = &mut self.clients[index];
         match report {
-            Report::Answer(reply, token) => {
+            FromClient::Reply(reply, token) => {
                 if let Some(token) = token {
                     self.tokens.record(takeover, token);
                 }
@@ -252,9 +252,9 @@ impl EtcdClients {
                 }
                 self.replies.push_back(reply);
             }
-            Report::Resolved(name, addresses) => self.cache.record_addresses(takeover, name, addresses),
-            Report::LoggedIn(password) => self.cache.record_password(takeover, store, password),
-            Report::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
+            FromClient::Resolved(name, addresses) => self.cache.record_addresses(takeover, name, addresses),
+            FromClient::LoggedIn(password) => self.cache.record_password(takeover, store, password),
+            FromClient::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
         }
     }
 
@@ -291,7 +291,7 @@ impl EtcdClients {
     /// Revokes the leases at shutdown, and waits a limited time for etcd to confirm that.
     pub(super) async fn finish(&mut self) {
         self.send_revocations();
-        let limit = self.record_deletions.iter().map(|one| one.store.ttl).max().unwrap_or(SHUTDOWN_TIMEOUT);
+        let limit = self.record_deletions.iter().map(|one| one.etcd.ttl).max().unwrap_or(SHUTDOWN_TIMEOUT);
         let hang_timeout =
             self.record_deletions.iter().map(|one| one.timeouts.hang()).max().unwrap_or(Duration::MAX);
         let all = async {
@@ -308,7 +308,7 @@ impl EtcdClients {
         if timeout(limit, all).await.is_err() {
             warn!("the store does not answer: others can take over when the lease has ended by itself");
         }
-        for EtcdQuery { takeover, mark, .. } in &self.record_deletions {
+        for EtcdQuery { takeover, fencing_name: mark, .. } in &self.record_deletions {
             error!(
                 "({takeover}) the store does not hear that nothing runs here any more: {} will be switched off when another \
                  node takes over",
@@ -321,7 +321,7 @@ impl EtcdClients {
     /// yet be granted.
     async fn await_lease_responses(&mut self) {
         let matters =
-            |(query, _): &(EtcdQuery, _)| matches!(query.question, Query::Acquire(_) | Query::Release(_));
+            |(query, _): &(EtcdQuery, _)| matches!(query.query, Query::Acquire(_) | Query::Release(_));
         while self.clients.iter().any(|client| client.unanswered.iter().any(matters)) {
             self.next().await;
         }
@@ -343,11 +343,11 @@ mod tests {
             let store = Arc::new(LeaseStore { servers: Vec::new(), hosts: Vec::new(), ttl, on_loss, access });
             let query = EtcdQuery {
                 takeover: "web".to_owned(),
-                store: store.clone(),
+                etcd: store.clone(),
                 node: "192.0.2.1".to_owned(),
                 id: QueryId(1),
-                question: kind,
-                mark: None,
+                query: kind,
+                fencing_name: None,
                 timeouts: Timeouts::for_ttl(ttl),
             };
             let client = Client {

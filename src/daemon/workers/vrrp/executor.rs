@@ -16,7 +16,7 @@ use vrrpd_sys::kernel::{
     self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Firewall, LinkChange,
     LinkMonitor, OwnInterfaces, Removal, RoutingTables, VrrpSockets,
 };
-use vrrpd_sys::notify::{FifoWriters, Hooks};
+use vrrpd_sys::notify::{FifoWriters, NotifyRunner};
 use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions};
 
 use super::backlog::Backlog;
@@ -51,7 +51,7 @@ pub(super) struct Executor {
     scripts: Runner,
     agents: Agents,
     etcd: EtcdClients,
-    notify_scripts: Hooks,
+    notify_scripts: NotifyRunner,
     fifos: FifoWriters,
     /// Notifications for which the supervisor must send mail.
     mails: Vec<(InstanceId, Notice)>,
@@ -94,7 +94,7 @@ impl Executor {
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
             etcd: EtcdClients::default(),
-            notify_scripts: Hooks::new(permissions),
+            notify_scripts: NotifyRunner::new(permissions),
             fifos: FifoWriters::default(),
             mails: Vec::new(),
             interface_errors: LogLimit::new(ERROR_LOG_INTERVAL),
@@ -346,7 +346,7 @@ impl Executor {
     /// Submits the pending firewall changes. The first table replaces that of a previous process, so it must already
     /// contain the rules that are still queued in the backlog.
     fn begin_firewall(&mut self) {
-        if !self.firewall.has_begun() {
+        if !self.firewall.has_submitted() {
             for (id, addresses) in self.backlog.blocks() {
                 self.firewall.block(id, addresses);
             }
@@ -449,10 +449,10 @@ impl Executor {
     /// Delivers a notification in keepalived's order: notify scripts, FIFOs, mail.
     fn notify(&mut self, id: InstanceId, notice: &Notice, states: &StateWriter) {
         let now = kernel::now();
-        self.notify_scripts.notice(now, id, notice, self.etcd.tokens().for_hooks(&notice.name));
-        if !self.hooks_wait(id) {
+        self.notify_scripts.notice(now, id, notice, self.etcd.tokens().for_notify_scripts(&notice.name));
+        if !self.is_notify_pending(id) {
             // No notify script is configured for this change.
-            states.record_hooks_started(id);
+            states.record_notify_started(id);
         }
         self.start_notify_scripts(now, states);
         if let Some(line) = fifo_line(notice) {
@@ -464,7 +464,7 @@ impl Executor {
                 | NoticeKind::Deleted
                 | NoticeKind::Stopped
                 | NoticeKind::Conflict { .. }
-                | NoticeKind::Trouble { .. }
+                | NoticeKind::Alert { .. }
         );
         if notice.scripts.smtp_alert && is_mailed {
             self.mails.push((id, notice.clone()));
@@ -472,14 +472,12 @@ impl Executor {
     }
 
     /// Whether notify scripts of this instance are queued or running.
-    //=> has_notify_scripts
-    pub(super) fn has_hooks(&self, id: InstanceId) -> bool {
+    pub(super) fn has_notify_scripts(&self, id: InstanceId) -> bool {
         self.notify_scripts.has_scripts(id) || self.backlog.has_notice(id)
     }
 
     /// Whether notify scripts of this instance have yet to start.
-    //=> is_notify_pending
-    pub(super) fn hooks_wait(&self, id: InstanceId) -> bool {
+    pub(super) fn is_notify_pending(&self, id: InstanceId) -> bool {
         self.notify_scripts.has_unstarted(id) || self.backlog.has_notice(id)
     }
 
@@ -488,7 +486,7 @@ impl Executor {
     fn start_notify_scripts(&mut self, now: Instant, states: &StateWriter) {
         self.notify_scripts.due(now, |instance| {
             if !self.backlog.has_notice(instance) {
-                states.record_hooks_started(instance);
+                states.record_notify_started(instance);
             }
         });
     }
@@ -500,8 +498,7 @@ impl Executor {
     }
 
     /// Whether the backlog is empty, including jobs that wait for firewall rules.
-    //=> is_backlog_empty
-    pub(super) fn has_done_everything(&self) -> bool {
+    pub(super) fn is_backlog_empty(&self) -> bool {
         self.backlog.is_empty()
     }
 
@@ -607,7 +604,7 @@ fn is_release(action: &Action) -> bool {
 }
 
 /// Runs the notify scripts of the shutdown until all have exited.
-async fn finish_notify_scripts(notify_scripts: &mut Hooks) {
+async fn finish_notify_scripts(notify_scripts: &mut NotifyRunner) {
     loop {
         // No adverts are due any more, so the scripts need not be started a few at a time.
         let now = kernel::now();

@@ -10,7 +10,7 @@ use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing, Subject};
-use vrrpd_sys::kernel::Holder;
+use vrrpd_sys::kernel::OwnerId;
 
 /// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
 pub(super) const ANNOUNCEMENTS_PER_SLICE: usize = 64;
@@ -98,14 +98,14 @@ pub(super) enum Slice {
     /// Remove unused firewall tables of a previous process.
     SweepFirewall,
     /// Add this range of the addresses.
-    Add(Holder, Arc<[InterfaceAddress]>, Range<usize>),
+    Add(OwnerId, Arc<[InterfaceAddress]>, Range<usize>),
     /// Remove this range of the addresses.
-    Remove(Holder, Arc<[InterfaceAddress]>, Range<usize>),
+    Remove(OwnerId, Arc<[InterfaceAddress]>, Range<usize>),
     /// Add this range of the routes and rules.
-    AddRouting(Holder, Arc<[Routing]>, Range<usize>),
+    AddRouting(OwnerId, Arc<[Routing]>, Range<usize>),
     /// Remove this range of the routes and rules, in reverse order. A queued addition may replace one of them
     /// instead.
-    RemoveRouting(Holder, Arc<[Routing]>, Range<usize>),
+    RemoveRouting(OwnerId, Arc<[Routing]>, Range<usize>),
     /// Send one gratuitous ARP or neighbour advertisement for each address in the range.
     Announce(Arc<[Announcement]>, Range<usize>),
     /// Remove a VMAC or ipvlan interface whose addresses have been removed.

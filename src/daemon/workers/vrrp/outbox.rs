@@ -73,7 +73,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::Changes(_) => 4,
         FromVrrp::Rejections(_) => 5,
         FromVrrp::Interfaces(_) => 6,
-        FromVrrp::Duties(_) => 7,
+        FromVrrp::AdminStates(_) => 7,
         FromVrrp::Unmanaged(_) => 8,
         FromVrrp::CommandResults(_) => 9,
         FromVrrp::Instances(_) => 10,

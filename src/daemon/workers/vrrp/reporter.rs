@@ -4,7 +4,9 @@ use std::collections::HashMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
-use vrrpd_control::{AdvertDelays, CheckStatus, GlobalStatus, Identity, InstanceTransition, StatusBatch};
+use vrrpd_control::{
+    AdvertDelays, GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus,
+};
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ScriptMonitor, ScriptState};
 use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, Rejection, ReplayState, Subject};
@@ -78,12 +80,12 @@ impl Reporter {
     /// and command results.
     pub(super) fn queue_updates(&mut self, engine: &mut Engine) {
         self.queue_replay_states(engine);
-        let proven = engine.take_proven();
+        let proven = engine.take_first_successes();
         if !proven.is_empty() {
             self.queue(FromVrrp::Proven(proven));
         }
         if let Some(admin_states) = engine.take_admin_states() {
-            self.queue(FromVrrp::Duties(admin_states));
+            self.queue(FromVrrp::AdminStates(admin_states));
         }
         if let Some(services) = engine.take_unmanaged() {
             self.queue(FromVrrp::Unmanaged(services));
@@ -130,18 +132,18 @@ impl Reporter {
     ) {
         let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
         for (id, (_, status, _)) in engine.ids().skip(first).zip(&mut instances) {
-            status.has_hooks = has_scripts(id);
+            status.is_notifying = has_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
         let overall = is_last.then(|| GlobalStatus {
-            checks: engine.checks().map(check_status).collect(),
+            scripts: engine.checks().map(check_status).collect(),
             delays,
-            numbers: engine.file_values().collect(),
-            quorums: engine.quorums().collect(),
+            file_values: engine.file_values().collect(),
+            processes: engine.quorums().collect(),
         });
         let ids = engine.ids().skip(first).take(instances.len());
         let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
-        self.queue(FromVrrp::Instances(StatusBatch { first, instances, identities, overall }));
+        self.queue(FromVrrp::Instances(StatusBatch { first, instances, identities, global: overall }));
     }
 
     /// Sends queued messages until the socket is full.
@@ -170,11 +172,11 @@ impl Reporter {
     }
 }
 
-fn check_status(check: &ScriptMonitor) -> CheckStatus {
-    CheckStatus {
+fn check_status(check: &ScriptMonitor) -> TrackScriptStatus {
+    TrackScriptStatus {
         name: check.settings().name.clone(),
         passes: check.has_result().then(|| check.state() == ScriptState::Up),
-        counts: check.state() != ScriptState::Unproven,
+        is_effective: check.state() != ScriptState::Unproven,
         kills: check.kills(),
     }
 }

@@ -39,8 +39,7 @@ impl Tokens {
 
     /// Returns the `VRRPD_TOKEN` variable for the notify scripts of the named instance or sync group, if its
     /// `vrrp_takeover` block has a fencing token.
-    //=> for_notify_scripts
-    pub(super) fn for_hooks(&self, name: &str) -> Option<(String, String)> {
+    pub(super) fn for_notify_scripts(&self, name: &str) -> Option<(String, String)> {
         let is_match =
             |one: &&VrrpTakeover| one.name == name || one.members.iter().any(|member| member == name);
         self.variable(self.current.iter().find(is_match)?)

@@ -43,7 +43,7 @@ impl Watches {
     ) -> Vec<Event<'static>> {
         // Files that are already watched have reported values that are newer than those read during the
         // reload.
-        values.retain(|update| !self.files.follows(&update.path));
+        values.retain(|update| !self.files.is_watching(&update.path));
         let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
         self.files = files;
         self.processes = processes;

@@ -17,7 +17,7 @@ use vrrpd_proto::engine::{Engine, Event};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
-use vrrpd_sys::notify::Hooks;
+use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::os;
 use vrrpd_sys::script::release_units;
 
@@ -178,7 +178,7 @@ impl Worker {
         let interfaces = worker.driver.engine().model().own_interfaces();
         let rules = worker.executor.firewall().guard_all(&interfaces);
         // A previous process's firewall table must stay until the rules for the resumed VIPs are queued as well.
-        if start.past.is_empty() {
+        if start.resume_states.is_empty() {
             let installed = worker.executor.firewall().wait_for(rules);
             let installed = tokio::time::timeout(reload::FIREWALL_TIMEOUT, installed).await;
             installed.unwrap_or(Ok(())).context("set up the firewall")?;
@@ -186,14 +186,14 @@ impl Worker {
         worker.create_interfaces(&interfaces);
         worker.handle_all(tracked);
         worker.check_clocks();
-        worker.handle(Event::AdminStates(start.duties));
+        worker.handle(Event::AdminStates(start.admin_states));
         worker.handle(Event::Unmanaged(start.unmanaged));
-        worker.handle(Event::Balanced(start.balanced));
+        worker.handle(Event::Ipvs(start.balanced));
         worker.resume_takeovers();
         if start.is_stopping {
             worker.handle(Event::ShuttingDown);
         }
-        worker.handle(Event::Start(&start.past));
+        worker.handle(Event::Start(&start.resume_states));
         worker.enable_flood_filter();
         if !worker.driver.engine().model().global.process.without_vrrp {
             worker.executor.sweep_firewall();
@@ -318,10 +318,10 @@ impl Worker {
     fn handle_message(&mut self, message: ToVrrp) {
         match message {
             ToVrrp::Reload(config) => self.reloader.start(config, self.driver.engine().model()),
-            ToVrrp::Balanced(balanced) => self.handle(Event::Balanced(balanced)),
+            ToVrrp::Balanced(balanced) => self.handle(Event::Ipvs(balanced)),
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
-                let has_hooks = |id| self.executor.has_hooks(id);
+                let has_hooks = |id| self.executor.has_notify_scripts(id);
                 self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
@@ -452,14 +452,14 @@ impl Worker {
         let engine = self.driver.engine();
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
-        self.saved.save_instances(engine, |id| self.executor.hooks_wait(id));
+        self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));
     }
 
     /// Whether an unconfirmed reload has reached every instance and removed everything of the old configuration from the kernel.
     fn is_reload_complete(&self) -> bool {
         self.reloader.is_unconfirmed()
             && !self.driver.engine().is_reloading()
-            && self.executor.has_done_everything()
+            && self.executor.is_backlog_empty()
     }
 
     /// Creates the VMAC and ipvlan interfaces of a configuration before its instances start.
@@ -499,8 +499,10 @@ impl Worker {
         let child_wait_time = engine.model().global.child_wait_time;
         // Announce how long the shutdown may take, so that the supervisor does not treat it as a hang.
         let revocations: Duration = engine.model().takeovers.iter().map(VrrpTakeover::longest_farewell).sum();
-        let longest =
-            Hooks::longest_stop(child_wait_time) + revocations + executor::FIFO_TIMEOUT + REPORT_TIMEOUT;
+        let longest = NotifyRunner::longest_stop(child_wait_time)
+            + revocations
+            + executor::FIFO_TIMEOUT
+            + REPORT_TIMEOUT;
         self.saved.states().heartbeat(kernel::now() + longest);
         let keeps_firewall = engine.model().global.process.keep_at_stop;
         if let Err(error) =

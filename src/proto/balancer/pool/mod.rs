@@ -9,10 +9,10 @@ use vrrpd_model::units::Instant;
 
 use super::check::messages::{self, Names};
 use super::check::{Check, CheckResult, InitialState};
-use super::history::{Cause, History, LastState, ServerTransition, Serving};
+use super::history::{Cause, History, LastState, ServerState, ServerTransition};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
-use super::{Action, Hook, HookSubject};
+use super::{Action, NotifyScript, NotifySubject};
 
 /// The index that stands for the sorry server where the IPVS table model needs the index of a real server.
 const SORRY: usize = usize::MAX;
@@ -134,11 +134,11 @@ impl Real {
     }
 
     /// The real server's state as shown to operators.
-    fn state(&self) -> Serving {
+    fn state(&self) -> ServerState {
         match (self.is_alive, self.plan.is_drained()) {
-            (true, true) => Serving::Drained,
-            (true, false) => Serving::Up,
-            (false, _) => Serving::Down,
+            (true, true) => ServerState::Drained,
+            (true, false) => ServerState::Up,
+            (false, _) => ServerState::Down,
         }
     }
 
@@ -335,7 +335,7 @@ impl Pool {
                 record(self, Some(name), from, to, cause, detail);
             }
         }
-        let to = if self.has_quorum { Serving::Up } else { Serving::Down };
+        let to = if self.has_quorum { ServerState::Up } else { ServerState::Down };
         if let Some(from) = self.history.quorum.update(now, to) {
             let detail = format!("weight {} is up, quorum {}", self.alive_weight(), self.plan.quorum);
             record(self, None, from, to, Cause::Quorum, detail);
@@ -407,7 +407,7 @@ impl Pool {
         self.reals[index].is_reported = true;
         let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
-        let subject = HookSubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
+        let subject = NotifySubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
         run(subject, *is_alive, script.as_deref(), out);
         out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
@@ -599,7 +599,7 @@ impl Pool {
         let (script, phrase) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
-        run(HookSubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
+        run(NotifySubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.smtp_alert {
             let subject = format!("Virtualserver {name} - {phrase}");
@@ -646,6 +646,6 @@ pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
     Action::FifoLine(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
 }
 
-fn run(subject: HookSubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
-    out.extend(script.cloned().map(|command| Action::Run(Hook { subject, is_up, command })));
+fn run(subject: NotifySubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+    out.extend(script.cloned().map(|command| Action::Run(NotifyScript { subject, is_up, command })));
 }

@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 use super::{Pool, Real};
 use crate::balancer::check::Check;
 use crate::balancer::check::status::CheckStatus;
-use crate::balancer::history::{ServerTransition, Serving};
+use crate::balancer::history::{ServerState, ServerTransition};
 use crate::balancer::plan::Member;
 use crate::balancer::table::Table;
 use crate::balancer::{RealServerOverride, ServiceId, Traffic, TrafficCounters};
@@ -86,8 +86,7 @@ pub struct ServerStatus {
 pub struct RealStatus {
     /// The display name, such as `10.0.0.5:80`.
     pub name: String,
-    //=> state
-    pub serving: Serving,
+    pub state: ServerState,
     /// When the real server last became up, down or drained.
     pub since: Instant,
     /// Every health check of the real server has had a result.
@@ -105,8 +104,7 @@ pub struct RealStatus {
     pub configured: u32,
     pub forwarding: Forwarding,
     /// The operator's drain or weight override of the real server, if any.
-    //=> active_override
-    pub order: Option<RealServerOverride>,
+    pub active_override: Option<RealServerOverride>,
     pub checks: Vec<CheckStatus>,
 }
 
@@ -203,7 +201,7 @@ impl StatusView<'_> {
         let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
             name: pool.name_of(index),
-            serving: real.state(),
+            state: real.state(),
             since: real.last_state.since(),
             is_checked: real.checks.iter().all(|check| check.has_result),
             inhibits: member.inhibit,
@@ -212,7 +210,7 @@ impl StatusView<'_> {
             traffic: self.traffic(pool, Some(member)),
             configured: member.weight,
             forwarding: in_kernel.map_or(member.forwarding, |settings| settings.forwarding),
-            order: real.plan.active_override.as_deref().cloned(),
+            active_override: real.plan.active_override.as_deref().cloned(),
             checks: real.checks.iter().map(Check::status).collect(),
         }
     }

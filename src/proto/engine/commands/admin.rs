@@ -33,7 +33,7 @@ impl AdminStates {
     }
 
     pub(crate) fn state(&self, id: InstanceId) -> AdminState {
-        self.get(id).map_or(AdminState::Ordinary, |entry| entry.duty)
+        self.get(id).map_or(AdminState::Ordinary, |entry| entry.state)
     }
 
     pub(crate) fn has_changed(&self) -> bool {
@@ -53,7 +53,7 @@ impl AdminStates {
             self.by_id.insert(id, state.clone());
         }
         self.has_changed = true;
-        let expiry = state.remark.until.map(Duration::from_secs);
+        let expiry = state.info.until.map(Duration::from_secs);
         self.first_expiry = self.first_expiry.into_iter().chain(expiry).min();
     }
 
@@ -79,7 +79,7 @@ impl AdminStates {
             return expired;
         }
         for (slot, id) in instances.ids().enumerate() {
-            if let Some(AdminOverride { duty: state, remark: info }) = self.get(id)
+            if let Some(AdminOverride { state, info }) = self.get(id)
                 && info.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
             {
                 info!("({}) the time is over for which it was ordered: {state}", model.instances[slot].name);
@@ -120,21 +120,21 @@ impl AdminStates {
         let saved = instances.ids().zip(instances.iter()).filter_map(|(id, instance)| {
             let state = self
                 .get(id)
-                .filter(|state| matches!(state.duty, AdminState::Maintenance | AdminState::Hold))?;
+                .filter(|state| matches!(state.state, AdminState::Maintenance | AdminState::Hold))?;
             Some((instance.settings().key(), state.clone()))
         });
         Some(saved.collect())
     }
 
     fn discard(&mut self, name: &str, state: &AdminOverride) {
-        if state.duty != AdminState::Ordinary {
-            info!("({name}) is no longer configured; what was ordered of it is forgotten: {}", state.duty);
+        if state.state != AdminState::Ordinary {
+            info!("({name}) is no longer configured; what was ordered of it is forgotten: {}", state.state);
             self.has_changed = true;
         }
     }
 
     fn update_first_expiry(&mut self, instances: &Instances) {
-        let expiries = instances.ids().filter_map(|id| self.get(id)?.remark.until);
+        let expiries = instances.ids().filter_map(|id| self.get(id)?.info.until);
         self.first_expiry = expiries.min().map(Duration::from_secs);
     }
 }

@@ -119,7 +119,7 @@ impl Commands {
     /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
     pub(crate) fn defer(&mut self, command: &OperatorCommand, view: CommandView<'_>) -> Option<Vec<usize>> {
         let needs_peer = matches!(
-            command.task,
+            command.action,
             OperatorAction::SwitchOver { .. }
                 | OperatorAction::ForceSwitchOver { .. }
                 | OperatorAction::EnterMaintenance { force: false, .. }
@@ -149,7 +149,7 @@ impl Commands {
     ) -> Result<Vec<Target>, OperatorReply> {
         let slots = named_slots(&command.names, view)?;
         let instance_name = |slot: usize| Arc::from(view.model.instances[slot].name.as_str());
-        if command.task == OperatorAction::Announce {
+        if command.action == OperatorAction::Announce {
             let target = |slot| Target { name: instance_name(slot), slots: vec![slot] };
             return Ok(slots.into_iter().map(target).collect());
         }
@@ -196,7 +196,7 @@ impl Commands {
         let is_master = unit.is_master();
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
-        let options = match command.task {
+        let options = match command.action {
             OperatorAction::ConfirmFenced | OperatorAction::Service(_) => return Progress::NoOutcome,
             OperatorAction::Announce => {
                 return self.announce(now, unit, out).map_or(Progress::NoOutcome, Progress::Ended);
@@ -332,7 +332,7 @@ impl Commands {
 /// Whether `command` undoes a switchover or maintenance. Such a command may cancel the wait for a peer's
 /// services, which can take minutes.
 fn cancels_wait(command: &OperatorCommand) -> bool {
-    matches!(command.task, OperatorAction::Return | OperatorAction::LeaveMaintenance)
+    matches!(command.action, OperatorAction::Return | OperatorAction::LeaveMaintenance)
 }
 
 /// Returns the sorted indexes of the named instances and sync group members, or of all instances if there are

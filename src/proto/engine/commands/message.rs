@@ -18,21 +18,18 @@ use crate::vrrp::{AdminState, State};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OperatorCommand {
     /// The ID that matches the reply to this command; 0 if no reply is awaited.
-    //=> id
-    pub number: u32,
+    pub id: u32,
     /// Names of instances and sync groups. An empty list means all instances.
     pub names: Vec<String>,
-    //=> action
-    pub task: OperatorAction,
+    pub action: OperatorAction,
     /// The command's author, reason and time limit.
-    //=> info
-    pub remark: Arc<CommandInfo>,
+    pub info: Arc<CommandInfo>,
 }
 
 impl OperatorCommand {
     /// Returns the administrative state `state` with this command's author, reason and time limit.
     pub(super) fn with(&self, state: AdminState) -> AdminOverride {
-        AdminOverride { duty: state, remark: self.remark.clone() }
+        AdminOverride { state, info: self.info.clone() }
     }
 }
 
@@ -97,7 +94,7 @@ pub enum OperatorReply {
     /// The outcome for each instance or sync group, by name.
     Ended(Vec<(Arc<str>, TargetOutcome)>),
     /// The result of [`OperatorAction::Service`].
-    Service(ServiceAnswer),
+    Service(ServiceReply),
 }
 
 /// The address and priority of the peer that is MASTER, if one is known.
@@ -113,7 +110,7 @@ pub enum TargetOutcome {
     NotMaster(State, CurrentMaster),
     /// A peer holds the VIP and has started its services. The fields are that peer, the length of the outage,
     /// and how to move the VIP back.
-    HandedOver(CurrentMaster, Duration, WayBack),
+    HandedOver(CurrentMaster, Duration, Failback),
     /// A peer has advertised for longer than the timeouts of its services, but has not confirmed that they started.
     Unconfirmed {
         /// The source address of the peer's adverts.
@@ -122,13 +119,11 @@ pub enum TargetOutcome {
         /// with `on_fail retry`.
         is_conclusive: bool,
         /// The command that moves the VIP back to this node.
-        //=> failback
-        way_back: WayBack,
+        failback: Failback,
     },
     /// The command was rolled back for the given reason. The flag is set if this node has the VIP and all
     /// services again.
-    //=> RolledBack
-    Undone(Abort, bool),
+    RolledBack(Abort, bool),
     /// `maintenance --force` is in effect although no peer completed the takeover.
     ForcedOut(Abort),
     /// The switchover continued after a service failed to stop, so the service may still run on this node.
@@ -150,11 +145,9 @@ pub enum TargetOutcome {
     /// the VIPs meanwhile.
     NoPeerTookOver(Duration, bool),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
-    //=> EtcdUnreachable
-    NoStore,
+    EtcdUnreachable,
     /// Nothing was changed, because etcd would not grant a peer the lease. The field is the reason.
-    //=> LeaseUnavailable
-    NoGrant(String),
+    LeaseUnavailable(String),
     /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
     /// The instance is in maintenance mode. The field is the current master.
@@ -171,8 +164,7 @@ pub enum TargetOutcome {
     /// No `vrrp_takeover` block has fencing configured.
     NoFence,
     /// A reload removed the instance or sync group while the command was in progress.
-    //=> Removed
-    Gone,
+    Removed,
 }
 
 /// Why a switchover or maintenance command was undone.
@@ -192,8 +184,7 @@ pub enum Abort {
 
 /// The command that lets this node hold the VIP again after a handover.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> Failback
-pub enum WayBack {
+pub enum Failback {
     /// `maintenance off` on this node.
     MaintenanceOff,
     /// `switchover --back` on this node, which then preempts the peer.
@@ -207,18 +198,16 @@ pub enum WayBack {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminOverride {
     #[serde(rename = "duty")]
-    //=> state
-    pub duty: AdminState,
+    pub state: AdminState,
     /// The author, reason and time limit of the command.
     #[serde(rename = "remark")]
-    //=> info
-    pub remark: Arc<CommandInfo>,
+    pub info: Arc<CommandInfo>,
 }
 
 impl AdminOverride {
     /// Returns another administrative state with the same author, reason and time limit.
     pub(super) fn with(&self, state: AdminState) -> Self {
-        Self { duty: state, remark: self.remark.clone() }
+        Self { state, info: self.info.clone() }
     }
 }
 
@@ -260,8 +249,7 @@ impl fmt::Display for ServiceAction {
 
 /// The result of a command for one service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> ServiceReply
-pub struct ServiceAnswer {
+pub struct ServiceReply {
     pub service: String,
     pub action: ServiceAction,
     pub outcome: ServiceOutcome,

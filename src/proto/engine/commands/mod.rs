@@ -17,8 +17,8 @@ mod view;
 pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
 pub use message::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, OperatorAction, OperatorCommand, OperatorReply,
-    ServiceAction, ServiceAnswer, ServiceOutcome, TargetOutcome, Unmanaged, WayBack,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, Failback, OperatorAction, OperatorCommand,
+    OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub(super) use services::ServiceCommands;
 pub(super) use view::{CommandEffect, CommandView};

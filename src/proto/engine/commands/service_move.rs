@@ -77,7 +77,7 @@ impl ServiceMove {
 
     /// Whether the command is `maintenance --force`, which is never undone.
     fn is_final(&self) -> bool {
-        self.force && self.final_state.duty == AdminState::Maintenance
+        self.force && self.final_state.state == AdminState::Maintenance
     }
 
     /// Advances the switchover of the services, and returns its outcome when it is over.
@@ -98,7 +98,7 @@ impl ServiceMove {
                 let is_over =
                     is_up || !unit.is_master() || unit.takeovers().is_start_stalled() || now >= self.until;
                 is_over.then(|| match abort {
-                    Some(abort) => TargetOutcome::Undone(abort.clone(), is_up),
+                    Some(abort) => TargetOutcome::RolledBack(abort.clone(), is_up),
                     None if is_up => TargetOutcome::IsMaster,
                     None => TargetOutcome::NotStarted(unit.takeovers().start_error()),
                 })
@@ -173,23 +173,23 @@ impl ServiceMove {
                 return Some(TargetOutcome::ForcedOut(abort));
             }
             out.push(unit.set_state(AdminOverride::default()));
-            return Some(TargetOutcome::Undone(abort, false));
+            return Some(TargetOutcome::RolledBack(abort, false));
         };
         if !(is_late || (is_confirmed && takeovers.is_stopped())) {
             return None;
         }
         if is_stalled && !self.is_final() {
             out.push(unit.set_state(AdminOverride::default()));
-            return Some(TargetOutcome::Undone(Abort::PeerStalled(peer), false));
+            return Some(TargetOutcome::RolledBack(Abort::PeerStalled(peer), false));
         }
         out.push(unit.set_state(self.final_state.clone()));
-        let way_back = unit.failback(self.final_state.duty);
+        let failback = unit.failback(self.final_state.state);
         Some(if is_stalled {
             TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {
-            TargetOutcome::HandedOver(master, now.since(self.since), way_back)
+            TargetOutcome::HandedOver(master, now.since(self.since), failback)
         } else {
-            TargetOutcome::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), way_back }
+            TargetOutcome::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), failback }
         })
     }
 

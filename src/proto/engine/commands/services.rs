@@ -9,8 +9,8 @@ use vrrpd_model::config::VrrpService;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
-use super::message::{CommandInfo, OperatorCommand, ServiceAction, ServiceAnswer, ServiceOutcome, Unmanaged};
-use crate::takeover::coordinator::{Coordinator, GaveUp};
+use super::message::{CommandInfo, OperatorCommand, ServiceAction, ServiceOutcome, ServiceReply, Unmanaged};
+use crate::takeover::coordinator::{Coordinator, FailurePenalty};
 use crate::takeover::services::{Condition, Failure, ServiceError, ServiceState, ServiceStatus, Takeover};
 
 /// Margin added to each service's timeouts when a command's time limit is computed. It covers killing an
@@ -101,9 +101,9 @@ impl ServiceCommands {
         command: &OperatorCommand,
         action: ServiceAction,
         takeovers: &mut Coordinator,
-    ) -> Option<ServiceAnswer> {
+    ) -> Option<ServiceReply> {
         let service = command.names.first().cloned().unwrap_or_default();
-        let answer = |outcome| Some(ServiceAnswer { service: service.clone(), action, outcome });
+        let answer = |outcome| Some(ServiceReply { service: service.clone(), action, outcome });
         let Some(takeover) = takeovers.of_service_mut(&service) else {
             let all = takeovers.entries().iter().flat_map(|entry| entry.services().settings().services());
             let similar = nearest(&service, all.map(|service| service.name.as_str()));
@@ -117,7 +117,7 @@ impl ServiceCommands {
             ServiceAction::Unmanage => {
                 let is_active = takeover.is_active();
                 warn!("({}) service {service} is unmanaged: it is not monitored", takeover.settings().name);
-                self.unmanaged.insert(service.clone(), command.remark.clone());
+                self.unmanaged.insert(service.clone(), command.info.clone());
                 self.has_changed = true;
                 takeovers.set_managed(&service, false);
                 return answer(ServiceOutcome::Unmanaged { is_active });
@@ -137,7 +137,7 @@ impl ServiceCommands {
             service.timeout + service.stop_timeout + service.start_timeout + SLACK
         };
         self.waiting.push(Waiting {
-            number: command.number,
+            number: command.id,
             service,
             action,
             affected,
@@ -150,16 +150,12 @@ impl ServiceCommands {
 
     /// Returns the replies to the commands that have ended, each with its command's ID. Must run after the
     /// coordinator has processed the current event.
-    pub(crate) fn take_replies(
-        &mut self,
-        now: Instant,
-        takeovers: &Coordinator,
-    ) -> Vec<(u32, ServiceAnswer)> {
+    pub(crate) fn take_replies(&mut self, now: Instant, takeovers: &Coordinator) -> Vec<(u32, ServiceReply)> {
         let mut answers = Vec::new();
         self.waiting.retain(|command| {
             let Some(outcome) = command.outcome(now, takeovers) else { return true };
             let (service, action) = (command.service.clone(), command.action);
-            answers.push((command.number, ServiceAnswer { service, action, outcome }));
+            answers.push((command.number, ServiceReply { service, action, outcome }));
             false
         });
         answers
@@ -217,7 +213,7 @@ impl Waiting {
             ServiceState::StopFailed => true,
             _ => false,
         };
-        let also_failed = GaveUp::of(takeover).and_then(|gave_up| gave_up.service);
+        let also_failed = FailurePenalty::of(takeover).and_then(|gave_up| gave_up.service);
         (!is_being_checked).then_some(ServiceOutcome::CleanedUp { state: service.state, also_failed })
     }
 }

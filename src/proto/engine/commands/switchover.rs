@@ -68,7 +68,7 @@ impl Switchover {
     /// follow.
     pub(super) fn new(now: Instant, command: &OperatorCommand, name: Arc<str>, unit: Unit<'_>) -> Self {
         Self {
-            number: command.number,
+            number: command.id,
             name,
             members: unit.ids().collect(),
             stage: Stage::Returning,
@@ -90,10 +90,10 @@ impl Switchover {
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
         let takeovers = unit.takeovers();
-        self.final_state.duty = state;
+        self.final_state.state = state;
         self.is_final = force && state == AdminState::Maintenance;
         if !self.is_final && takeovers.is_pinned() {
-            return Err(TargetOutcome::NoStore);
+            return Err(TargetOutcome::EtcdUnreachable);
         }
         if !force && let Some(service) = takeovers.unmanaged_service() {
             return Err(TargetOutcome::Unmanaged(service));
@@ -101,7 +101,7 @@ impl Switchover {
         if !self.is_final
             && let Some(error) = takeovers.grant_error()
         {
-            return Err(TargetOutcome::NoGrant(error));
+            return Err(TargetOutcome::LeaseUnavailable(error));
         }
         if release && self.is_final && !takeovers.has_services() {
             out.push(unit.set_state(self.final_state.clone()));
@@ -243,7 +243,7 @@ impl Switchover {
     ) -> Option<TargetOutcome> {
         let slots = self.slots(view.instances);
         if slots.is_empty() {
-            return Some(TargetOutcome::Gone);
+            return Some(TargetOutcome::Removed);
         }
         let unit = Unit::new(view, &slots);
         if let Stage::Services(services) = &mut self.stage {
@@ -279,7 +279,7 @@ impl Switchover {
         let is_late = now >= self.until;
         let elapsed = now.since(self.since);
         let handed_over =
-            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(self.final_state.duty));
+            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(self.final_state.state));
         match self.stage {
             Stage::Services(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
@@ -304,9 +304,10 @@ impl Switchover {
     /// Updates the failback command that a switchover's `outcome` suggests to the operator. Call this after
     /// the final administrative state has been set, because until then the node may still have priority 1.
     pub(crate) fn update_failback(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
-        if let TargetOutcome::HandedOver(.., way_back) | TargetOutcome::Unconfirmed { way_back, .. } = outcome
+        if let TargetOutcome::HandedOver(.., way_back)
+        | TargetOutcome::Unconfirmed { failback: way_back, .. } = outcome
         {
-            *way_back = Unit::new(view, &self.slots(view.instances)).failback(self.final_state.duty);
+            *way_back = Unit::new(view, &self.slots(view.instances)).failback(self.final_state.state);
         }
     }
 

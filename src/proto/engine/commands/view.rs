@@ -6,7 +6,7 @@ use vrrpd_model::config::{Model, Preemption, VrrpInstance};
 use vrrpd_model::units::Priority;
 
 use super::admin::AdminStates;
-use super::message::{AdminOverride, CurrentMaster, TargetOutcome, WayBack};
+use super::message::{AdminOverride, CurrentMaster, Failback, TargetOutcome};
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
@@ -142,15 +142,15 @@ impl<'a> Unit<'a> {
 
     /// Returns the command that moves the VIPs back to this node after a switchover that ended in the
     /// administrative state `state`.
-    pub(super) fn failback(self, state: AdminState) -> WayBack {
+    pub(super) fn failback(self, state: AdminState) -> Failback {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
         // Only a lease makes a preempting node wait until the peer has stopped its services.
         let is_orderly =
             !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease);
         match state {
-            AdminState::Maintenance => WayBack::MaintenanceOff,
-            _ if self.preempts() && outranks_peer && is_orderly => WayBack::SwitchoverBack,
-            _ => WayBack::SwitchoverOnPeer,
+            AdminState::Maintenance => Failback::MaintenanceOff,
+            _ if self.preempts() && outranks_peer && is_orderly => Failback::SwitchoverBack,
+            _ => Failback::SwitchoverOnPeer,
         }
     }
 

@@ -80,19 +80,16 @@ pub struct EtcdQuery {
     /// Name of the `vrrp_takeover` block.
     pub takeover: String,
     /// The etcd endpoints and the lease TTL.
-    //=> etcd
-    pub store: Arc<LeaseStore>,
+    pub etcd: Arc<LeaseStore>,
     /// This node's name as the lease holder in etcd: the source address of its adverts.
     pub node: String,
     /// The ID that matches etcd's response to this request.
     pub id: QueryId,
     /// The etcd operation to perform.
-    //=> query
-    pub question: Query,
+    pub query: Query,
     /// The node name under which etcd records that this node may need fencing. If set, the record is created
     /// and deleted together with the lease.
-    //=> fencing_name
-    pub mark: Option<String>,
+    pub fencing_name: Option<String>,
     /// How long etcd may take to respond.
     pub timeouts: Timeouts,
 }

@@ -195,8 +195,7 @@ impl TakeoverEntry {
     }
 
     /// Returns why etcd does not, or would not, grant the lease, and since when.
-    //=> etcd_error
-    pub(crate) fn store_error(&self) -> Option<&(Instant, String)> {
+    pub(crate) fn etcd_error(&self) -> Option<&(Instant, String)> {
         self.session()?.etcd_error()
     }
 
@@ -220,7 +219,7 @@ impl TakeoverEntry {
     pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
         let lease = self.session().map(EtcdSession::lease);
         match alert {
-            TakeoverAlert::Store => lease.is_some_and(Lease::is_failing) || self.store_error().is_some(),
+            TakeoverAlert::Etcd => lease.is_some_and(Lease::is_failing) || self.etcd_error().is_some(),
             TakeoverAlert::Path => lease.is_some_and(Lease::is_held_by_unreachable_node),
             TakeoverAlert::Unguarded => {
                 lease.is_some_and(Lease::has_unleased_master)
@@ -321,7 +320,7 @@ impl TakeoverEntry {
         self.services = saved.resume(&settings, has_vips, condition, left_running);
         self.restrictions = Restrictions {
             awaits_cleanup: !self.services.is_stopped() && !has_vips && !is_withheld,
-            is_penalized: self.services.unfit_until().is_some(),
+            is_penalized: self.services.penalty_until().is_some(),
             abstains: self.services.abstains(),
         };
         self.members.iter().copied().filter(|slot| is_withheld || (has_vips && was_master(slot))).collect()
@@ -576,7 +575,7 @@ impl TakeoverEntry {
         }
         let restrictions = Restrictions {
             awaits_cleanup: self.restrictions.awaits_cleanup && !is_stopped,
-            is_penalized: self.services.unfit_until().is_some() || self.fence_penalty_until.is_some(),
+            is_penalized: self.services.penalty_until().is_some() || self.fence_penalty_until.is_some(),
             abstains: self.target == Goal::Stop && self.services.abstains(),
         };
         let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;

@@ -24,6 +24,6 @@ pub(crate) use entry::{TakeoverEntry, TakeoverStep};
 pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
 pub(crate) use selection::Selection;
-pub use selection::{FailedService, GaveUp};
+pub use selection::{FailedService, FailurePenalty};
 pub use session::SavedLease;
 pub(crate) use view::{Context, InstanceView};

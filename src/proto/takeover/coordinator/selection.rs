@@ -196,8 +196,7 @@ impl<'a> Selection<'a> {
 
 /// The priority penalty of a node whose services have failed: its cause and its duration.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-//=> FailurePenalty
-pub struct GaveUp {
+pub struct FailurePenalty {
     /// The service whose failure lowered the node's priority, unless a reload has removed that service.
     pub service: Option<String>,
     /// When the configured priority is restored; `None` while the services are still stopping.
@@ -206,10 +205,10 @@ pub struct GaveUp {
     pub backoff_until: Option<Instant>,
 }
 
-impl GaveUp {
+impl FailurePenalty {
     /// Returns the priority penalty for failed services, or `None` if the node has its configured priority.
     pub(crate) fn of(takeover: &Takeover) -> Option<Self> {
-        let until = takeover.unfit_until();
+        let until = takeover.penalty_until();
         if until.is_none() && !takeover.is_giving_up() {
             return None;
         }

@@ -117,7 +117,15 @@ impl EtcdSession {
             _ => self.timeouts(),
         };
         let (takeover, store, node) = (self.takeover.clone(), self.store.clone(), node.to_owned());
-        TakeoverEffect::Query(EtcdQuery { takeover, store, node, id, question: query, mark, timeouts })
+        TakeoverEffect::Query(EtcdQuery {
+            takeover,
+            etcd: store,
+            node,
+            id,
+            query,
+            fencing_name: mark,
+            timeouts,
+        })
     }
 
     /// Returns the timeouts for etcd queries other than acquiring or renewing the lease.

@@ -48,20 +48,16 @@ pub enum ConfirmationResult {
     /// The node's fencing record has been deleted from etcd.
     Done,
     /// etcd does not record the node as possibly running services, so it did not need to be fenced.
-    //=> NoRecord
-    Unmarked,
+    NoRecord,
     /// No `fence` block has the given node name. Contains the most similar name, if any.
     Unknown(Option<String>),
     /// The node that the operator reported as powered off holds the etcd lease, or held it until a moment
     /// ago.
-    //=> HoldsLease
-    Serves,
+    HoldsLease,
     /// The operator reported the local node as powered off, which cannot be true.
-    //=> LocalNode
-    Itself,
+    LocalNode,
     /// etcd did not respond in time.
-    //=> TimedOut
-    Silence,
+    TimedOut,
 }
 
 /// An operator's confirmation that a node is powered off, pending until the node's record is deleted from
@@ -204,7 +200,7 @@ impl Fencing {
     /// off.
     pub fn confirm(&mut self, now: Instant, number: u32, node: &str) {
         if node == self.settings.own {
-            return self.confirmed.push((number, node.to_owned(), ConfirmationResult::Itself));
+            return self.confirmed.push((number, node.to_owned(), ConfirmationResult::LocalNode));
         }
         let (node, deadline) = (node.to_owned(), now + CONFIRMATION_TIMEOUT);
         self.confirmations.push(Confirmation {
@@ -492,14 +488,14 @@ impl Fencing {
             let has_record = records.as_ref().map(|all| all.iter().any(|record| record.node == one.node));
             let outcome = match has_record {
                 Some(false) if one.was_sent => ConfirmationResult::Done,
-                Some(false) if settings.of(&one.node).is_some() => ConfirmationResult::Unmarked,
+                Some(false) if settings.of(&one.node).is_some() => ConfirmationResult::NoRecord,
                 Some(false) => {
                     let names = settings.nodes.iter().map(|node| node.name.as_str());
                     ConfirmationResult::Unknown(nearest(&one.node, names).map(str::to_owned))
                 }
                 _ if now < one.deadline => return true,
-                Some(true) if one.was_sent => ConfirmationResult::Serves,
-                _ => ConfirmationResult::Silence,
+                Some(true) if one.was_sent => ConfirmationResult::HoldsLease,
+                _ => ConfirmationResult::TimedOut,
             };
             if outcome == ConfirmationResult::Done {
                 info!("({takeover}) an operator says that {} is off", one.node);

@@ -343,10 +343,10 @@ fn our_own_record_is_deleted_once_services_have_stopped() {
 fn a_manual_confirmation_has_the_right_result_for_each_node() {
     for (node, outcome) in [
         ("b", ConfirmationResult::Done),
-        ("c", ConfirmationResult::Serves),
-        ("delta", ConfirmationResult::Unmarked),
+        ("c", ConfirmationResult::HoldsLease),
+        ("delta", ConfirmationResult::NoRecord),
         ("detla", ConfirmationResult::Unknown(Some("delta".to_owned()))),
-        ("a", ConfirmationResult::Itself),
+        ("a", ConfirmationResult::LocalNode),
     ] {
         let mut fixture = Fixture::new(NO_LEASE, &[record("b", 60), record("c", 99)]);
         fixture.fencing.confirm(at(fixture.now), 7, node);
@@ -371,7 +371,7 @@ fn a_manual_confirmation_has_the_right_result_for_each_node() {
     fixture.wait(9_999);
     assert_eq!(fixture.fencing.take_confirmed(7), []);
     fixture.wait(1);
-    assert_eq!(fixture.fencing.take_confirmed(7), [("b".to_owned(), ConfirmationResult::Silence)]);
+    assert_eq!(fixture.fencing.take_confirmed(7), [("b".to_owned(), ConfirmationResult::TimedOut)]);
 }
 
 #[test]
@@ -389,8 +389,7 @@ fn a_node_checks_its_own_fence_device_every_minute() {
 }
 
 #[test]
-//=> stopping_kills_all_fence_agents
-fn a_fence_that_goes_leaves_no_agent_behind() {
+fn stopping_kills_all_fence_agents() {
     let mut fixture = Fixture::new(NO_LEASE, &[]);
     fixture.wait(60_000);
     let mut commands = Vec::new();

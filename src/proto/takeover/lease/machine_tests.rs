@@ -95,8 +95,7 @@ fn a_waiting_node_applies_its_priority_delay_when_the_lease_becomes_free() {
 }
 
 #[test]
-//=> the_vip_is_removed_when_the_lease_ends
-fn the_address_goes_when_the_lease_does() {
+fn the_vip_is_removed_when_the_lease_ends() {
     for (response, ends) in [(unknown(), 4_002), (Response::Free, 1_004), (held_by("10.0.0.2"), 1_004)] {
         let mut fixture = Fixture::held();
         fixture.respond(1_002, ACQUIRE, response.clone());
@@ -232,8 +231,7 @@ fn a_reload_to_release_ends_a_hold_without_a_grant() {
 }
 
 #[test]
-//=> a_lost_response_never_counts_as_a_grant
-fn a_lost_answer_is_never_taken_for_a_lease() {
+fn a_lost_response_never_counts_as_a_grant() {
     let mut fixture = Fixture::new();
     fixture.respond(0, ACQUIRE, Response::Free);
     let (lost, query) = fixture.step(2, ACQUIRE).unwrap();

@@ -212,8 +212,7 @@ impl Takeover {
     }
 
     /// Until when the node advertises the lowest priority because its services failed.
-    //=> penalty_until
-    pub fn unfit_until(&self) -> Option<Instant> {
+    pub fn penalty_until(&self) -> Option<Instant> {
         self.failures.unfit_until()
     }
 

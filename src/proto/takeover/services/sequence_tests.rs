@@ -225,8 +225,7 @@ fn a_service_found_running_out_of_order_is_restarted_in_order() {
 }
 
 #[test]
-//=> a_failed_stop_blocks_a_move_and_the_services_can_start_again
-fn a_failed_stop_blocks_a_move_and_the_node_can_serve_again() {
+fn a_failed_stop_blocks_a_move_and_the_services_can_start_again() {
     let mut node = Node::serving(settings(&["fs", "db"], &["app"]));
     node.expect(
         "move: stop app
@@ -310,10 +309,10 @@ fn a_cleanup_ends_the_penalties_which_a_successor_inherits() {
     node.takeover.restore(first.takeover.failure_record());
     node.expect("cleanup db: probe db\nprobe db 7:");
     assert_eq!(node.states(), [(ServiceState::Failed, 1), (ServiceState::Stopped, 0)]);
-    assert!(node.takeover.abstains() && node.takeover.unfit_until().is_some());
+    assert!(node.takeover.abstains() && node.takeover.penalty_until().is_some());
     node.expect("cleanup fs: probe fs\nprobe fs 7:");
     assert_eq!(node.states(), [(ServiceState::Stopped, 0); 2]);
-    assert!(!node.takeover.abstains() && node.takeover.unfit_until().is_none());
+    assert!(!node.takeover.abstains() && node.takeover.penalty_until().is_none());
 }
 
 #[test]

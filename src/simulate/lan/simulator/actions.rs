@@ -274,11 +274,11 @@ impl<W: Observer> Lan<W> {
         if etcd_client_since.is_some_and(|since| sent < since) {
             return self.queue.push(self.now, host, failure("the store process has died"));
         }
-        let is_delayed = self.random.chance(self.store.loss);
+        let is_delayed = self.random.chance(self.etcd.loss);
         let delay = if is_delayed { self.random.up_to(MAX_REQUEST_DELAY) } else { self.etcd_transit_time() };
-        if !self.random.chance(self.store.loss) {
+        if !self.random.chance(self.etcd.loss) {
             let request = Scheduled::EtcdRequest(Box::new(query.clone()), worker, sent);
-            self.queue.push(self.now + delay + self.store.latency, host, request);
+            self.queue.push(self.now + delay + self.etcd.latency, host, request);
         }
         self.queue.push(self.now + query.timeouts.total(), host, failure("no answer"));
     }
@@ -290,20 +290,20 @@ impl<W: Observer> Lan<W> {
         worker: u32,
         sent: Instant,
     ) {
-        if self.store.is_down || self.store.cut.contains(&host) {
+        if self.etcd.is_down || self.etcd.cut.contains(&host) {
             return;
         }
-        if let Some(until) = self.store.election_end(self.now) {
+        if let Some(until) = self.etcd.election_end(self.now) {
             // The request may still be executed after the etcd leader election.
             if self.random.chance(500) {
                 self.queue.push(until, host, Scheduled::EtcdRequest(query, worker, sent));
             }
             return;
         }
-        let response = self.store.execute(self.now, &query);
+        let response = self.etcd.execute(self.now, &query);
         let delay = self.etcd_transit_time();
         let is_client_alive = self.hosts[host].etcd_client_since.is_none_or(|since| sent >= since);
-        if !self.random.chance(self.store.loss) && is_client_alive {
+        if !self.random.chance(self.etcd.loss) && is_client_alive {
             self.queue.push(self.now + delay, host, etcd_response(worker, &query, sent, response));
         }
     }

@@ -79,7 +79,7 @@ impl<W: Observer> Lan<W> {
     pub fn crash(&mut self, host: usize) -> Done {
         let mut before = std::mem::take(self.host_mut(host)?);
         before.ports.retain(|port| port.link.stacking.is_none());
-        before.admin_states.retain(|(_, state)| state.duty == AdminState::Maintenance);
+        before.admin_states.retain(|(_, state)| state.state == AdminState::Maintenance);
         self.hosts[host] = Host {
             model: before.model,
             ports: before.ports,
@@ -174,7 +174,7 @@ impl<W: Observer> Lan<W> {
         self.changed = self.now;
         if before == HostState::Suspended {
             let slept = self.hosts[host].end_suspend(self.now);
-            self.dispatch(host, Cause::Slept, Event::Suspended(slept));
+            self.dispatch(host, Cause::Suspend, Event::Suspended(slept));
         } else {
             self.catch_up(host);
         }
@@ -204,8 +204,7 @@ impl<W: Observer> Lan<W> {
 
     /// Removes and returns the replies to finished operator commands, each with the ID of its command. A
     /// command gets no reply if the VRRP process died while executing it.
-    //=> take_replies
-    pub fn answers(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
+    pub fn take_replies(&mut self, host: usize) -> Vec<(u32, OperatorReply)> {
         self.hosts.get_mut(host).map(|host| std::mem::take(&mut host.replies)).unwrap_or_default()
     }
 
@@ -301,15 +300,14 @@ impl<W: Observer> Lan<W> {
     /// Starts an etcd leader election, during which no request is answered. All leases get a new TTL
     /// afterwards.
     pub fn elect_leader(&mut self, time: Duration) {
-        self.store.start_election(self.now, time);
+        self.etcd.start_election(self.now, time);
     }
 
     /// Kills a host's etcd client process. Requests in flight may still take effect, without a response.
     ///
     /// # Errors
     /// [`Error::NoHost`].
-    //=> kill_etcd_client
-    pub fn kill_store_process(&mut self, host: usize) -> Done {
+    pub fn kill_etcd_client(&mut self, host: usize) -> Done {
         let now = self.now;
         let host = self.host_mut(host)?;
         host.etcd_client_since = Some(now - host.clock_lag + RESPAWN_DELAY);

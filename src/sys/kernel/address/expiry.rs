@@ -11,7 +11,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::message;
 use crate::kernel::netlink::{NetlinkError, Requests};
-use crate::kernel::owners::Holder;
+use crate::kernel::owners::OwnerId;
 
 /// Safety margin for address lifetimes: the kernel has been measured to remove expired addresses up to 1.07 s
 /// late.
@@ -47,15 +47,15 @@ impl Limit {
 
 /// The virtual IPs with a limited lifetime, by the instance that owns them.
 #[derive(Debug, Default)]
-pub(super) struct Expiries(HashMap<Holder, Limit>);
+pub(super) struct Expiries(HashMap<OwnerId, Limit>);
 
 impl Expiries {
     /// The lifetime in whole seconds for an address of `owner`; `None` means forever.
-    pub(super) fn lifetime(&self, now: Instant, owner: Holder) -> Option<u32> {
+    pub(super) fn lifetime(&self, now: Instant, owner: OwnerId) -> Option<u32> {
         self.0.get(&owner)?.lifetime(now)
     }
 
-    pub(super) fn added(&mut self, owner: Holder, placed: &[InterfaceAddress]) {
+    pub(super) fn added(&mut self, owner: OwnerId, placed: &[InterfaceAddress]) {
         let Some(limit) = self.0.get_mut(&owner) else { return };
         for new in placed {
             if limit.addresses.iter().all(|found| found.address != *new) {
@@ -64,7 +64,7 @@ impl Expiries {
         }
     }
 
-    pub(super) fn removed(&mut self, owner: Holder, gone: &[InterfaceAddress]) {
+    pub(super) fn removed(&mut self, owner: OwnerId, gone: &[InterfaceAddress]) {
         let Some(limit) = self.0.get_mut(&owner) else { return };
         limit.addresses.retain(|placed| !gone.contains(&placed.address));
         if limit.pending > 0 {
@@ -82,7 +82,7 @@ impl Expiries {
     }
 
     /// Sets when the addresses of `owner` expire, and marks them for renewal.
-    pub(super) fn set(&mut self, owner: Holder, ends: Option<Instant>) {
+    pub(super) fn set(&mut self, owner: OwnerId, ends: Option<Instant>) {
         let limit = self.0.entry(owner).or_default();
         limit.ends = ends;
         limit.pending = limit.addresses.len();

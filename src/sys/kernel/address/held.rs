@@ -8,7 +8,7 @@ use vrrpd_model::config::Prefix;
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
-use crate::kernel::owners::{Holder, Owners};
+use crate::kernel::owners::{OwnerId, Owners};
 
 /// The addresses that vrrpd has added, each with the instances or `static_ipaddress` block that use it.
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ struct HeldAddress {
 
 impl HeldAddresses {
     /// Records that `owner` has added or adopted the address.
-    pub(super) fn insert(&mut self, owner: Holder, placed: &InterfaceAddress) {
+    pub(super) fn insert(&mut self, owner: OwnerId, placed: &InterfaceAddress) {
         let length = placed.address.prefix.length();
         let new = || HeldAddress { length, owners: Owners::default() };
         self.0.entry(key(placed)).or_insert_with(new).owners.insert(owner);
@@ -34,7 +34,7 @@ impl HeldAddresses {
 
     /// Drops the reference of `owner` to an address. Returns the address to remove from the kernel if that
     /// was the last reference.
-    pub(super) fn release(&mut self, owner: Holder, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
+    pub(super) fn release(&mut self, owner: OwnerId, placed: &InterfaceAddress) -> Option<InterfaceAddress> {
         let key = key(placed);
         let mut gone = placed.clone();
         if let Some(held) = self.0.get_mut(&key) {
@@ -50,7 +50,7 @@ impl HeldAddresses {
     }
 
     /// Whether the address is also used by an owner other than `owner`.
-    pub(super) fn is_shared(&self, owner: Holder, placed: &InterfaceAddress) -> bool {
+    pub(super) fn is_shared(&self, owner: OwnerId, placed: &InterfaceAddress) -> bool {
         self.0.get(&key(placed)).is_some_and(|held| held.owners.iter().any(|other| other != owner))
     }
 

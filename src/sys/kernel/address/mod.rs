@@ -30,7 +30,7 @@ use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::netlink::{NetlinkError, Requests};
 use super::network_manager::Remover;
-use super::owners::Holder;
+use super::owners::OwnerId;
 use super::promote_secondaries::Promotion;
 use super::retry_queue::RetryQueue;
 
@@ -127,7 +127,7 @@ impl Addresses {
 
     /// Adds IP addresses for an instance or `static_ipaddress` block, which owns them until
     /// [`Self::release`]. Addresses that the kernel rejects are retried at [`Self::retry_at`].
-    pub fn acquire(&mut self, now: Instant, owner: Holder, addresses: &[InterfaceAddress]) -> Failures {
+    pub fn acquire(&mut self, now: Instant, owner: OwnerId, addresses: &[InterfaceAddress]) -> Failures {
         for placed in addresses {
             self.held.insert(owner, placed);
         }
@@ -183,7 +183,7 @@ impl Addresses {
     ///
     /// The expiry applies to addresses added since the first call for this instance.
     /// [`Self::renew_lifetimes`] updates those that already exist.
-    pub fn expire(&mut self, owner: Holder, ends: Option<Instant>) {
+    pub fn expire(&mut self, owner: OwnerId, ends: Option<Instant>) {
         self.expiries.set(owner, ends);
     }
 
@@ -200,7 +200,12 @@ impl Addresses {
 
     /// Drops the references of `owner` to `addresses[part]`, and removes the addresses that have no other
     /// owner.
-    pub fn release(&mut self, owner: Holder, addresses: &[InterfaceAddress], part: Range<usize>) -> Failures {
+    pub fn release(
+        &mut self,
+        owner: OwnerId,
+        addresses: &[InterfaceAddress],
+        part: Range<usize>,
+    ) -> Failures {
         self.expiries.removed(owner, &addresses[part.clone()]);
         let promotion = promotion(&addresses[part.clone()]);
         // Handle each interface once, with the first slice that contains one of its addresses.

@@ -139,8 +139,7 @@ impl Firewall {
 
     /// Whether any firewall changes have been submitted. The first batch replaces any leftover table, so it
     /// should contain every address that must stay blocked.
-    //=> has_submitted
-    pub fn has_begun(&self) -> bool {
+    pub fn has_submitted(&self) -> bool {
         self.submitted > 0
     }
 

@@ -7,7 +7,7 @@ use vrrpd_host::netlink::RouteNetlinkMessage::{self, DelRoute, DelRule, NewRoute
 use vrrpd_model::config::Route;
 use vrrpd_proto::vrrp::Routing;
 
-use crate::kernel::owners::{Holder, Owners};
+use crate::kernel::owners::{OwnerId, Owners};
 use crate::kernel::route::{self, RouteKey};
 use crate::kernel::rule::{self, RuleKey};
 
@@ -51,7 +51,7 @@ pub(super) enum Released {
 
 impl Installed {
     /// Records that a route or rule is installed for `owner`.
-    pub(super) fn insert(&mut self, key: Key, routing: &Routing, owner: Holder) {
+    pub(super) fn insert(&mut self, key: Key, routing: &Routing, owner: OwnerId) {
         let entries = self.by_key.entry(key).or_default();
         let index = entries.iter().position(|entry| entry.routing == *routing).unwrap_or(entries.len());
         if index == entries.len() {
@@ -63,7 +63,7 @@ impl Installed {
     }
 
     /// Releases a route or rule for `owner`.
-    pub(super) fn release(&mut self, key: Key, routing: &Routing, owner: Holder) -> Released {
+    pub(super) fn release(&mut self, key: Key, routing: &Routing, owner: OwnerId) -> Released {
         let Some(entries) = self.by_key.get_mut(&key) else { return Released::Unknown };
         let Some(index) = entries.iter().position(|entry| entry.routing == *routing) else {
             return Released::Unknown;
@@ -85,7 +85,7 @@ impl Installed {
     }
 
     /// Whether `routing` is the only route or rule with this lookup key, and `owner` its only owner.
-    pub(super) fn is_sole_entry(&self, key: Key, routing: &Routing, owner: Holder) -> bool {
+    pub(super) fn is_sole_entry(&self, key: Key, routing: &Routing, owner: OwnerId) -> bool {
         self.by_key.get(&key).is_some_and(|entries| {
             matches!(&entries[..], [entry] if entry.routing == *routing && entry.owners.is_only(owner))
         })
@@ -140,7 +140,7 @@ impl Installed {
 
     /// Removes and returns the installed routes that the last dump lacked, once per owner and in installation
     /// order.
-    pub(super) fn take_unseen_routes(&mut self) -> Vec<(Holder, Routing)> {
+    pub(super) fn take_unseen_routes(&mut self) -> Vec<(OwnerId, Routing)> {
         let mut missing = self.take_unseen_of(|routing| matches!(routing, Routing::Route(_)));
         missing.sort_unstable_by_key(|entry| entry.number);
         let per_owner = |Entry { routing, owners, .. }: Entry| {

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use vrrpd_model::units::{Backoff, Instant, LogLimit};
 use vrrpd_proto::vrrp::Routing;
 
-use crate::kernel::owners::Holder;
+use crate::kernel::owners::OwnerId;
 
 /// Number of routes restored in one step, at about 0.2 ms each, so that adverts can be sent between steps.
 const SLICE: usize = 16;
@@ -28,7 +28,7 @@ pub enum AddressChange {
 /// A route or rule that should be installed but is not.
 #[derive(Debug)]
 pub(super) struct Missing {
-    pub(super) owner: Holder,
+    pub(super) owner: OwnerId,
     pub(super) routing: Routing,
     /// The route was installed until an address was removed.
     pub(super) was_installed: bool,
@@ -80,7 +80,7 @@ impl Restoration {
     }
 
     /// Logs and queues the routes that a check has found to be missing.
-    pub(super) fn record_check(&mut self, now: Instant, missing: Vec<(Holder, Routing)>) {
+    pub(super) fn record_check(&mut self, now: Instant, missing: Vec<(OwnerId, Routing)>) {
         self.backoff.reset();
         if let Some(((_, first), others)) = missing.split_first()
             && let Some(left_out) = self.log.admit(now, &())
@@ -101,12 +101,12 @@ impl Restoration {
         self.schedule(later, AddressChange::Removed);
     }
 
-    pub(super) fn enqueue(&mut self, routes: Vec<(Holder, Routing)>, was_installed: bool) {
+    pub(super) fn enqueue(&mut self, routes: Vec<(OwnerId, Routing)>, was_installed: bool) {
         let missing = |(owner, routing)| Missing { owner, routing, was_installed };
         self.missing.extend(routes.into_iter().map(missing));
     }
 
-    pub(super) fn forget(&mut self, owner: Holder, routing: &Routing) {
+    pub(super) fn forget(&mut self, owner: OwnerId, routing: &Routing) {
         self.missing.retain(|missing| missing.owner != owner || missing.routing != *routing);
     }
 

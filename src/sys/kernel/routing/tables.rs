@@ -22,7 +22,7 @@ use super::installed::{Installed, Key, Released};
 use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::Watch;
 use crate::kernel::netlink::{NetlinkError, Requests, request_links};
-use crate::kernel::owners::Holder;
+use crate::kernel::owners::OwnerId;
 use crate::kernel::retry_queue::RetryQueue;
 use crate::kernel::{route, rule};
 
@@ -49,7 +49,7 @@ pub struct RoutingTables {
     requests: Requests,
     watch: Watch,
     installed: Installed,
-    retries: RetryQueue<(Holder, Routing)>,
+    retries: RetryQueue<(OwnerId, Routing)>,
     restoration: Restoration,
     /// Released routes that stay in the kernel until a new route to the same destination replaces them.
     to_replace: HashMap<Key, Routing>,
@@ -83,7 +83,7 @@ impl RoutingTables {
     ///
     /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
     /// until they are removed.
-    pub fn add(&mut self, now: Instant, owner: Holder, wanted: &[Routing]) -> Failures {
+    pub fn add(&mut self, now: Instant, owner: OwnerId, wanted: &[Routing]) -> Failures {
         let failed = self.try_add(wanted, |_| owner);
         for (index, _) in &failed {
             self.retries.push(now, (owner, wanted[*index].clone()));
@@ -95,7 +95,7 @@ impl RoutingTables {
     /// A missing route or rule is not an error.
     ///
     /// Returns the index and error of each installed route or rule that the kernel refused to remove.
-    pub fn remove(&mut self, owner: Holder, unwanted: &[Routing]) -> Failures {
+    pub fn remove(&mut self, owner: OwnerId, unwanted: &[Routing]) -> Failures {
         let (mut sent, mut requests, mut stale) = (Vec::new(), Vec::new(), Vec::new());
         for (index, routing) in unwanted.iter().enumerate().rev() {
             self.forget_missing(owner, routing);
@@ -130,7 +130,7 @@ impl RoutingTables {
     /// `to_come` will replace stays until [`Self::add`] replaces it atomically, so that no packet is lost.
     pub fn remove_or_replace<'a>(
         &mut self,
-        owner: Holder,
+        owner: OwnerId,
         unwanted: &[Routing],
         to_come: impl Iterator<Item = &'a Routing>,
     ) -> Failures {
@@ -184,7 +184,7 @@ impl RoutingTables {
             return;
         }
         let waiting = self.retries.take(now, |(_, routing)| is_wanted(routing));
-        let (owners, waiting): (Vec<Holder>, Vec<Routing>) = waiting.into_iter().unzip();
+        let (owners, waiting): (Vec<OwnerId>, Vec<Routing>) = waiting.into_iter().unzip();
         let failed = self.try_add(&waiting, |index| owners[index]);
         for (index, (owner, routing)) in owners.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
@@ -214,7 +214,7 @@ impl RoutingTables {
         }
     }
 
-    fn try_add(&mut self, wanted: &[Routing], owner: impl Fn(usize) -> Holder) -> Failures {
+    fn try_add(&mut self, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Failures {
         let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
         let mut messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
         for (message, replaced) in messages.iter_mut().zip(&replaced) {
@@ -251,7 +251,7 @@ impl RoutingTables {
         self.to_replace.remove(&key)
     }
 
-    fn record_installed(&mut self, routing: &Routing, owner: Holder) {
+    fn record_installed(&mut self, routing: &Routing, owner: OwnerId) {
         if let Some(key) = self.key(routing) {
             self.installed.insert(key, routing, owner);
         }
@@ -373,7 +373,7 @@ impl RoutingTables {
     }
 
     /// Stops retrying a route or rule that `owner` has released.
-    fn forget_missing(&mut self, owner: Holder, routing: &Routing) {
+    fn forget_missing(&mut self, owner: OwnerId, routing: &Routing) {
         self.restoration.forget(owner, routing);
         if self.retries.deadline().is_some() {
             self.retries.forget(&(owner, routing.clone()));

@@ -29,8 +29,8 @@ impl Alert {
             NoticeKind::Conflict { what, is_over: true, .. } => {
                 ("Conflict is over".to_owned(), format!("No longer: {what}"))
             }
-            NoticeKind::Trouble { what, is_over: false, .. } => ("Trouble".to_owned(), what.to_string()),
-            NoticeKind::Trouble { what, is_over: true, .. } => {
+            NoticeKind::Alert { what, is_over: false, .. } => ("Trouble".to_owned(), what.to_string()),
+            NoticeKind::Alert { what, is_over: true, .. } => {
                 ("Trouble is over".to_owned(), format!("No longer: {what}"))
             }
             NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {

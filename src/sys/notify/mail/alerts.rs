@@ -43,7 +43,7 @@ impl Alerts {
                 let reported = self.reported.remove(&id);
                 notice.scripts.reports_deleted || (self.faults && reported != Some(State::Fault))
             }
-            NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Trouble { .. } => true,
+            NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => true,
             NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,
         }
     }

@@ -48,7 +48,7 @@ impl Cause {
                 sent: packet.sent,
                 waited: *waited,
             },
-            lan::Cause::Link(_) | lan::Cause::LinkGone | lan::Cause::Slept => Self::Link,
+            lan::Cause::Link(_) | lan::Cause::LinkGone | lan::Cause::Suspend => Self::Link,
             lan::Cause::Address(_) => Self::Address,
             lan::Cause::AddressGone(_) | lan::Cause::RoutingGone => Self::Removed,
             lan::Cause::Check { .. }
@@ -56,7 +56,7 @@ impl Cause {
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
-            | lan::Cause::Store => Self::Script,
+            | lan::Cause::Etcd => Self::Script,
             lan::Cause::Reload | lan::Cause::Command => Self::Reload,
             lan::Cause::Stop => Self::Stop,
         })
