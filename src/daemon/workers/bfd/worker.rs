@@ -178,15 +178,18 @@ impl Worker {
             while self.receive(|_| true) && kernel::now().since(now) < DRAIN_TIMEOUT {}
         }
         let stall = self.sessions.handle_timeout(now, &mut self.actions);
-        self.perform(now);
+        // Publish first, because a failover may depend on it. Save before sending, so that the standby never
+        // resumes from an older state than the neighbor has seen, which would end the session.
+        self.publish_changes(now);
+        if self.sessions.take_changed() {
+            self.save_sessions();
+            self.reporter.invalidate();
+        }
+        self.send_packets();
         if let Some(time) = stall
             && let Some(suppressed) = self.stall_log.admit(now, &())
         {
             warn!("could not run for {} ms: neighbours may have missed us{suppressed}", time.as_millis());
-        }
-        if self.sessions.take_changed() {
-            self.save_sessions();
-            self.reporter.invalidate();
         }
         if self.sessions.take_drops_changed() {
             self.reporter.invalidate();
@@ -201,14 +204,17 @@ impl Worker {
         self.listen_at = if self.sockets.is_receiver_missing { now + RETRY_INTERVAL } else { Instant::MAX };
     }
 
-    fn perform(&mut self, now: Instant) {
-        // Publish state changes first, because a failover may depend on them.
+    fn publish_changes(&mut self, now: Instant) {
         let sessions = self.sessions.all();
         let changed = self.actions.iter().filter(|(_, action)| matches!(action, Action::Report(_)));
         let changed = changed.map(|(index, _)| &sessions[*index]);
         for publisher in &mut self.publishers {
             publisher.publish(now, changed.clone());
         }
+    }
+
+    /// Sends the packets among the pending actions, and discards the other actions.
+    fn send_packets(&mut self) {
         for (index, action) in self.actions.drain(..) {
             if let Action::Send(packet) = action
                 && let Some(scope) = self.sessions.scope(index)
@@ -264,7 +270,8 @@ impl Worker {
         let Config { sessions, interfaces, global } = config;
         let now = kernel::now();
         self.sessions.end_removed(now, &sessions, &mut self.actions);
-        self.perform(now);
+        self.publish_changes(now);
+        self.send_packets();
         self.sessions.reload(now, sessions, saved.into_iter().map(|one| one.session).collect(), random);
         let port = |session: &Session| {
             ports.get(&session.discriminator()).copied().unwrap_or_else(|| (random() >> 48) as u16)
@@ -284,7 +291,8 @@ impl Worker {
     fn shut_down(&mut self) {
         let now = kernel::now();
         self.sessions.end_removed(now, &[], &mut self.actions);
-        self.perform(now);
+        self.publish_changes(now);
+        self.send_packets();
         drop(self.store.write(&[]));
         self.dumps.finish(DUMP_TIMEOUT);
     }
