@@ -130,7 +130,7 @@ fn every_path_that_the_documentation_names_exists() {
     assert_none(&missing);
 }
 
-/// Operators search their logs for the lines that the troubleshooting table quotes.
+/// Tests that every log line quoted in the troubleshooting table of `docs/operating.md` exists in the source.
 #[test]
 fn every_log_line_in_the_troubleshooting_table_exists() {
     let code: String = sources().iter().map(Source::code).collect();

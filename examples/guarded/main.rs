@@ -103,7 +103,7 @@ fn configuration(node: usize, endpoints: &str, agent: &str) -> String {
     )
 }
 
-/// The switch and the hosts connected to it.
+/// The example's network: a virtual switch, the vrrpd nodes, the ARP client and their hosts.
 struct Cluster<'a> {
     nodes: Nodes,
     client: Client,

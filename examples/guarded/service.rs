@@ -5,7 +5,7 @@ use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-/// The service's state directory, which both nodes share like a disk.
+/// A demo service, represented by its state directory. Both nodes use that directory like a shared disk.
 pub(super) struct Service(PathBuf);
 
 impl Service {

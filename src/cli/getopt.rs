@@ -229,7 +229,7 @@ mod tests {
     use super::*;
     use crate::cli::flags::Flags;
 
-    /// Splits `line` at spaces and shows the items as `name`, `name=value`, `(operand)` or `!error!`.
+    /// Parses a command line, and formats its parts as `option`, `option=value`, `(operand)` or `!error!`.
     fn items_of(line: &str) -> String {
         let items = read(&mut Flags::command(), line.split(' ').map(OsString::from));
         let shown: Vec<String> = items.iter().map(show).collect();

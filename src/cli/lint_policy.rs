@@ -19,8 +19,8 @@ use crate::exit::Exit;
 
 /// The argument of `--deny` that matches every warning.
 const WARNINGS: &str = "warnings";
-/// The permissions of a configuration file are only linted below this directory. A copy elsewhere may have
-/// other permissions than the installed file.
+/// The directory below which the permissions of configuration files are linted. A file elsewhere may be a copy with
+/// other permissions than the installed one.
 const SYSTEM_CONFIG_DIR: &str = "/etc";
 /// The prefix of a configuration comment that suppresses the listed warning codes on its own line and the
 /// next.

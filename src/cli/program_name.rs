@@ -7,10 +7,10 @@ use std::path::Path;
 /// The name under which the program was started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ProgramName {
-    /// `vrrpd`, or any name other than `keepalived`.
+    /// The program was started as `vrrpd`, or under any other name except `keepalived`.
     #[default]
     Vrrpd,
-    /// `keepalived`, usually through a symlink.
+    /// The program was started under the name `keepalived`, usually through a symlink.
     Keepalived,
 }
 

@@ -70,7 +70,8 @@ fn secret_in_file(text: &[u8]) -> Option<Vec<u8>> {
     secret_at("key", text)
 }
 
-/// Like [`secret_in_file`], with `path` as the key file that the configuration names.
+/// Writes `text` to a file named `key`, and parses a configuration whose `auth_hmac` key is `file:{path}`. Returns the
+/// secret, if it is usable.
 fn secret_at(path: &str, text: &[u8]) -> Option<Vec<u8>> {
     let directory = tempfile::tempdir().unwrap();
     let main = directory.path().join("k.conf");
@@ -91,7 +92,7 @@ fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_direc
     assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());
 }
 
-/// The expected secrets were confirmed by verifying adverts from keepalived 2.4.3.
+/// Tests the parsing of `auth_hmac` key files. The expected secrets were confirmed with keepalived 2.4.3's adverts.
 #[test]
 fn key_files_yield_the_same_secrets_as_in_keepalived() {
     let hex = format!("hex:{}", "ab".repeat(32));

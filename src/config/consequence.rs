@@ -67,8 +67,8 @@ pub enum Consequence {
     EndsDaemon(Class),
     /// A mandatory argument is missing: `-t` and the daemon exit with status 2.
     MissingWord {
-        /// The argument is missing in `global_defs` or at the top level. keepalived parses those first, so
-        /// this problem takes precedence over all others.
+        /// Whether the keyword that lacks an argument is in `global_defs` or at the top level. keepalived parses those
+        /// first, so such an error takes precedence over all others.
         early: bool,
     },
     /// Part of the text is unreadable or exceeds a limit, so the configuration is incomplete. `-t` fails, the

@@ -25,13 +25,13 @@ pub(crate) struct Context<'c> {
     pub(crate) vrrp_only: bool,
     /// `dynamic_interfaces` is set, so configured interfaces need not exist.
     pub(crate) dynamic_interfaces: bool,
-    /// The network namespace cannot be entered. `keepalived -t` then exits with status 0.
+    /// Whether entering the configured network namespace failed. `keepalived -t` exits with status 0 in that case.
     pub(crate) namespace_unavailable: bool,
-    /// A configured interface does not exist. keepalived exits in that case before it checks scripts.
+    /// Whether a configured interface is missing on this host. keepalived then exits before it validates any script.
     pub(crate) interface_missing: bool,
     /// The `vrrp_script` blocks read so far. The first block of each name is used.
     pub(crate) scripts: FxHashMap<String, TrackDefaults>,
-    /// The objects other than scripts that must be defined before they are referenced.
+    /// The definitions parsed so far that later lines of the configuration may refer to, except `vrrp_script` blocks.
     pub(crate) defined: Defined,
 }
 
@@ -65,7 +65,7 @@ pub(crate) struct Defined {
 }
 
 impl Defined {
-    /// Creates an empty set of definitions for a main configuration file in `directory`.
+    /// Creates the parser's empty record of defined objects. `directory` is that of the main configuration file.
     pub(crate) fn in_directory(directory: &Path) -> Self {
         Self { directory: directory.to_owned(), ..Self::default() }
     }
@@ -145,7 +145,7 @@ impl Default for RulePreferences {
 }
 
 impl RulePreferences {
-    /// Returns the default preference for the next rule of this family.
+    /// Allocates the default preference for the next routing rule of `family`. The values count down.
     pub(crate) fn next(&mut self, family: Family) -> u32 {
         let of_family = match family {
             Family::V4 => &mut self.v4,

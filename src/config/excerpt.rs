@@ -1,4 +1,4 @@
-//! The source excerpt that is shown with a problem.
+//! The excerpt of a configuration file that is quoted in an error or a warning.
 
 use std::ops::Range;
 
@@ -9,7 +9,7 @@ use super::text::{Physical, is_blank};
 /// A source line and the byte range that a problem refers to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Excerpt {
-    /// The line, without its newline.
+    /// The configuration line that has the problem, without its newline.
     pub line: String,
     /// The byte range in `line`, on character boundaries. It is empty if the problem is at the end of the
     /// line.
@@ -29,7 +29,7 @@ impl Excerpt {
         Some(Self { line, span: start..end })
     }
 
-    /// Replaces the marked word and the rest of the line with a placeholder.
+    /// Hides a secret in a quoted configuration line: the offending word and all that follows become `<hidden>`.
     pub(super) fn redacted(mut self) -> Self {
         self.line.truncate(self.span.start);
         self.line.push_str("<hidden>");

@@ -71,7 +71,7 @@ fn copy(from: &Path, to: &Path, copied: &mut Vec<PathBuf>) {
     }
 }
 
-/// Returns the model and the problems of each file, for several node names.
+/// Parses each configuration file under several node names, and returns the models and problems as text.
 fn readings(files: &[PathBuf]) -> Vec<(PathBuf, String)> {
     let of = |file: &PathBuf| {
         let readings = ["", "node1", "node2", "main"].map(|config_id| {
@@ -86,8 +86,8 @@ fn readings(files: &[PathBuf]) -> Vec<(PathBuf, String)> {
     files.iter().map(of).collect()
 }
 
-/// Covers all configurations in this repository, keepalived's samples, and the directory named by
-/// `CONFIGURATIONS` if that is set.
+/// Tests that formatting is idempotent and keeps the meaning of a file. The inputs are the configurations in this
+/// repository, keepalived's samples, and the directory named by `CONFIGURATIONS` if that is set.
 #[test]
 fn formatting_preserves_the_model_and_is_idempotent() {
     let (root, directory) =

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::tests::{VALID, reading, reading_offline, request};
 use super::*;
 
-/// Reads a main file with this content. Returns the result and the problems as text.
+/// Reads a configuration file that contains `bytes`. Returns the result, and the reported problems as text.
 pub(super) fn reading_bytes(bytes: &[u8]) -> (Reading, String) {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("k.conf");

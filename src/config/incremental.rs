@@ -21,7 +21,7 @@ use crate::text::{Lines, offset};
 pub struct BaseModel(Model);
 
 impl BaseModel {
-    /// Discards the virtual servers of `model`.
+    /// Wraps the configuration `model`, discarding its virtual servers.
     pub fn new(model: Model) -> Self {
         Self(Model { virtual_servers: Vec::new(), ..model })
     }
@@ -53,10 +53,10 @@ impl BaseModel {
     }
 }
 
-/// The result of an incremental read. It describes a [`Model`] only together with the previous configuration.
+/// A reloaded configuration in which unchanged virtual servers are only references into the previous [`Model`].
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ModelUpdate {
-    /// Everything except the virtual servers.
+    /// The whole configuration except its virtual servers.
     pub base: BaseModel,
     /// The virtual servers, in file order.
     pub virtual_servers: Vec<ServerUpdate>,
@@ -67,7 +67,7 @@ pub struct ModelUpdate {
 pub enum ServerUpdate {
     /// The `virtual_server` block was parsed. It has a fingerprint if the next reload may skip it.
     Parsed(Box<VirtualServer>, Option<Fingerprint>),
-    /// The block was skipped, because it equals the virtual server at this index of the previous configuration.
+    /// The `virtual_server` block is unchanged and was not parsed again. Holds its index in the previous configuration.
     Unchanged(u32),
 }
 
@@ -87,9 +87,9 @@ impl ServerUpdate {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fingerprint {
     all: u64,
-    /// Hash of the first line, by which the fingerprint is looked up.
+    /// Hash of the first line of the `virtual_server` block, used as the lookup key in the next reload.
     first: u32,
-    /// Length of the text in bytes.
+    /// Length of the `virtual_server` block's text in bytes.
     length: u32,
 }
 
@@ -105,7 +105,7 @@ pub enum Origin {
     /// The virtual server is new or may have changed. The fingerprint, if any, identifies its block at the
     /// next reload.
     Read(Option<Fingerprint>),
-    /// The virtual server equals the one at this index of the previous configuration.
+    /// The virtual server is unchanged by the reload. Holds its index in the previous configuration.
     Unchanged(u32),
 }
 
@@ -113,7 +113,8 @@ pub enum Origin {
 #[derive(Debug, Default)]
 pub(crate) struct KnownBlocks<'b> {
     fingerprints: &'b [Option<Fingerprint>],
-    /// Maps the hash of a first line to the index of the first block that has it.
+    /// The indexes of the previous configuration's `virtual_server` blocks, by the hash of each block's first line. If
+    /// several blocks have the same hash, the first is kept.
     by_first_line: FxHashMap<u32, u32>,
 }
 
@@ -152,8 +153,8 @@ impl<'b> KnownBlocks<'b> {
     }
 }
 
-/// Adds a fingerprint to each parsed virtual server that the next reload may skip. `problems` must be
-/// complete.
+/// Adds a hash of its text to each `virtual_server` block that the next reload may skip if it is unchanged. Blocks with
+/// problems get none, so `problems` must be complete.
 pub(crate) fn add_fingerprints(
     servers: Vec<Located<ServerUpdate>>,
     lines: &Lines,
@@ -177,7 +178,7 @@ pub(crate) fn add_fingerprints(
     servers.into_iter().map(add).collect()
 }
 
-/// Whether the virtual server is independent of the host and of the other blocks of the configuration.
+/// Whether the virtual server's meaning depends only on its own block, and not on the host or other blocks.
 fn is_self_contained(server: &VirtualServer) -> bool {
     let is_independent = |checker: &Checker| match checker {
         Checker::Tcp(_) | Checker::Ping(_) | Checker::Udp(_) | Checker::Dns(_) | Checker::Smtp(_) => true,

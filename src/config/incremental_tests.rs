@@ -1,4 +1,4 @@
-//! Tests that an incremental read gives the same result as a full read, whatever has changed.
+//! Tests that a reload which skips unchanged `virtual_server` blocks gives the same result as a full parse.
 
 use std::path::Path;
 
@@ -106,14 +106,14 @@ impl Rng {
     }
 }
 
-/// The virtual servers and fingerprints of the previous read.
+/// The virtual servers from the previous parse, each with a hash of its configuration text.
 #[derive(Default)]
 struct Known {
     servers: Vec<VirtualServer>,
     texts: Vec<Option<Fingerprint>>,
 }
 
-/// Fills in the skipped virtual servers from `before`. Returns the result, the new state and the number skipped.
+/// Completes an incremental parse with the unchanged virtual servers in `before`, and also counts those.
 fn complete(reading: Reading<ModelUpdate>, before: &Known) -> (Reading, Known, usize) {
     let (mut known, mut count) = (Known::default(), 0);
     let reading = reading.map(|update| {

@@ -1,5 +1,5 @@
-//! Tests that a configuration is read completely or rejected. A reload would otherwise remove the VIPs that
-//! are defined after a limit.
+//! Tests that a configuration which exceeds a limit is rejected rather than read in part. After a partial read, a
+//! reload would remove the VIPs in the unread part.
 
 use std::path::{Path, PathBuf};
 
@@ -11,8 +11,8 @@ use super::source::{Files, Unreadable};
 use super::tests::{VALID, reading, request};
 use super::*;
 
-/// Asserts that the check fails, that start and reload are rejected, and that exactly one message explains
-/// why.
+/// Asserts that a configuration is rejected by `--check-config`, at startup and on reload, with exactly one message,
+/// which contains `expected`.
 fn assert_unusable(reading: &Reading, expected: &str) {
     let messages: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
     assert!(messages.len() == 1 && messages[0].contains(expected), "{expected}: {messages:?}");
@@ -108,7 +108,7 @@ fn a_line_that_is_too_long_for_keepalived_is_read_whole() {
     assert!(model.scripts[0].unproven, "keepalived never ran this script");
 }
 
-/// A file source in which the main file is readable and the others exist but fail.
+/// A mock file system in which the main configuration file is readable, and all other files exist but are not.
 struct Failing(&'static str);
 
 impl Files for Failing {

@@ -20,14 +20,14 @@ pub struct Outline {
 #[derive(Debug)]
 struct Block {
     keyword: String,
-    /// The block's arguments, joined by spaces.
+    /// The name of a configuration block: the arguments after its keyword, joined by spaces.
     name: String,
     position: Position,
     keywords: Vec<(String, Position)>,
 }
 
 impl Outline {
-    /// Reads the configuration again to collect the positions.
+    /// Reads the configuration files again to collect the source position of each block and keyword.
     pub fn of(request: &Request<'_>) -> Self {
         let mut problems = Problems::default();
         let mut lines = source::read(request, &Disk, KnownBlocks::default(), &mut problems);

@@ -49,7 +49,7 @@ pub struct Problem {
     pub keepalived: Option<String>,
     /// A "did you mean" suggestion.
     pub suggestion: Option<String>,
-    /// The effect on `-t`, startup and reload.
+    /// How the problem affects the configuration test (`-t`), startup and reload.
     pub consequence: Consequence,
     /// The source line with the offending word marked. `None` for a problem with the whole file.
     pub excerpt: Option<Excerpt>,
@@ -60,7 +60,7 @@ pub struct Problem {
 /// A secondary position of a problem, such as the first of two duplicate definitions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Related {
-    /// Describes what is at this position.
+    /// Label for a problem's second source position, such as the first of two duplicate definitions.
     pub label: &'static str,
     /// Path of the file, as given or as matched by an include.
     pub file: Arc<Path>,
@@ -202,7 +202,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
     })
 }
 
-/// Creates a warning that affects neither `-t` nor startup. Returns `None` if the position does not exist.
+/// Creates a configuration warning that affects neither `-t` nor startup; `None` if `position` is not in `lines`.
 pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
     let physical = lines.physical(position)?;
     Some(Problem {

@@ -19,7 +19,7 @@ pub enum ProblemKind {
     /// The path of the main configuration file is a pattern that matches several files.
     #[error("{count} files match; all of them are read, in this order")]
     SeveralMainFiles {
-        /// Number of matching files.
+        /// Number of files that match the path pattern of the main configuration file.
         count: usize,
     },
     /// A line exceeds the length limit.
@@ -40,7 +40,7 @@ pub enum ProblemKind {
     /// A character is invisible or looks like an ASCII character.
     #[error("{what}")]
     Lookalike {
-        /// The character's name and how it is interpreted.
+        /// Message text that names the invisible or lookalike character and explains how it is interpreted.
         what: String,
     },
     /// A line contains a NUL byte.
@@ -49,19 +49,19 @@ pub enum ProblemKind {
     /// Includes and loops produce too many lines.
     #[error("there are more than {most} lines, so the file cannot be used")]
     TooManyLines {
-        /// Maximum number of lines.
+        /// Maximum number of configuration lines after includes and loops are expanded.
         most: u32,
     },
     /// `$` definitions are expanded too often.
     #[error("definitions are used more than {most} times, so the file cannot be used")]
     TooManyReferences {
-        /// Maximum number of expansions.
+        /// Maximum number of times that `$NAME` definitions may be expanded in one configuration.
         most: u32,
     },
-    /// The files and their expanded definitions contain too much text.
+    /// The configuration exceeds the size limit once its includes and `$NAME` definitions are expanded.
     #[error("there are more than {most} bytes of text, so the file cannot be used")]
     TooMuchText {
-        /// Maximum size in bytes.
+        /// Maximum size of the expanded configuration text in bytes.
         most: u64,
     },
     /// A `$` definition refers to itself.
@@ -70,7 +70,7 @@ pub enum ProblemKind {
         /// Message text that names the recursive definition and the limit that it exceeds.
         why: String,
     },
-    /// A loop or an expanded line exceeds its limit.
+    /// A `~SEQ` or `~LST` loop, or a line with its definitions expanded, exceeds a size limit.
     #[error("{why}, so the file cannot be used")]
     Endless {
         /// Message text that names the loop or line and the limit that it exceeds.
@@ -79,7 +79,7 @@ pub enum ProblemKind {
     /// A file that includes itself.
     #[error("`{path}` is being read already and cannot include itself")]
     IncludeLoop {
-        /// Path of the file.
+        /// Path of the configuration file that includes itself.
         path: String,
     },
     /// Includes are nested too deeply.
@@ -91,13 +91,13 @@ pub enum ProblemKind {
     /// Blocks, loops or definitions are nested too deeply.
     #[error("nested deeper than {most}, so the file cannot be used")]
     NestedTooDeep {
-        /// Maximum nesting depth.
+        /// Maximum nesting depth of configuration blocks, loops and definitions.
         most: usize,
     },
     /// The `{a,b}` alternatives in an include pattern expand to too many names.
     #[error("this names more than {most} files, so the file cannot be used")]
     TooManyAlternatives {
-        /// Maximum number of names.
+        /// Maximum number of file names that the `{a,b}` alternatives of an include pattern may expand to.
         most: usize,
     },
     /// An included file exists but cannot be read.
@@ -111,7 +111,7 @@ pub enum ProblemKind {
     /// An include pattern matches no file.
     #[error("no file matches `{pattern}`")]
     IncludeWithoutMatch {
-        /// The pattern, after brace expansion.
+        /// The include pattern that matches no file, after brace expansion.
         pattern: String,
         /// Whether the include is mandatory, which makes this an error.
         strict: bool,
@@ -121,7 +121,7 @@ pub enum ProblemKind {
     IncludeUnread {
         /// The included path.
         path: String,
-        /// Why the path cannot be read.
+        /// Why the included path cannot be read.
         why: String,
         /// Whether the include is mandatory, which makes this an error.
         strict: bool,
@@ -129,13 +129,13 @@ pub enum ProblemKind {
     /// A `~SEQ` or `~LST` loop is malformed.
     #[error("this loop cannot be: {why}; the line is left out")]
     BadLoop {
-        /// What is wrong with the loop.
+        /// What is wrong with the `~SEQ` or `~LST` loop.
         why: String,
     },
     /// A `$NAME` reference cannot be expanded.
     #[error("substitution stopped: {why}")]
     Substitution {
-        /// Why the expansion stopped.
+        /// Why a `$NAME` reference could not be expanded.
         why: String,
     },
     /// A quoted string lacks its closing `"`.
@@ -182,7 +182,7 @@ pub enum ProblemKind {
         word: String,
         /// The block that contains the keyword.
         block: &'static str,
-        /// The block in which the keyword is valid.
+        /// The block in which the misplaced keyword would be valid.
         right: &'static str,
     },
     /// A keyword lacks an argument, which is fatal in keepalived.
@@ -192,7 +192,7 @@ pub enum ProblemKind {
         keyword: String,
         /// Description of the missing argument.
         what: &'static str,
-        /// The keyword is in `global_defs` or at the top level.
+        /// Whether the keyword that lacks an argument is in `global_defs` or at the top level.
         early: bool,
     },
     /// A keyword lacks an argument, and the line is ignored.
@@ -206,17 +206,17 @@ pub enum ProblemKind {
     /// An argument has an invalid value.
     #[error("expected {want}, found `{found}`{}", fallback_suffix(.instead))]
     Expected {
-        /// Description of the valid values.
+        /// Describes the values that are valid for the keyword's argument.
         want: String,
         /// The invalid argument.
         found: String,
-        /// Description of the fallback value. Empty if the line is ignored.
+        /// Describes the value that is used instead of an invalid argument. Empty if the whole line is ignored.
         instead: &'static str,
     },
     /// A keyword has an unknown option.
     #[error("`{keyword}` has no option `{word}`")]
     UnknownOption {
-        /// The keyword that the option follows.
+        /// The configuration keyword that was given an unknown option.
         keyword: String,
         /// The unknown option.
         word: String,
@@ -238,27 +238,27 @@ pub enum ProblemKind {
     /// Two blocks have the same name.
     #[error("{kind} `{name}` is defined again; the first one counts")]
     Redefined {
-        /// The kind of block.
+        /// The kind of configuration block that is defined twice.
         kind: &'static str,
-        /// The duplicate name.
+        /// The name that two configuration blocks share.
         name: String,
     },
     /// A list contains the same entry twice.
     #[error("{kind} `{name}` is listed twice; the first one counts")]
     ListedTwice {
-        /// The kind of entry.
+        /// The kind of entry that a configuration list contains twice.
         kind: &'static str,
         /// The duplicate entry.
         name: String,
     },
-    /// A name is used before it is defined.
+    /// The configuration refers to a block by name before that block is defined.
     #[error("no {kind} `{name}` is defined before this line")]
     Undefined {
-        /// The kind of block.
+        /// The kind of configuration block that the undefined name should refer to.
         kind: &'static str,
-        /// The undefined name.
+        /// The block name that the configuration uses without having defined it.
         name: String,
-        /// The most similar defined name.
+        /// The defined name that is closest to the undefined one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
     /// A keyword's value is changed or ignored.
@@ -266,7 +266,7 @@ pub enum ProblemKind {
     Adjusted {
         /// The keyword whose value is changed or ignored.
         keyword: &'static str,
-        /// How the value is treated, and why.
+        /// Message text that explains how the keyword's value is changed or ignored, and why.
         what: String,
     },
     /// A keyword is ignored, with no effect on behaviour. The configuration test (`-t`) still fails, as
@@ -275,7 +275,7 @@ pub enum ProblemKind {
     Redundant {
         /// The ignored keyword.
         keyword: &'static str,
-        /// What is ignored and why.
+        /// Message text that explains which setting is ignored and why.
         what: String,
     },
     /// A warning that does not make `-t` fail, because keepalived at most logs it.
@@ -283,10 +283,10 @@ pub enum ProblemKind {
     Remark {
         /// The keyword that the warning is about.
         keyword: &'static str,
-        /// The rest of the warning, after the keyword.
+        /// The text of the warning, which is printed after the keyword that it concerns.
         what: String,
     },
-    /// A comment starts inside a value. The value may be a secret, so it is never shown.
+    /// An unquoted `!` or `#` starts a comment inside a value. The value may be a secret, so the message omits it.
     #[error(
         "the value of `{name}` is cut short by `!` or `#`, which starts a comment; put the value in double quotes, or a \
          space before the comment"
@@ -298,11 +298,11 @@ pub enum ProblemKind {
     /// The user or group for scripts does not exist.
     #[error("`{keyword}` names {who} that does not exist; {what} left out")]
     UnknownUser {
-        /// The keyword that names the account.
+        /// The keyword that names the nonexistent user or group.
         keyword: &'static str,
         /// Description of the missing user or group.
         who: String,
-        /// Description of the scripts that are disabled as a result.
+        /// Describes the scripts that are disabled because their user or group does not exist.
         what: &'static str,
     },
     /// A setting works, but is probably unintended.
@@ -310,7 +310,7 @@ pub enum ProblemKind {
     Doubtful {
         /// The keyword whose setting is probably unintended.
         keyword: &'static str,
-        /// Description of the setting's effect.
+        /// Message text that describes the probably unintended effect of a setting.
         what: String,
     },
     /// A keyword or syntax is deprecated.
@@ -318,7 +318,7 @@ pub enum ProblemKind {
     Deprecated {
         /// The deprecated keyword.
         keyword: &'static str,
-        /// The recommended replacement.
+        /// What to use instead of the deprecated keyword or syntax.
         what: &'static str,
     },
     /// An instance that cannot run.
@@ -359,7 +359,7 @@ pub enum ProblemKind {
     /// A file that contains a secret is readable by users other than its owner.
     #[error("the secret in `{path}` can be read by others than its owner")]
     ExposedSecret {
-        /// Path of the file.
+        /// Path of the secret file that other users can read.
         path: String,
     },
     /// A TLS file that `SSL_GET` needs is unusable. The string names the file and the problem.
@@ -370,19 +370,19 @@ pub enum ProblemKind {
     SyncGroup {
         /// Name of the sync group.
         name: String,
-        /// The problem and how it is handled.
+        /// Message text that explains what is wrong with the sync group and how that is handled.
         what: String,
     },
     /// A `vrrp_service`, `vrrp_takeover` or `fence` block is invalid.
     #[error("{kind} `{name}` {what}, so no daemon starts")]
     Takeover {
-        /// The kind of block.
+        /// The keyword of the invalid block, such as `vrrp_service` or `vrrp_takeover`.
         kind: &'static str,
-        /// Name of the block.
+        /// Name of the invalid `vrrp_service`, `vrrp_takeover` or `fence` block.
         name: String,
         /// Description of the problem.
         what: String,
-        /// A similar valid name, if there is one.
+        /// A valid name that resembles the misspelled one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
     /// A keyword is recognized but has no effect yet.

@@ -24,7 +24,8 @@ pub fn read(request: &Request<'_>) -> Reading {
     }
 }
 
-/// Like [`read`], but [`Reading::origins`] also marks the virtual servers whose fingerprint is in `before` as unchanged.
+/// Reads the whole configuration like [`read`]. Virtual servers whose source text matches a fingerprint in `before` are
+/// also marked as unchanged in [`Reading::origins`].
 #[deprecated(note = "use `read`; this function also parses every virtual server")]
 pub fn read_again(request: &Request<'_>, before: &[Option<Fingerprint>]) -> Reading {
     let known = KnownBlocks::new(before);
@@ -85,8 +86,8 @@ pub(crate) fn read_update_from(
     if is_valid { reading } else { read_once(files, request, host, KnownBlocks::default()).0 }
 }
 
-/// Reads the configuration, skipping the unchanged blocks in `known`. The returned `bool` is false if a
-/// skipped block turns out to be needed.
+/// Reads the configuration, skipping the unchanged `virtual_server` blocks in `known`. The returned `bool` is false if
+/// a skipped block had to be parsed after all, so that a full read is required.
 fn read_once(
     files: &dyn Files,
     request: &Request<'_>,

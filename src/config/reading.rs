@@ -65,8 +65,8 @@ impl<M> Reading<M> {
         Self { model, problems, all_problems_fatal, namespace_unavailable, copy: None, origins: Vec::new() }
     }
 
-    /// Creates the result for an incompletely read configuration. It has no model, and keeps only the
-    /// problems that caused this, because the others may be spurious.
+    /// Creates the parse result for a configuration that could be read only in part. It holds only the read errors,
+    /// because other problems may be caused by the missing text.
     pub(super) fn incomplete(mut problems: Vec<Problem>) -> Self {
         problems.retain(|problem| {
             matches!(problem.consequence, Consequence::ReadInPart | Consequence::IncludeFailed)

@@ -20,8 +20,8 @@ fn global_scripts_are_validated_like_the_others() {
     assert_eq!(reading_offline(&text).0.exit_status(), 0);
 }
 
-/// The user database may be temporarily unavailable, and a node whose script was failing must not become
-/// MASTER because the script is dropped.
+/// Tests that an unknown script user fails a reload but not a start. The user database may be down only briefly, and a
+/// reload that dropped a failing track script could make the node MASTER.
 #[test]
 fn an_unknown_script_user_rejects_a_reload_but_not_a_start() {
     let check =

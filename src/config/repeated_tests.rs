@@ -35,8 +35,8 @@ impl Rng {
     }
 }
 
-/// Generates virtual servers with random real server bodies. `mark` follows the opening brace of each real
-/// server.
+/// Generates a configuration of virtual servers whose `real_server` blocks have random contents. The text `mark` is
+/// inserted after the opening brace of each such block.
 fn text(seed: u64, mark: &str) -> String {
     let mut rng = Rng(seed);
     let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.below(BODIES.len())]).collect();
@@ -56,7 +56,7 @@ fn text(seed: u64, mark: &str) -> String {
     text
 }
 
-/// Returns the model and all problems with their positions.
+/// Parses the configuration `text`. Returns its `Model` and a list of all problems with their positions.
 fn read(text: &str) -> (Option<Model>, String) {
     let (reading, problems) = reading_bytes(text.as_bytes());
     (reading.model, problems)

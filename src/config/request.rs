@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-/// Whether validation consults the host.
+/// Whether a configuration is checked on its own, or also against this host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Level {
     /// Check only the files: no interface, user or script needs to exist (`--check-config`).
@@ -21,7 +21,7 @@ pub struct Request<'a> {
     pub config_id: &'a str,
     /// `-e`: every include that fails is an error.
     pub strict_includes: bool,
-    /// Whether validation consults the host.
+    /// Whether the configuration is also checked against this host's interfaces, users and scripts.
     pub level: Level,
     /// `-P`: ignore virtual servers.
     pub vrrp_only: bool,

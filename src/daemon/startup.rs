@@ -144,9 +144,9 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
     })
 }
 
-/// Moves the real server overrides and the IPVS undo log of a checker-only daemon (`-C`) to their current paths. Earlier releases
-/// kept these files beside the pid file `vrrp`; they now belong beside the pid file `worker`. Does nothing if a running daemon
-/// has locked `vrrp`.
+/// Migrates the runtime files of a `-C` (no VRRP) daemon: its real server overrides and its IPVS undo log. Earlier
+/// releases kept them beside the pid file at `vrrp`; they are moved beside the one at `worker`. Does nothing if a
+/// running daemon has locked `vrrp`.
 fn adopt_lvs_files(vrrp: &Path, worker: &Path) {
     if pid_file::is_locked(vrrp) {
         return;

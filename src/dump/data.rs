@@ -1,4 +1,4 @@
-//! `keepalived.data` and `keepalived_parent.data`. Sections without objects are omitted.
+//! Renders the dump files `keepalived.data` and `keepalived_parent.data`. Empty sections are omitted.
 
 use vrrpd_model::config::GarpGroup;
 use vrrpd_proto::engine::Snapshot;

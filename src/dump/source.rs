@@ -20,7 +20,7 @@ pub struct DumpSource {
     pub snapshot: Snapshot,
     /// The state of the virtual servers, from the checker process.
     pub balancer: BalancerSnapshot,
-    /// The BFD sessions, from the BFD process.
+    /// The state of the BFD sessions, as reported by the BFD process.
     pub sessions: Vec<Session>,
     /// The number of BFD packets that were discarded, by reason.
     pub discarded: BTreeMap<PacketError, u64>,

@@ -12,7 +12,8 @@ use super::*;
 /// keepalived's dumps, each preceded by the name of its configuration file.
 const RECORDED: &str = include_str!("../../tests/differential/recorded/virtual_servers.data");
 
-/// Prefixes of lines that differ on purpose, or that depend on the programs installed on the host.
+/// Prefixes of the dump lines that are not compared with keepalived's, because they differ on purpose or depend on the
+/// programs installed on the host.
 const IGNORED_PREFIXES: &[&str] = &[
     // keepalived prints the password.
     " Password : ",

@@ -51,7 +51,7 @@ impl DumpWriter {
         }
     }
 
-    /// Waits until all queued dumps are written, for at most `timeout`.
+    /// Waits until all queued state dumps are written to their files, for at most `timeout`.
     pub fn finish(&self, timeout: Duration) {
         let queue = self.0.queue();
         // The caller can do nothing about a poisoned lock or a timeout.

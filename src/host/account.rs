@@ -68,12 +68,12 @@ impl Identity {
         }
     }
 
-    /// Whether this process has the same user and primary group.
+    /// Whether this identity's UID and GID are the effective UID and GID of the current process.
     pub fn has_own_ids(&self) -> bool {
         self.uid == geteuid().as_raw() && self.gid == getegid().as_raw()
     }
 
-    /// Whether a child process inherits this identity, including the supplementary groups.
+    /// Whether the current process already has this user, primary group and set of supplementary groups.
     pub fn is_own(&self) -> bool {
         let all = |groups: &[u32]| groups.iter().copied().chain([self.gid]).collect::<BTreeSet<u32>>();
         self.has_own_ids() && all(&self.groups) == all(&Self::own().groups)

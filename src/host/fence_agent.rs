@@ -12,7 +12,7 @@ pub struct FenceMetadata {
     pub params: Vec<String>,
     /// The required options. Each entry lists the current name and the obsolete name, if there is one.
     pub required: Vec<Vec<String>>,
-    /// Names of the supported actions.
+    /// Names of the actions that the fence agent supports.
     pub actions: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Reads scripts and directories for best-effort checks, ignoring errors.
+//! Reads script files and lists directories for configuration checks. Unreadable ones are treated as empty.
 
 use std::fs;
 use std::io::Read;

@@ -70,7 +70,7 @@ pub trait Host {
     fn pem_problem(&self, _path: &Path, _kind: &str) -> Option<String> {
         None
     }
-    /// Returns the time since boot, or `None` if there is no real host.
+    /// Returns the time since boot, or `None` if this is a stub that does not query the operating system.
     fn uptime(&self) -> Option<Duration>;
     /// Returns the addresses on the host's interfaces, or `None` if they cannot be determined.
     fn own_addresses(&self) -> Option<&OwnAddresses> {

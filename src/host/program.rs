@@ -19,25 +19,25 @@ use super::Identity;
 pub enum BadProgram {
     #[error("does not exist")]
     Missing,
-    /// The name contains no `/` and was not found in `PATH`.
+    /// The program name contains no `/` and was not found in `PATH`.
     #[error("is no program that its user finds in PATH")]
     NotInPath,
-    /// A file system operation on the path failed.
+    /// A file system operation failed while the program's path was being resolved.
     #[error("cannot be accessed: {at}: {why}")]
     Inaccessible {
-        /// The path prefix on which the operation failed.
+        /// The leading part of the program's path that could not be accessed.
         #[serde(with = "super::any_path")]
         at: PathBuf,
         /// The operating system's error message.
         why: String,
     },
-    /// The account lacks search permission on this directory.
+    /// The account that runs the program lacks search permission on this directory of the program's path.
     #[error("cannot be reached by its user: {0} denies it")]
     Closed(#[serde(with = "super::any_path")] PathBuf),
-    /// The path is a directory, device, FIFO or other special file.
+    /// The program's path is a directory, device, FIFO or other special file.
     #[error("is not a regular file")]
     NotAFile,
-    /// The account lacks execute permission on the file.
+    /// The account that runs the program lacks execute permission on it.
     #[error("is not executable by its user")]
     NotExecutable,
     /// `enable_script_security`: a user other than root could replace a program that runs as root.
@@ -51,9 +51,9 @@ pub enum BadProgram {
 /// The paths of a program that passed the permission checks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Program {
-    /// The path as configured, or as found in `PATH`.
+    /// The program's path as configured or as found in `PATH`, with symbolic links not resolved.
     pub written: PathBuf,
-    /// The path with all symbolic links resolved.
+    /// The program's path with all symbolic links resolved.
     pub real: PathBuf,
 }
 
@@ -127,8 +127,8 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
     Err(BadProgram::NotAFile)
 }
 
-/// Returns the components that remain after expanding a symbolic link. They start with `/` if its target is
-/// absolute.
+/// Expands the symbolic link `link` during path resolution, and returns the path components still to be resolved. They
+/// start with `/` if the link's target is absolute.
 fn follow(
     link: &Path,
     found: &Metadata,
@@ -198,8 +198,8 @@ fn writable_by_others(found: &Metadata) -> bool {
     mode & 0o002 != 0 || (mode & 0o020 != 0 && found.gid() != 0)
 }
 
-/// Applies the kernel's rule: the first matching class (owner, group, other) decides. Root may search any
-/// directory and execute any file that has an execute bit.
+/// Whether `identity` may execute the file or search the directory `found`. As in the kernel, the first matching class
+/// (owner, group, other) decides. Root may search any directory, and execute any file with an execute bit.
 fn may_execute(found: &Metadata, identity: &Identity) -> bool {
     let in_group = identity.gid == found.gid() || identity.groups.contains(&found.gid());
     let bit = match (identity.uid == 0, identity.uid == found.uid(), in_group) {

@@ -58,7 +58,7 @@ pub enum UnitWarning {
 }
 
 impl UnitWarning {
-    /// Whether the warning is irrelevant for a service that is not monitored.
+    /// Whether this warning about a systemd unit matters only if the service is monitored.
     pub fn concerns_only_monitoring(&self) -> bool {
         matches!(self, Self::RemainsActive | Self::EndsAtOnce)
     }
@@ -222,7 +222,8 @@ mod tests {
     const DAEMON: &str = "[Service]\nExecStart=/usr/sbin/db\n";
     const GROUP: &str = "[Service]\nType=oneshot\nExecStart=-/bin/true\nRemainAfterExit = On\n";
 
-    /// Each file is `(directory/name, text)`; a text of `-> target` makes a symbolic link.
+    /// Creates the systemd unit `files` and returns the warnings for `unit`. A file text of `-> target` makes a
+    /// symlink.
     fn warnings(unit: &str, files: &[(&str, &str)]) -> Vec<UnitWarning> {
         let root = TempDir::new().unwrap();
         for (path, text) in files {

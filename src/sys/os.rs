@@ -90,7 +90,7 @@ pub fn adopt_descriptor(number: RawFd) -> io::Result<OwnedFd> {
 
 /// The result of a fork, in each of the two processes.
 pub enum Forked {
-    /// In the parent process, with the PID of the child.
+    /// The result of `fork` in the parent process, with the PID of the child.
     Parent(Pid),
     Child,
 }

@@ -1,4 +1,4 @@
-//! The VRRP process allocates no memory for the adverts that it sends and receives, including its event loop and timer.
+//! Tests that the VRRP process allocates no memory to send and receive adverts, including its event loop and timer.
 //!
 //! This program is also the daemon under test, with a counting allocator. The VRRP process logs its count every second.
 #![allow(clippy::unwrap_used, clippy::panic)]

@@ -18,7 +18,7 @@ pub(crate) fn health_address(host: usize) -> String {
 #[derive(Clone, Debug)]
 pub(crate) struct Config {
     pub(crate) servers: Vec<Server>,
-    /// The numbers in the names of the three `virtual_server_group` blocks: IPv4, IPv6 and fwmark 1.
+    /// The number `N` in the name `GN` of each `virtual_server_group`: the IPv4, the IPv6 and the fwmark group.
     group_names: [usize; 3],
     /// Number of VIPs in the IPv4 and the IPv6 `virtual_server_group`. All use port 80.
     group_size: usize,
@@ -89,8 +89,8 @@ impl Config {
         !self.servers.iter().flat_map(|server| self.services(server)).all(|service| seen.insert(service))
     }
 
-    /// Whether a server that also exists in `old` now has different notify scripts. As in keepalived, such a
-    /// reload runs none of them.
+    /// Whether a virtual or real server has different notify scripts than in the configuration `old`. As in keepalived,
+    /// a reload that only changes a server's scripts does not run them.
     fn changes_scripts_of(&self, old: &Self) -> bool {
         let differs = |old: &Server, new: &Server| {
             let replaces = |new: &Real| old.reals.iter().any(|old| old.host == new.host && old.id != new.id);
@@ -159,7 +159,7 @@ impl Config {
         }
     }
 
-    /// Returns the IPVS services of the virtual server, named as in [`crate::kernel`].
+    /// Returns the name of each IPVS service of a virtual server, in the format of the [`crate::kernel`] model.
     pub(crate) fn services(&self, server: &Server) -> Vec<String> {
         let address = |vip, port| format!("{}:{}:{port}", server.vip(vip), server.protocol);
         let mark = |mark| format!("mark {mark}{}", if server.is_ipv6 { " of IPv6" } else { "" });
@@ -186,7 +186,7 @@ impl Config {
         }
     }
 
-    /// Returns the text of the configuration file. Every notify script is `script up|down NAME`.
+    /// Renders the configuration as text. Each notify script is `script`, with the arguments `up|down NAME`.
     pub(crate) fn text(&self, script: &str) -> String {
         let mut text = String::new();
         let addresses = |prefix: &str| -> Vec<String> {
@@ -237,8 +237,7 @@ impl Server {
         format!("{}{host}", if self.is_ipv6 { "fd01::" } else { "10.1.0." })
     }
 
-    /// Returns each real server's name in notify script arguments, and whether scripts assume that it is
-    /// initially up.
+    /// Returns the name that each real server passes to its notify scripts, and whether it starts as up.
     pub(crate) fn initial_states(&self) -> impl Iterator<Item = (String, bool)> {
         let alpha = self.flags.contains(&"alpha");
         self.reals.iter().map(move |real| (format!("real{}", real.id), !alpha || real.check.is_none()))

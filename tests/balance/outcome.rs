@@ -19,8 +19,8 @@ pub(crate) const SETTLE_TIME: Duration = Duration::from_secs(15);
 /// Whether each real server host is up. Index 0 is host 1.
 pub(crate) type Health = [bool; HOSTS];
 
-/// The final IPVS table and server states, which must be the same after any sequence of reloads to one
-/// configuration.
+/// The IPVS table and real server states at the end of a test. They must depend only on the last configuration, not on
+/// the reloads before it.
 #[derive(Debug, PartialEq)]
 pub(crate) struct Outcome {
     pub(crate) table: Kernel,

@@ -15,7 +15,7 @@ pub(crate) struct RandomConfig {
 #[derive(Clone, Debug)]
 pub(crate) struct Server {
     pub(crate) id: usize,
-    /// Whether the virtual server uses a group with several addresses.
+    /// Whether the virtual server uses a `virtual_server_group` with several addresses.
     pub(crate) is_group: bool,
     pub(crate) quorum: u64,
     pub(crate) hysteresis: u64,
@@ -46,7 +46,7 @@ pub(crate) enum Kind {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Check {
     pub(crate) kind: Kind,
-    /// The name of the check, in the format of [`crate::harness::label`].
+    /// The label that identifies this health check in tests, as built by [`crate::harness::label`].
     pub(crate) label: String,
 }
 

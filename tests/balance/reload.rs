@@ -1,4 +1,4 @@
-//! A reload changes only what differs, and the real servers that remain keep their connections.
+//! Tests that a reload changes only the IPVS entries that differ, so remaining real servers keep their connections.
 
 use crate::harness::Harness;
 use crate::start::pool;

@@ -1,4 +1,4 @@
-//! A respawned checker process adopts the existing table without breaking connections.
+//! Tests that a respawned checker process adopts the existing IPVS table without breaking connections.
 
 use vrrpd_proto::balancer::{Change, Event};
 

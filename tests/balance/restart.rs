@@ -1,4 +1,4 @@
-//! A daemon that starts over an existing IPVS table: after `ipvsadm -R` at boot, or after a stop with `-I`.
+//! Tests of daemon startup with an existing IPVS table, as left by `ipvsadm -R` at boot or by a daemon run with `-I`.
 
 use crate::harness::Harness;
 use crate::start::pool;

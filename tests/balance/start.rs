@@ -1,4 +1,4 @@
-//! Startup, the failure and recovery of one real server, and shutdown.
+//! Tests of a virtual server at startup, when a real server fails and recovers, and at shutdown.
 
 use crate::harness::Harness;
 

@@ -1,5 +1,5 @@
-//! Ten thousand flapping real servers: mails and concurrent scripts stay bounded, and every final state is
-//! notified.
+//! Tests that with ten thousand flapping real servers, emails and concurrent scripts stay bounded, and every final
+//! state is notified.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt::Write;

@@ -1,9 +1,9 @@
-//! A `MISC_CHECK` that keepalived would have disabled takes effect only after its first success.
+//! Tests that a `MISC_CHECK` which keepalived would have disabled is ignored until its first success.
 
 use crate::harness::Harness;
 
-/// Returns a command line that is too long for keepalived. Its other reasons to disable a check depend on the
-/// host, which these tests do not inspect.
+/// Returns a `MISC_CHECK` command line that keepalived would disable as too long. Unlike keepalived's other reasons to
+/// disable a check, this one does not depend on the host.
 fn command() -> String {
     format!("/usr/bin/check {}", "x".repeat(1100))
 }

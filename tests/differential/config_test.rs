@@ -10,11 +10,11 @@ use crate::unknown::{self, UnknownKeywords};
 
 /// A configuration to test: a file of the corpus, or a mutation of one.
 pub(crate) struct Case {
-    /// The id of the file, followed by `~` and a number for a mutation.
+    /// The test case's ID: that of its configuration file, plus `~` and a number for a mutated copy of the file.
     pub(crate) id: String,
     pub(crate) directory: String,
     pub(crate) text: String,
-    /// Describes the mutation; empty for the unchanged file.
+    /// Describes the edits that produced this test configuration from its original file; empty for the original.
     pub(crate) mutations: String,
 }
 
@@ -158,7 +158,7 @@ impl Tally {
         percent(self.agreed, self.compared)
     }
 
-    /// Returns a one-line summary.
+    /// Returns a one-line summary of how often vrrpd and keepalived agreed on the test configurations.
     pub(crate) fn summary(&self) -> String {
         format!(
             "differential: {} files, {} mutations, {} of them faulty for keepalived; agreed {} of {} ({:.2} %), same \

@@ -7,8 +7,8 @@ use crate::corpus::File;
 /// keepalived 2.4.3's keywords.
 const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
 
-/// For each kind of free-form line in `keywords.tsv`, such as a route, the blocks that may contain it. Tokens
-/// of unlisted kinds may appear in any block.
+/// Maps each kind of free-form configuration line in `keywords.tsv`, such as a route, to the blocks that may contain
+/// it. A kind that is not listed here may appear in any block.
 const GRAMMAR_BLOCKS: &[(&str, &[&str])] = &[
     ("@ipaddress-line", &["virtual_ipaddress", "virtual_ipaddress_excluded", "static_ipaddress"]),
     ("@route-line", &["virtual_routes", "static_routes"]),
@@ -33,7 +33,7 @@ struct Tokens {
     any: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// Returns the keywords that no file uses, each with its block.
+/// Returns the keepalived keywords that none of the configuration `files` uses, each with its block.
 pub(crate) fn missing(files: &[File]) -> Vec<String> {
     let mut words = Tokens::default();
     for file in files {

@@ -15,7 +15,7 @@ use crate::corpus;
 pub(crate) const ID: &str = "node1";
 /// The mount point of the private tmpfs that holds the corpus.
 pub(crate) const DIRECTORY: &str = "/etc/keepalived";
-/// The interfaces that the corpus uses, as veth pairs with an address on each end.
+/// The interfaces that the test configurations name, as veth pairs with an address on each end.
 const VETH_PAIRS: &[[(&str, &str); 2]] = &[
     [("eth0", "192.0.2.1/24"), ("eth1", "192.0.2.65/24")],
     [("eth2", "198.51.100.1/24"), ("eth3", "198.51.100.65/24")],
@@ -23,7 +23,7 @@ const VETH_PAIRS: &[[(&str, &str); 2]] = &[
 ];
 /// Timeout for one configuration test.
 const TIMEOUT_SECONDS: &str = "20";
-/// Exit statuses of `timeout` from this value up mean that the program did not exit by itself.
+/// Lowest exit status by which `timeout(1)` reports that its command did not exit normally.
 const ABNORMAL_STATUS: i32 = 124;
 
 /// The namespaces in which configurations are tested. Only the creating thread and the threads that it starts

@@ -36,7 +36,7 @@ fn the_corpus_is_large_partly_invalid_and_uses_every_keyword() {
     assert!(missing.is_empty(), "in no file:\n{}", missing.join("\n"));
 }
 
-/// This test covers the corpus, keepalived's samples, and mutations of both.
+/// Tests that vrrpd and keepalived accept the same files: our test files, keepalived's samples, and their mutations.
 #[test]
 fn files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived() {
     let lab = Lab::new();
@@ -58,7 +58,7 @@ fn files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived() {
     assert!(tally.agreed_percent() >= threshold, "{}", tally.summary());
 }
 
-/// This test needs keepalived 2.4.3, because other releases have a different dump format.
+/// Compares vrrpd's dumps with keepalived's. Skipped except with 2.4.3, because other releases use another format.
 #[test]
 fn dumps_match_keepalived_s() {
     let lab = Lab::new();
@@ -75,7 +75,7 @@ fn dumps_match_keepalived_s() {
     assert!(errors.is_empty(), "{summary}\n{}", errors.join("\n"));
 }
 
-/// This test uses a recorded dump, so it does not need IPVS.
+/// Compares vrrpd's dump of virtual servers with one recorded from keepalived, so that the test needs no IPVS.
 #[test]
 fn virtual_servers_match_keepalived_s_recorded_dump() {
     let (fields, errors) = dump::lvs::compare_recorded();

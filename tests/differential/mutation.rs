@@ -35,9 +35,9 @@ const MISTAKES: &[Mistake] = &[
     Mistake::MissingWord,
 ];
 
-/// Replacement numbers that most keywords reject.
+/// Numbers that most keywords reject, which are substituted into configurations to create mistakes.
 const NUMBERS: &[&str] = &["0", "-1", "256", "99999", "x", "1.5", "254", "5000000000"];
-/// Replacement arguments that are wrong for most keywords.
+/// Arguments that most keywords reject, which are substituted into configurations to create mistakes.
 const WORDS: &[&str] = &["foo", "100", "", "\"a b\"", "eth9", "10.1.1.1", "yes", "\""];
 
 /// Returns mutated copies of a configuration file. Every fourth copy has two mistakes.
@@ -138,8 +138,8 @@ fn with_first_number(line: &str, number: &str) -> String {
 struct Random(u64);
 
 impl Random {
-    /// Seeds from the file's id (FNV-1a) and the mutation's number, so that adding a file changes no other
-    /// mutations.
+    /// Creates the random generator for one mutation of one test configuration. The seed depends only on the file's
+    /// `id` (FNV-1a) and on `number`, so adding a file changes no other mutations.
     fn of(id: &str, number: u64) -> Self {
         let hash = id.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
             (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3)

@@ -9,13 +9,13 @@ pub(crate) struct Unknown {
     pub(crate) word: String,
 }
 
-/// How vrrpd treated the keywords that keepalived calls unknown.
+/// A comparison of the keywords that keepalived and vrrpd report as unknown.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct UnknownKeywords {
-    /// Number of keywords that both keepalived and vrrpd report.
+    /// Number of keywords that both keepalived and vrrpd report as unknown.
     pub(crate) named: usize,
-    /// Number of keepalived's follow-up errors for a mistake that vrrpd reports once: keywords in and after
-    /// an unknown or misplaced block, or after a missing or surplus brace.
+    /// Number of extra "unknown keyword" errors that keepalived reports after one mistake, such as an unknown or
+    /// misplaced block or an unbalanced brace. vrrpd reports only the mistake itself.
     pub(crate) echoes: usize,
     /// The keywords that keepalived reports as unknown and vrrpd does not.
     pub(crate) missed: Vec<Unknown>,
@@ -90,9 +90,9 @@ fn is_echo(unknown: &Unknown, ours: &[Problem], text: &str) -> bool {
     })
 }
 
-/// Returns whether the keyword follows a block that keepalived did not know.
+/// Returns whether a keyword that keepalived rejects comes after a block that it does not know.
 ///
-/// The `}` of such a block closes the enclosing one, so keepalived reads what follows at the wrong level.
+/// keepalived takes that block's `}` as the end of the enclosing block, and so misreads the keywords that follow.
 fn follows_block(unknown: &Unknown, problem: &Problem, text: &str) -> bool {
     let opens = text.lines().nth(problem.line.saturating_sub(1)).is_some_and(|line| line.contains('{'));
     unknown.line == OTHER_FILE || (opens && problem.line < unknown.line)
@@ -104,7 +104,7 @@ fn is_keyword_or_value(word: &str) -> bool {
     keyword || word.contains(|c: char| c.is_ascii_digit())
 }
 
-/// Returns the lines of the block that opens at `line`, or only that line if it opens none.
+/// Returns the line range of the `{ }` block that opens at `line` of a configuration, or just `line` if none does.
 fn block_at(text: &str, line: usize) -> std::ops::RangeInclusive<usize> {
     let mut depth = 0_usize;
     for (index, content) in text.lines().enumerate().skip(line.saturating_sub(1)) {

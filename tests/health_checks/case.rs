@@ -11,7 +11,7 @@ pub(crate) enum Outcome {
     /// The real server is in the table with this weight.
     Weight(u32),
     Fail,
-    /// No result: the real server keeps its initial state, which is down with `alpha` and up without.
+    /// The health check gave no result, so the real server keeps its initial state: down with `alpha`, otherwise up.
     Undecided,
 }
 
@@ -34,10 +34,10 @@ impl Outcome {
 #[derive(Clone, Copy, Debug)]
 enum Keepalived {
     Same,
-    /// keepalived marks the server as down, always or depending on its version or on timing, so it is not run
-    /// on this case.
+    /// keepalived may mark the server as down where vrrpd does not, depending on version or timing. The test case is
+    /// therefore not run with keepalived.
     Stricter,
-    /// keepalived has this different result, and `docs/differences.md` has an entry with this title.
+    /// keepalived intentionally differs from vrrpd. The fields are its result and the title in `docs/differences.md`.
     Exception(Outcome, &'static str),
 }
 
@@ -46,9 +46,9 @@ enum Keepalived {
 #[derive(Clone, Debug)]
 pub(crate) struct Case {
     checker: &'static str,
-    /// Lines of the checker's block, separated by `;`.
+    /// Configuration lines for the health check's block, separated by `;`.
     options: String,
-    /// Lines of the real server's block.
+    /// Extra configuration lines for the `real_server` block of this test case.
     real_server: &'static str,
     transport: &'static str,
     /// The actions of the scripted server, separated by ` | `; see `guest.py`. For a file or script check,
@@ -115,7 +115,7 @@ impl Case {
         Self { keepalived: Keepalived::Stricter, ..self }
     }
 
-    /// Declares an intended difference: keepalived has this result, as `docs/differences.md` explains under
+    /// Declares that keepalived intentionally has a different `outcome`, explained in `docs/differences.md` under
     /// `title`.
     pub(crate) fn unlike_keepalived(self, outcome: Outcome, title: &'static str) -> Self {
         Self { keepalived: Keepalived::Exception(outcome, title), ..self }
@@ -172,7 +172,7 @@ impl Case {
         text + "};"
     }
 
-    /// Returns the input line from which `guest.py` sets up this case's server.
+    /// Returns the line that tells `guest.py`, which runs in the test VM, how to set up the server for this test case.
     pub(crate) fn server(&self, number: u16, wait: bool) -> String {
         format!("{number}\t{}\t{}\t{}\n", self.transport, if wait { "wait" } else { "skip" }, self.script)
     }

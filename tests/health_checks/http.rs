@@ -1,4 +1,4 @@
-//! Cases for `HTTP_GET` and `SSL_GET`.
+//! Test cases for the `HTTP_GET` and `SSL_GET` health checks.
 
 use md5::{Digest, Md5};
 

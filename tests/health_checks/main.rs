@@ -21,7 +21,7 @@ use case::{Case, Outcome};
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Time limit for all health checks of a daemon to have a result. Only a failing test waits this long.
 const TIME_LIMIT_SECONDS: &str = "120";
-/// The number of the first test case. A case's number is also the port of its server.
+/// The number of the first health check test case. Each case's server listens on the port with the case's number.
 const FIRST_NUMBER: u16 = 2000;
 
 /// The start of every test configuration. Its VRRP instance stays in FAULT, so the node never holds that VIP.

@@ -1,4 +1,4 @@
-//! Cases for all checkers except `HTTP_GET` and `SSL_GET`, and path failures for every checker.
+//! Tests of the health checks other than `HTTP_GET` and `SSL_GET`, and of network failures for all kinds of check.
 
 use crate::case::{Case, Outcome};
 use crate::compare;
@@ -129,8 +129,8 @@ fn scripts_and_files() {
     compare(cases);
 }
 
-/// This test is separate from the other script tests, because starting many processes at once can take as
-/// long as the timeout.
+/// Tests `MISC_CHECK` scripts that time out. They are separate from the other script tests, because starting all
+/// scripts at once can itself take as long as the timeout.
 #[test]
 fn scripts_that_time_out() {
     let misc = |script: &str| Case::file("MISC_CHECK", "misc_timeout 10", &format!(r"#!/bin/sh\n{script}\n"));

@@ -212,7 +212,7 @@ fn thousands_of_real_servers_take_one_call(ipvs: &mut Ipvs) {
     );
 }
 
-/// Returns the changes that add an entry to the table.
+/// Returns the IPVS changes that create the service `entry` and its real servers.
 fn additions(entry: &TableEntry) -> Vec<Change> {
     let service: ServiceId = entry.id;
     let add = Change::AddService(service, entry.settings.clone());
@@ -220,7 +220,7 @@ fn additions(entry: &TableEntry) -> Vec<Change> {
     std::iter::once(add).chain(real).collect()
 }
 
-/// Sorts the destinations of an entry, which the kernel lists in its own order.
+/// Returns an IPVS table entry with its real servers sorted, because the kernel lists them in its own order.
 fn sorted(entry: &TableEntry) -> TableEntry {
     let mut entry = entry.clone();
     entry.destinations.sort_by_key(|(id, _)| (id.address, id.port));

@@ -20,7 +20,7 @@ const ARP: &str =
 const NA: &str = "333300000001 020000000001 86dd 6000000000203aff fe800000000000000000000000000100 \
                   ff020000000000000000000000000001 8800559d20000000 fe800000000000000000000000000100 \
                   0201020000000001";
-/// Offset of the neighbour advertisement's ICMPv6 header, and its first bytes when the host is a router.
+/// Frame offset and first bytes of the ICMPv6 header that is expected in a router's neighbour advertisement.
 const FORWARDING: (usize, [u8; 8]) = (54, [0x88, 0x00, 0xd5, 0x9c, 0xa0, 0x00, 0x00, 0x00]);
 
 fn announcement(address: &str) -> Announcement {

@@ -8,7 +8,7 @@ pub(crate) use vrrpd_test_support::command::ip;
 pub(crate) use vrrpd_test_support::namespace::Namespace;
 use vrrpd_test_support::namespace::write_sysctl;
 
-/// Timeout for every wait, generous enough for a loaded machine.
+/// How long these tests wait for any expected event. It is generous enough for a loaded machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Creates a namespace with `lo` up, and without duplicate address detection or reverse path filtering.

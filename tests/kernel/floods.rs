@@ -11,7 +11,7 @@ use vrrpd_sys::kernel::{self, VrrpSockets};
 use crate::fixtures::{Namespace, block_on, ip, with_peer};
 use crate::packets::{GROUP4, GROUP6, ReceivedPacket, group, receive, transmission};
 
-/// Number of packets that fit into the receive buffer.
+/// Number of packets that a test can send at once without overflowing the VRRP socket's receive buffer.
 const BURST: usize = 200;
 
 #[test]
@@ -60,7 +60,7 @@ fn a_flood_of_an_unknown_vrid_is_filtered_temporarily_and_known_vrids_pass() {
     }
 }
 
-/// A raw socket at the far end of the link that sends arbitrary bytes, and the sockets under test.
+/// A test link with vrrpd's VRRP sockets at one end, and a raw socket that sends arbitrary bytes at the other.
 struct Link {
     sender: Socket,
     endpoints: [IpAddr; 2],
@@ -93,7 +93,7 @@ impl Link {
         message
     }
 
-    /// Sends `messages` and returns those that are received.
+    /// Sends `messages` over the test link, and returns those that arrive on the VRRP socket.
     fn exchange(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let last = self.encode(&self.advert, ChecksumForm::PseudoHeader);
         for message in messages.iter().chain([&last]) {
@@ -109,8 +109,8 @@ impl Link {
         self.exchange(&vec![garbled; BURST]).len()
     }
 
-    /// Like `exchange`, but while the flood filter is attached to the socket. Retries, because the filter
-    /// expires after one second.
+    /// Sends `messages` while the socket's flood filter is attached, and returns those that pass it. Retries if the
+    /// filter, which lasts one second, expires meanwhile.
     fn exchange_in_a_flood(&mut self, messages: &[Vec<u8>]) -> Vec<Vec<u8>> {
         let mut attempt = || {
             let (before, received, after) = (self.flood(), self.exchange(messages), self.flood());

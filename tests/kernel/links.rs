@@ -162,8 +162,8 @@ fn a_foreign_removal_is_reported_and_our_own_is_not() {
     });
 }
 
-/// The kernel reports the removal of the primary address last, so a fast reader sees its secondaries go
-/// first.
+/// Tests that secondary addresses deleted along with their primary address are not blamed on another program. The
+/// kernel reports the primary address last, so the secondaries seem to be deleted on their own.
 #[test]
 fn a_secondary_that_goes_with_its_primary_is_not_reported_as_a_foreign_removal() {
     with_link(|| {

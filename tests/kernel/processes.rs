@@ -10,7 +10,7 @@ use vrrpd_sys::kernel::ProcessWatch;
 
 use crate::fixtures::block_on;
 
-/// The next test also runs this test inside a PID namespace.
+/// Tests that the exit of a tracked process is detected. Another test reruns this one in a PID namespace.
 #[test]
 fn the_end_of_a_process_is_noticed() {
     let name = format!("trp{}", std::process::id());

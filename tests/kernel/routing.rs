@@ -197,7 +197,7 @@ fn a_route_stays_until_its_replacement_is_added() {
     });
 }
 
-/// When two owners share a route or rule, it stays in the kernel until both have removed it, in either order.
+/// Checks that a route or rule that was added twice, by different owners, stays until both have removed it.
 #[test]
 fn an_entry_with_two_owners_stays_until_both_remove_it() {
     let via = |to: &str, gateway: &str| {

@@ -9,8 +9,8 @@ use vrrpd::cli::{ProgramName, definition, parse};
 
 use crate::assert_up_to_date;
 
-/// Options that accept one of a few values. The program validates them itself, so clap does not know the
-/// values.
+/// The allowed values of command line options, for shell completion. clap does not know them, because vrrpd validates
+/// these options itself.
 const OPTION_VALUES: &[(&str, &[&str])] = &[
     ("signum", &["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON"]),
     ("list_keywords", &["json"]),

@@ -6,7 +6,7 @@ use vrrpd::config::keywords;
 
 use crate::assert_up_to_date;
 
-/// Dictionary entries that are not keywords.
+/// Entries of the fuzzing dictionary that are not configuration keywords.
 const OTHERS: &[&str] = &[
     "~SEQ(i,1,3) ",
     "~SEQx(",

@@ -53,7 +53,8 @@ fn common_reason(rows: &[Listed], block: &str) -> Option<&'static str> {
     reasons.all(|reason| reason == Some(first)).then_some(first)
 }
 
-/// Formats a keyword's status. `block_reason` is a reason already printed above its table.
+/// Formats a keyword's support status for the documentation. If `block_reason` is set, the reason for refusing the
+/// keyword has been printed for its whole block and is not repeated.
 fn status(row: &Listed, block_reason: Option<&str>) -> String {
     match row.status {
         Status::Effective => "works".to_owned(),

@@ -42,8 +42,8 @@ fn used(usage: &Usage) -> (Duration, i64) {
     (sum.iter().sum(), usage.max_rss() / 1024)
 }
 
-/// The configuration check and the simulation are measured in one test, because `getrusage` sums over all
-/// children of the process.
+/// Tests the resource use of checking and of simulating a large cluster. Both are in one test, because `getrusage` sums
+/// over all children of the process.
 #[test]
 fn large_clusters_are_checked_and_simulated_within_limits() {
     let directory = TempDir::new().unwrap();

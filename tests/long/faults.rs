@@ -11,7 +11,7 @@ use vrrpd_simulate::lan::{HostState, Random};
 use crate::harness::conf::{Conf, pick, prio, secs, us};
 use crate::harness::lan::Lan;
 
-/// Minimum total of simulated hours.
+/// Minimum number of hours to simulate, summed over all kinds of LAN.
 const HOURS: u64 = 10_000;
 /// Number of threads among which the seeds are divided.
 const THREADS: u64 = 2;

@@ -25,7 +25,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(400);
 /// A closed TCP port. A refused connection to it shows that the host accepted the packet.
 const PORT: u16 = 9;
 
-/// Extra instance lines, the priority, and whether the master accepts packets.
+/// Accept mode test cases: extra configuration lines, the priority, and whether the master accepts packets to its VIP.
 const CASES: &[(&[&str], u8, bool)] = &[
     (&[], HIGH, true),
     (&["no_accept"], HIGH, false),

@@ -169,7 +169,7 @@ impl Batch {
     }
 }
 
-/// The kernel rejects IPv6 addresses while `disable_ipv6` is set, and accepts them once it is cleared.
+/// A rejected address is retried. The test sets `disable_ipv6` to make the kernel reject it, and then clears that.
 #[test]
 fn a_rejected_address_is_retried_while_it_is_configured() {
     fails_in_keepalived("a_rejected_address_is_retried_while_it_is_configured", || {
@@ -215,8 +215,8 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
     });
 }
 
-/// The interface of a VIP that the kernel rejected is missing when the instance leaves MASTER, so the removal
-/// skips that VIP. It must not be added when the interface returns.
+/// A VIP that the kernel rejected is not retried after the instance has left MASTER. In this test the VIP's interface
+/// is missing at that moment, and returns later.
 #[test]
 fn a_rejected_vip_is_not_added_after_leaving_master() {
     let lab = Lab::new(1).with_second_link();
@@ -243,8 +243,8 @@ fn a_rejected_vip_is_not_added_after_leaving_master() {
 mod exclusive {
     use super::*;
 
-    /// The netlink socket of a stopped daemon overflows, and the removal of the VIP is among the lost
-    /// notifications.
+    /// A removed VIP is restored even if its netlink notification was lost, because the socket overflowed while the
+    /// daemon was paused.
     #[test]
     fn a_vip_removed_during_a_netlink_overflow_is_restored() {
         fails_in_keepalived("a_vip_removed_during_a_netlink_overflow_is_restored", || {
@@ -278,7 +278,7 @@ mod exclusive {
         });
     }
 
-    /// The kernel sends two notifications per address, and SIGTERM arrives while they are pending.
+    /// The daemon handles SIGTERM promptly while thousands of netlink address notifications are pending.
     #[test]
     fn a_stop_is_handled_among_thousands_of_address_notifications() {
         const COUNT: u32 = 4_000;
@@ -292,8 +292,7 @@ mod exclusive {
         lab.wait(Duration::from_secs(3), "the node gives up", || node.count_log("sent 0 priority") == 1);
     }
 
-    /// A peer may take over immediately, so a stopping daemon must not add addresses that it would have to
-    /// remove again.
+    /// A stopping daemon cancels its queued address additions, because a peer may take over immediately.
     #[test]
     fn a_stop_cancels_pending_address_additions() {
         const COUNT: u32 = 20_000;

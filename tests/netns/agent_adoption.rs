@@ -16,7 +16,7 @@ use crate::script::executable;
 
 const VIP: &str = "10.0.0.100/24";
 const TIMEOUT: Duration = Duration::from_secs(30);
-/// Observation time, longer than the peer's master down interval.
+/// How long a test checks that neither node calls an agent. It exceeds the peer's master down interval.
 const OBSERVATION: Duration = Duration::from_secs(4);
 const CURRENT: &str = env!("CARGO_BIN_EXE_vrrpd");
 
@@ -80,8 +80,8 @@ impl Files {
 }
 
 impl Pair {
-    /// Starts the pair with `binary` on node 1, and returns while that node is in the middle of starting the
-    /// service `db`.
+    /// Starts two nodes, with `binary` on node 1, and returns while node 1 is in the middle of starting the service
+    /// `db`.
     fn starting(binary: &Path, start_timeout: u8) -> Self {
         let (lab, files) = (Lab::new(2), Files(TempDir::with_prefix("vrrpd-agent-").unwrap()));
         executable(files.0.path(), "agent", AGENT);
@@ -103,7 +103,8 @@ impl Pair {
         pair
     }
 
-    /// Starts the pair and waits until node 1 holds the VIP. Stopping the service `db` there will block.
+    /// Starts two nodes and waits until node 1 holds the VIP. Node 1's agent is set to block when it stops the service
+    /// `db`.
     fn running() -> Self {
         let pair = Self::starting(Path::new(CURRENT), 60);
         pair.set("db.hold-stop");

@@ -11,7 +11,7 @@ use crate::node::Program;
 use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
-/// Allowed scheduling delay of one frame, which shortens the gap to the next frame.
+/// How much shorter than configured the gap between two announcements may be, because the first was sent late.
 const EARLY: Duration = Duration::from_millis(50);
 const GAP: Duration = Duration::from_millis(200);
 const ADDRESSES: [&str; 4] = ["10.0.0.111", "10.0.0.112", "10.0.0.113", "10.0.0.114"];
@@ -27,8 +27,8 @@ fn configuration(global: &str, lines: &str, root: &str) -> String {
     )
 }
 
-/// Runs the daemon long enough for `wanted` paced announcements. Returns each announced address with its time
-/// since the first.
+/// Runs the daemon until it should have sent `wanted` rate-limited gratuitous ARPs or neighbour advertisements. Returns
+/// the address of each, with the time since the first.
 fn announced(configuration: &str, wanted: usize) -> Vec<(Duration, String)> {
     let lab = Lab::new(1);
     let capture = Capture::start(&lab);
@@ -81,8 +81,7 @@ fn queued_announcements_are_dropped_on_leaving_master() {
     assert!(sent.len() <= 12, "{sent:?}");
 }
 
-/// If each transition to MASTER started its own refresh timer, four transitions would cause four refreshes
-/// per period.
+/// Checks that repeated transitions to MASTER do not each start their own gratuitous ARP refresh timer.
 #[test]
 fn repeated_transitions_to_master_start_only_one_refresh_timer() {
     crate::known_differences::fails_in_keepalived(
@@ -163,8 +162,8 @@ fn a_deleted_no_track_address_is_not_announced_until_it_returns() {
     );
 }
 
-/// Tests that run alone, because they allow only 50 ms of jitter and a wait for the RTNL lock can delay the
-/// first gratuitous ARP by more.
+/// Timing tests for gratuitous ARP. They run alone because they allow only 50 ms of jitter, and another test that holds
+/// the RTNL lock can cause a longer delay.
 mod exclusive {
     use super::*;
 

@@ -120,8 +120,8 @@ impl Bench {
         self.adverts().into_iter().filter(|advert| advert.at > after).collect()
     }
 
-    /// Waits for the first advert after the time `after`, asserts that its delay was `due`, and returns its
-    /// capture time.
+    /// Waits for the first advert after the time `after`, and asserts that it came `due` later. Returns its capture
+    /// time.
     pub(crate) fn assert_advertises(&self, after: Duration, due: Duration, what: &str) -> Duration {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());

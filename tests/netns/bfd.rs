@@ -69,7 +69,7 @@ impl Neighbors {
         single_hop(2) + &multihop(1, 3)
     }
 
-    /// Starts the neighbors on nodes 2 and 3, and waits until all sessions with `ours` are up.
+    /// Starts the BFD neighbors on nodes 2 and 3, and waits until their sessions with the node `ours` are up.
     fn start(lab: &Lab, ours: &Node) -> Self {
         let neighbors = Self {
             single_hop: lab.host(2).start(Program::Peer, &single_hop(1)),

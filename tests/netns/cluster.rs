@@ -24,7 +24,7 @@ pub(crate) const LIMIT: Duration = Duration::from_secs(30);
 /// Node numbers of the etcd members.
 pub(crate) const ETCD_NODES: [usize; 3] = [3, 4, 5];
 
-/// The time of each probe, and whether each of the two nodes replied.
+/// The time of each ARP probe for the VIP, and whether each of the two nodes replied.
 type Replies = Arc<Mutex<Vec<(Instant, [bool; 2])>>>;
 
 /// Sends ARP requests for the VIP to each of the two nodes, directly on its bridge port.
@@ -85,8 +85,8 @@ impl ArpProber {
         self.seen_by(started_at, |_| true)
     }
 
-    /// Like [`Self::since`], for a client that can reach only the nodes for which `reaches` is true. Nodes
-    /// are numbered from 0.
+    /// Returns the split brain and outage times since `started_at`, as seen by a client that can reach only the nodes
+    /// for which `reaches` is true. Nodes are numbered from 0.
     pub(crate) fn seen_by(&self, started_at: Instant, reaches: impl Fn(usize) -> bool) -> Disruption {
         let replies = self.replies.lock().unwrap();
         let (mut last, mut before) = (started_at, started_at);
@@ -103,7 +103,7 @@ impl ArpProber {
         times
     }
 
-    /// Returns which nodes replied to the latest probe.
+    /// Returns which of the two nodes replied to the latest ARP probe.
     pub(crate) fn now(&self) -> [bool; 2] {
         self.replies.lock().unwrap().last().map_or([false; 2], |(_, found)| *found)
     }
@@ -126,8 +126,8 @@ fn send_probe(cable: &OwnedFd) {
     let _ = send(cable.as_raw_fd(), &[ethernet, request].concat(), MsgFlags::empty());
 }
 
-/// Whether `node` has replied on this port. The source is checked, because the bridge also floods the other
-/// node's reply here.
+/// Whether an ARP reply from `node` has arrived on the bridge port `cable`. The source MAC address is checked, because
+/// the bridge also floods the other node's reply to this port.
 fn has_replied(cable: &OwnedFd, node: u8) -> bool {
     let (mut frame, mut found) = ([0; 2048], false);
     while let Ok(length) = recv(cable.as_raw_fd(), &mut frame, MsgFlags::empty()) {
@@ -152,7 +152,7 @@ impl EtcdCluster {
         Self::named(lab, "first")
     }
 
-    /// Replaces the cluster with a new, empty one at the same addresses.
+    /// Replaces the etcd cluster with a new, empty one at the same addresses.
     pub(crate) fn rebuild(&mut self, lab: &Lab) {
         self.kill();
         *self = Self::named(lab, "second");
@@ -221,7 +221,7 @@ impl Cluster {
         Self::with("release")
     }
 
-    /// Starts a cluster with this value of `on_store_loss`.
+    /// Starts a test cluster whose nodes are configured with `on_store_loss {on_loss}`.
     pub(crate) fn with(on_loss: &str) -> Self {
         Self::of(|_, priority| configuration(priority, on_loss))
     }

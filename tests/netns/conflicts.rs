@@ -1,4 +1,4 @@
-//! A persistent conflict with another router raises one alert when it begins and one when it ends.
+//! Tests that a lasting conflict with another router raises one alert when it begins and one when it ends.
 
 use std::fs;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::script::executable;
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// Time limit for the end of a conflict, which is declared ten seconds after its last packet.
+/// How long to wait for vrrpd to report that a conflict has ended, which takes ten seconds without its packets.
 const END: Duration = Duration::from_secs(20);
 
 #[test]

@@ -1,5 +1,4 @@
-//! Daemon processes that are killed or hang, in every order. No VIP may stay assigned without a daemon that
-//! manages it.
+//! Tests that kill or hang the daemon's processes in every order. No VIP may stay assigned without a daemon.
 
 use std::fs;
 use std::time::{Duration, Instant};
@@ -28,7 +27,7 @@ fn pair() -> Pair {
     Pair::settled(Protocol::V2, SubjectIs::Master)
 }
 
-/// Starts an address owner, which becomes MASTER immediately.
+/// Starts a node with priority 255 (the VRRP address owner), and waits until it holds the VIP.
 fn owner(lab: &Lab, options: &[&str]) -> Node {
     let node = lab.host(1).start_with(Program::Subject, &Protocol::V2.configuration(1, 255, &[]), options);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
@@ -225,8 +224,8 @@ fn truncated_state_files_are_rejected() {
 mod exclusive {
     use super::*;
 
-    /// The restart may have only one second to finish, because a master resumes only within two advert
-    /// intervals of its last advert.
+    /// Tests that a killed master that is restarted at once resumes as MASTER. That is allowed only within two advert
+    /// intervals of its last advert, so the restart may have as little as one second.
     #[test]
     fn a_killed_daemon_that_restarts_immediately_resumes_as_master() {
         fails_in_keepalived("a_killed_daemon_that_restarts_immediately_resumes_as_master", || {

@@ -122,7 +122,7 @@ impl Bus {
         self.call(NOBODY_UID, INSTANCE, "org.freedesktop.DBus.Properties.Get", &words)
     }
 
-    /// The strings in the properties of the instance with this VRID: its name and its state.
+    /// Queries the name and state of the instance with this VRID over D-Bus, and joins them with a space.
     fn name_and_state(&self, vrid: u8) -> String {
         let path = INSTANCE.replace("51", &vrid.to_string());
         let interface = ["string:org.keepalived.Vrrp1.Instance"];

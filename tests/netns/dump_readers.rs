@@ -60,7 +60,7 @@ pub(crate) fn exporter_reads_data(
 }
 
 impl Exported {
-    /// Applies one line. An indented list item belongs to the preceding key, whatever that is.
+    /// Parses one line of an instance in `keepalived.data`. For an indented list item, `key` is the key above it.
     fn take(&mut self, key: &str, line: &str) {
         match key {
             "State" => self.state = known_state(line),
@@ -81,14 +81,14 @@ fn value(line: &str) -> String {
     line.split('=').nth(1).unwrap().trim().to_owned()
 }
 
-/// Returns the state in `line`. Panics on an unknown state, which would fail the exporter's scrape.
+/// Returns the VRRP state in a line of `keepalived.data`. Panics on a state that keepalived-exporter rejects.
 fn known_state(line: &str) -> String {
     let state = value(line);
     assert!(["INIT", "BACKUP", "MASTER", "FAULT"].contains(&&*state), "{line}");
     state
 }
 
-/// Returns the address and the interface of a list item, which are its first and third words.
+/// Parses a VIP line of `keepalived.data` into the address and the interface name.
 fn address(line: &str) -> Option<(String, String)> {
     let item = line.strip_prefix("     ")?;
     let text: Vec<&str> = item.split(' ').collect();

@@ -154,7 +154,7 @@ fn both_processes_handle_dump_signals_and_clearing_resets_the_counters() {
     node.assert_logged("Printing and clearing VRRP stats for process(", 1);
 }
 
-/// Dump signals may arrive before there is anything to dump, and must not terminate the daemon.
+/// Signals that request a state dump must not terminate a daemon that is still starting.
 #[test]
 fn dump_signals_during_the_start_terminate_no_process() {
     let lab = Lab::new(1);

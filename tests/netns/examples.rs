@@ -17,7 +17,7 @@ use crate::script::executable;
 const IDS: [&str; 2] = ["node1", "node2"];
 const FIRST: &str = "10.0.0.100/24";
 const SECOND: &str = "10.0.0.101/24";
-/// Time limit for two failed checks and a VRRPv2 election on a busy machine.
+/// How long to wait for a failover: enough for two failed health checks and a VRRPv2 election on a busy machine.
 const LIMIT: Duration = Duration::from_secs(12);
 
 #[test]

@@ -1,5 +1,5 @@
-//! Track scripts that have never succeeded. The reason is logged, and a script that keepalived would ignore
-//! causes no FAULT.
+//! Tests of track scripts that have never succeeded: vrrpd logs why they fail, and does not enter FAULT for a script
+//! that keepalived would ignore.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,4 @@
-//! A flood of invalid or lower-priority packets must not change a state, silence a master or delay a
-//! takeover.
+//! Tests that a flood of invalid or lower-priority packets changes no state, silences no master and delays no takeover.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -154,8 +153,7 @@ fn drops(node: &Node) -> u64 {
 mod exclusive {
     use super::*;
 
-    /// 256 routers send up to 50,000 lower-priority adverts per second, each of which would normally get a
-    /// response.
+    /// Tests that a master responds to only a few lower-priority adverts when 256 routers send up to 50,000 per second.
     #[test]
     fn a_flood_of_losing_adverts_gets_few_answers_and_neither_silences_nor_keeps_a_master() {
         fails_in_keepalived(
@@ -192,7 +190,7 @@ mod exclusive {
         );
     }
 
-    /// The socket never drains, but link events and signals must still be handled.
+    /// Tests that link events and signals are still handled while a packet flood keeps the VRRP socket full.
     #[test]
     fn a_flood_that_never_ends_hides_neither_a_lost_link_nor_a_stop() {
         let lab = Lab::new(1).with_second_link();

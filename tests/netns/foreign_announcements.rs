@@ -1,5 +1,5 @@
-//! Another host announces our VIP. Neighbours must learn the master's MAC address again, without a flood of
-//! announcements.
+//! Tests the master's response when another host announces its VIP: neighbours must learn the master's MAC address
+//! again, without a flood of gratuitous ARP.
 
 use std::time::Duration;
 
@@ -13,8 +13,8 @@ use crate::protocol::{HIGH, Protocol};
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(5);
-/// Configuration that disables the second burst of gratuitous ARP, which would hide a missing response to the
-/// conflicting host.
+/// Configuration line that disables the delayed second burst of gratuitous ARP. A test could mistake that burst for the
+/// master's response to an address conflict.
 const ONE_BURST: &str = "garp_master_delay 0";
 
 /// Starts a master on node 1 and returns a raw socket on node 2, the conflicting host. The bridge acts as

@@ -12,7 +12,7 @@ const SENDER: [u8; 6] = [0x02, 0, 0, 0, 0, 0xfe];
 /// An advert of a simulated peer. It is valid unless a test modifies its fields.
 #[derive(Clone, Debug)]
 pub(crate) struct Forged {
-    /// Determines the message layout, regardless of the `version` field.
+    /// The VRRP variant in whose format the forged advert is encoded, even if its `version` field differs.
     protocol: Protocol,
     pub(crate) source: IpAddr,
     pub(crate) ttl: u8,
@@ -27,9 +27,9 @@ pub(crate) struct Forged {
     pub(crate) auth_type: u8,
     /// The advert interval: seconds in VRRPv2, centiseconds in VRRPv3.
     pub(crate) interval: u16,
-    /// Bits to flip in the low byte of the checksum.
+    /// Bits to flip in the low byte of a forged advert's checksum, to make it invalid.
     pub(crate) checksum_error: u8,
-    /// Length to which the message is truncated.
+    /// Length in bytes to which the forged VRRP message is truncated.
     pub(crate) length: usize,
 }
 
@@ -119,7 +119,7 @@ pub(crate) fn octets(address: IpAddr) -> Vec<u8> {
     }
 }
 
-/// Wraps an IP packet in an Ethernet frame from the bridge.
+/// Wraps an IP packet in an Ethernet frame whose source is the MAC address of the test network's bridge.
 pub(crate) fn frame(destination: [u8; 6], packet: &[u8]) -> Vec<u8> {
     let kind = if packet[0] >> 4 == 4 { [0x08, 0x00] } else { [0x86, 0xdd] };
     [&destination[..], &SENDER, &kind, packet].concat()

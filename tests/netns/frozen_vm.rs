@@ -13,14 +13,14 @@ use crate::cluster::{ADDRESS, ArpProber, Disruption, EtcdCluster, configuration}
 use crate::lab::Lab;
 use crate::node::Program;
 
-/// Time limit for each step. It is long because the guest's CPU is emulated on a busy machine.
+/// Time limit for each wait in the virtual machine tests. It is long because the guest's CPU is emulated.
 const LIMIT: Duration = Duration::from_secs(120);
 
 /// A virtual machine that replaces node 1 of a lab.
 struct Machine {
     /// The `tests/guest/run.sh` process.
     guest: Child,
-    /// Contains QEMU's monitor socket and the console log.
+    /// Temporary directory for QEMU's monitor socket and the guest's console log.
     directory: TempDir,
     monitor: OnceCell<UnixStream>,
 }

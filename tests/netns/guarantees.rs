@@ -194,7 +194,7 @@ fn etcd_member_fails(leads: bool) -> Disruption {
     cluster.prober.since(started_at)
 }
 
-/// A new etcd leader resets every lease to its full TTL.
+/// Measures a failover in which the master and the etcd leader die together. A new leader resets all lease TTLs.
 fn power_and_leader() -> Disruption {
     let cluster = Cluster::new();
     let leader = cluster.etcd.leader(&cluster.lab);

@@ -148,8 +148,8 @@ fn a_service_runs_on_one_node_whichever_cable_is_cut() {
 mod exclusive {
     use super::*;
 
-    /// The restart may have only one second to finish, because a master resumes only within two advert
-    /// intervals of its last advert.
+    /// A killed daemon keeps its etcd lease if it restarts at once. The restart may have only one second, because a
+    /// master resumes only within two advert intervals of its last advert.
     #[test]
     fn a_killed_daemon_that_restarts_immediately_keeps_its_lease() {
         let cluster = Cluster::new();

@@ -1,4 +1,4 @@
-//! Hundreds of reloads must neither disturb the peer nor leak resources.
+//! Tests that hundreds of reloads neither disturb the peer nor leak resources.
 
 use std::fs;
 use std::time::{Duration, Instant};

@@ -1,4 +1,4 @@
-//! A thousand track scripts that are due at the same time.
+//! Tests a daemon with a thousand track scripts that are all due at the same time.
 
 use std::fmt::Write as _;
 use std::time::Duration;

@@ -29,7 +29,7 @@ pub(crate) enum Program {
 }
 
 impl Program {
-    /// Whether `SUBJECT` selects keepalived as the program under test.
+    /// Whether the environment variable `SUBJECT` selects keepalived as the program under test.
     pub(crate) fn is_keepalived_under_test() -> bool {
         match std::env::var("SUBJECT").as_deref() {
             Err(_) | Ok("vrrpd") => false,
@@ -255,7 +255,7 @@ impl Host {
         self.run_with(program, configuration, |command| command.args(options))
     }
 
-    /// Like [`Self::run`], but leaves the other processes on this host running.
+    /// Runs a daemon until it exits, leaving this host's other processes running. Returns its exit status and log.
     pub(crate) fn run_alongside(
         &self,
         program: Program,

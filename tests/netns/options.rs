@@ -47,7 +47,7 @@ fn a_checker_only_daemon_holds_no_vip() {
     assert!(node.stop(LIMIT).success());
 }
 
-/// keepalived supports log files only in special builds.
+/// Tests `--log-file`. Skipped for keepalived, which supports log files only in special builds.
 #[test]
 fn both_processes_log_to_files() {
     if Program::is_keepalived_under_test() {

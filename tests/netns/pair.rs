@@ -42,7 +42,7 @@ impl Pair {
         Self::settled_with(protocol, subject, &[], &[])
     }
 
-    /// Starts a pair with extra instance lines for the master and for the backup.
+    /// Starts a master and a backup node, each with extra lines in its `vrrp_instance` block.
     pub(crate) fn settled_with(
         protocol: Protocol,
         subject: SubjectIs,
@@ -53,7 +53,7 @@ impl Pair {
         Self::settled_as(protocol, subject, configurations)
     }
 
-    /// Starts a pair with complete configurations for the master and for the backup.
+    /// Starts a master and a backup node, each with the given complete configuration.
     pub(crate) fn settled_as(protocol: Protocol, subject: SubjectIs, [first, second]: [String; 2]) -> Self {
         let lab = Lab::new(2);
         let capture = Capture::start(&lab);
@@ -99,7 +99,7 @@ pub(crate) fn wait_for_vip(lab: &Lab, node: &Node, protocol: Protocol) {
     lab.wait(limit, "the first node has the address", || node.has_address(protocol.vip()));
 }
 
-/// Asserts that `took` is between `due - EARLY` and `due + SLACK`.
+/// Asserts that `took` is about `due`: at most `EARLY` less, and at most `SLACK` more.
 pub(crate) fn assert_due(took: Duration, due: Duration, what: &str) {
     assert!(took + EARLY >= due, "{what} came {took:?} after, too early: due {due:?}");
     assert!(took <= due + SLACK, "{what} came {took:?} after, too late: due {due:?}");

@@ -100,7 +100,7 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
     assert_eq!(vrrp.checker(), checker_pid);
 }
 
-/// A directory for pid files that is not in memory, so that the daemon keeps its state in `/dev/shm`.
+/// Creates a pid file directory on disk rather than on tmpfs, which makes the daemon keep its state in `/dev/shm`.
 fn directory_on_disk() -> TempDir {
     TempDir::with_prefix_in("pid", "/var/tmp").unwrap()
 }

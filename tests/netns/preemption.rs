@@ -1,4 +1,4 @@
-//! A higher-priority node that starts later preempts the master, unless it has `nopreempt`.
+//! Tests that a higher-priority node which starts later preempts the master, unless it has `nopreempt`.
 
 use std::time::Duration;
 

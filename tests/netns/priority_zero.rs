@@ -1,5 +1,5 @@
-//! A master that enters FAULT sends priority 0 by any remaining path, from the address that its peers know.
-//! The backup then takes over after the skew time. The `failover` module covers orderly stops.
+//! Tests that a master which enters FAULT still sends priority 0, from the source address that its peers know. The
+//! backup then takes over after only the skew time. The `failover` module covers orderly stops.
 
 use crate::known_differences::fails_in_keepalived;
 use crate::namespace::write_sysctl;
@@ -29,7 +29,7 @@ fn a_master_whose_vmac_is_set_down_sends_a_release_on_the_parent() {
     });
 }
 
-/// Removes the node's own address. The VIP is promoted and stays, as it would if it were in another subnet.
+/// Removes the host's primary address, but keeps the VIP on the interface by enabling `promote_secondaries`.
 fn lose_the_address(host: &Host) {
     host.namespace().inside(|| write_sysctl("net/ipv4/conf/all/promote_secondaries", "1"));
     host.ip("address del 10.0.0.1/24 dev eth0");

@@ -88,7 +88,7 @@ fn the_vrrp_process_applies_its_process_settings() {
     assert_eq!(proc_field(node.supervisor(), "status", "Umask"), "0027");
 }
 
-/// The checker process applies its settings even while it waits for IPVS.
+/// Tests that the checker process applies its name and scheduling settings, even while it waits for IPVS.
 #[test]
 fn the_checker_process_applies_its_process_settings() {
     let server = "virtual_server 10.0.0.200 80 {\n lb_algo rr\n lb_kind NAT\n protocol TCP\n \
@@ -121,7 +121,7 @@ fn the_checker_process_applies_its_process_settings() {
     }
 }
 
-/// Monitoring tools count keepalived's processes by their command line.
+/// Tests that the worker has the supervisor's command line, by which monitoring tools count processes.
 #[test]
 fn both_processes_have_the_command_line_that_was_given() {
     let lab = Lab::new(1);
@@ -219,7 +219,7 @@ fn a_reload_does_not_change_the_namespace() {
     assert_eq!(node.worker(), Some(worker));
 }
 
-/// The scripts use bash, which keeps the inherited signal mask and passes it to its children.
+/// Tests that scripts start with no blocked signals. They use bash, which keeps the inherited signal mask.
 #[test]
 fn no_script_inherits_blocked_signals() {
     let lab = Lab::new(1);
@@ -264,7 +264,7 @@ fn no_script_inherits_blocked_signals() {
     assert_eq!(names.map(mask), names.map(|_| "0000000000000000\n".to_owned()), "{names:?}");
 }
 
-/// The startup script runs before the VIP is added, and the shutdown script after it is removed.
+/// Tests that the startup script runs before the VIP is added, and the shutdown script after it is removed.
 #[test]
 fn the_startup_script_runs_first_and_the_shutdown_script_last() {
     let lab = Lab::new(1);

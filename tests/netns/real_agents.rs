@@ -79,8 +79,8 @@ fn is_mounted(node: &Node, directory: &Path) -> bool {
     mounts.contains(&format!(" {} ", directory.display()))
 }
 
-/// The `Route` agent fails to stop while its device is missing, so vrrpd must probe the service instead of
-/// stopping it unconditionally.
+/// Checks that a file system and a route move with the VIP. The `Route` agent's `stop` fails while its device is
+/// missing, so vrrpd must probe that service instead of stopping it unconditionally.
 #[test]
 fn a_file_system_and_a_route_on_a_new_device_move_with_the_vip() {
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-agent-").unwrap());

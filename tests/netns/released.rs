@@ -24,14 +24,13 @@ use crate::script::executable;
 
 /// Environment variable that is set when the test runs under user-mode Linux.
 const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
-/// Time limit for each step. It is long because the user-mode Linux guest has one slow CPU.
+/// Time limit for each wait in a test. It is long because the user-mode Linux guest has one slow CPU.
 const TIMEOUT: Duration = Duration::from_secs(90);
-/// Observation time, longer than the BFD detection time (5 s), so that an interrupted session would be
-/// noticed.
+/// How long the test watches for an interrupted BFD session. It exceeds the BFD detection time of 5 s.
 const OBSERVATION: Duration = Duration::from_secs(7);
 const LEASED_VIP: &str = "10.0.0.100/24";
 const MAINTENANCE_VIP: &str = "10.0.0.101/24";
-/// The IPVS table of the configuration: the second real server is drained and the third is down.
+/// The expected IPVS table in the upgrade test, where the second real server is drained and the third is down.
 const TABLE: [&str; 5] = [
     "-A -t 10.0.0.100:80 -s wrr",
     "-A -u 10.0.0.100:53 -s rr",

@@ -11,7 +11,7 @@ use crate::node::Node;
 use crate::pair::{Pair, SubjectIs};
 use crate::protocol::{HIGH, Protocol};
 
-/// Observation time that covers a reload and the adverts around it.
+/// How long a test watches the nodes for the effects of a reload, including the adverts that follow it.
 const SPAN: Duration = Duration::from_millis(1500);
 
 #[test]

@@ -264,7 +264,8 @@ fn a_replacement_worker_adopts_routes_and_rules() {
     });
 }
 
-/// Static entries in a track group. keepalived restores static routes and rules only if they have one.
+/// Configuration with static entries in a `track_group`. keepalived only restores static routes and rules that are in
+/// such a group.
 const GROUPED: &str = "track_group G {
     group {
         VI_1

@@ -1,16 +1,16 @@
 //! Imitates a kernel without some feature, through a seccomp filter that fails the relevant system calls.
 
-/// Returns a command prefix that runs a program under the filter. `rules` is a Python list of tuples: system
-/// call, argument values by position, and errno name.
+/// Returns a command prefix that runs a program under a seccomp filter. `rules` lists the calls to reject, as Python
+/// tuples of system call, argument values by position, and errno name.
 pub(crate) fn lacking(rules: &str) -> [&str; 4] {
     ["python3", "-c", FILTER, rules]
 }
 
-/// Rules that reject `IPV6_FREEBIND` (Linux 4.15) and `IPV6_MULTICAST_ALL` (Linux 4.20).
+/// Seccomp rules that imitate a kernel without `IPV6_FREEBIND` (Linux 4.15) and `IPV6_MULTICAST_ALL` (Linux 4.20).
 pub(crate) const OLD_IPV6: &str =
     "[('setsockopt', {1: 41, 2: 78}, 'ENOPROTOOPT'), ('setsockopt', {1: 41, 2: 29}, 'ENOPROTOOPT')]";
 
-/// Rules that reject `socket(AF_NETLINK, ..., NETLINK_NETFILTER)`.
+/// Seccomp rules that imitate a kernel without nftables by rejecting `NETLINK_NETFILTER` sockets.
 pub(crate) const NO_NFTABLES: &str = "[('socket', {0: 16, 2: 12}, 'EPROTONOSUPPORT')]";
 
 const FILTER: &str = r#"

@@ -14,7 +14,7 @@ use crate::node::{Node, Program};
 use crate::script::executable;
 
 const ADDRESS: &str = "10.0.0.100/24";
-/// Time limit for an election and for the timeouts of hung agents.
+/// How long a test waits for a result. It covers a VRRP election and the timeouts of hung resource agents.
 const LIMIT: Duration = Duration::from_secs(20);
 
 /// The test agent `agent.sh`, with a directory per node in which it logs its calls.
@@ -232,7 +232,7 @@ fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     assert!(agents.is_active(&node, 1));
 }
 
-/// This test uses the agents of Debian's `resource-agents` package.
+/// Checks that agents from Debian's `resource-agents` package either run under vrrpd or cause a warning.
 #[test]
 fn pacemaker_agents_run_or_get_a_warning() {
     let (lab, directory) = (Lab::new(1), TempDir::with_prefix("vrrpd-agent-").unwrap());

@@ -27,7 +27,7 @@ fn has_route(host: &Host, route: &str) -> bool {
         .any(|show| host.ip_output(show).contains(route))
 }
 
-/// A reload replaces the only address of an interface, which a route needs for its gateway or as its source.
+/// Tests a reload that replaces an interface's only address while a route needs it as source or to reach a gateway.
 #[test]
 fn a_reload_that_replaces_an_address_keeps_routes_and_the_master_state() {
     for (route, shown) in [
@@ -62,7 +62,7 @@ fn a_reload_that_replaces_an_address_keeps_routes_and_the_master_state() {
     }
 }
 
-/// Imitates a DHCP client that replaces the address, in both orders of removal and addition.
+/// Tests that routes are restored after a DHCP client replaces an address, whether it removes or adds first.
 #[test]
 fn routes_are_restored_when_the_host_replaces_the_address_of_a_link() {
     fails_in_keepalived("routes_are_restored_when_the_host_replaces_the_address_of_a_link", || {
@@ -94,7 +94,7 @@ fn routes_are_restored_when_the_host_replaces_the_address_of_a_link() {
     });
 }
 
-/// The kernel removes the secondary addresses of a subnet along with its primary address.
+/// Tests that a VIP is restored after the kernel has removed it along with the primary address of its subnet.
 #[test]
 fn a_vip_removed_with_its_primary_address_is_restored_without_a_failover() {
     fails_in_keepalived("a_vip_removed_with_its_primary_address_is_restored_without_a_failover", || {
@@ -112,7 +112,7 @@ fn a_vip_removed_with_its_primary_address_is_restored_without_a_failover() {
     });
 }
 
-/// In many containers `/proc/sys` is read-only, so `promote_secondaries` cannot be enabled.
+/// Tests VIP removal where `promote_secondaries` cannot be enabled, as in containers with a read-only `/proc/sys`.
 #[test]
 fn with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries() {
     const READ_ONLY: &str =

@@ -1,4 +1,4 @@
-//! Signals at arbitrary moments, from the first instruction of a process to its last.
+//! Tests that send signals to the daemon at arbitrary moments, including during its startup and exit.
 
 use std::fs;
 use std::thread;

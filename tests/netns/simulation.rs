@@ -95,7 +95,7 @@ struct Prediction {
     waits: BTreeMap<u8, Duration>,
 }
 
-/// This test and the following tests run the two-node configurations in `examples/`.
+/// A real failover of the two-node master-backup configuration in `examples/` matches its simulation.
 #[test]
 fn the_pair_with_a_password_fails_over_as_simulated() {
     assert_fails_over_as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);

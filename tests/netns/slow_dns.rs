@@ -1,4 +1,4 @@
-//! The daemon stays responsive while reading a configuration is blocked on a DNS lookup.
+//! Tests that the daemon stays responsive while a DNS lookup blocks the loading of a configuration.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -14,7 +14,7 @@ use crate::protocol::Protocol;
 
 const VIP: &str = "10.0.0.100/24";
 const LIMIT: Duration = Duration::from_secs(8);
-/// Time limit for a reaction, well below the 10 s for which glibc waits for a name server.
+/// Time limit for the daemon to stop or to restart a worker, well below glibc's DNS timeout of 10 s.
 const AT_ONCE: Duration = Duration::from_secs(2);
 
 /// A name server that receives queries and never replies.

@@ -19,7 +19,7 @@ const PORT: u16 = 2525;
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Behavior {
     Usual,
-    /// Accepts connections but never sends a greeting.
+    /// The mock SMTP server accepts connections but never sends a greeting.
     Stalls,
     /// Rejects the recipient `second@example.org`.
     RefusesSecond,

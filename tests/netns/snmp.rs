@@ -185,7 +185,7 @@ fn state_changes_send_the_traps_of_keepalived() {
     node.signal(Signal::SIGTERM);
 }
 
-/// Returns a configuration with at least one row in every table.
+/// Returns a configuration that produces at least one row in every SNMP table.
 fn full_configuration(socket: &str) -> String {
     format!(
         "global_defs {{\nrouter_id node1\nscript_user root\nenable_snmp_vrrp\nenable_snmp_rfcv2\nenable_snmp_rfcv3\n\
@@ -261,8 +261,8 @@ fn invalid_adverts() -> Vec<Forged> {
     ]
 }
 
-/// The trap values that keepalived 2.2.7 sends for those adverts, with `N` as the interface index. Version
-/// 2.4.3 has these MIBs only as a build option.
+/// The SNMP trap values that keepalived 2.2.7 sends for [`invalid_adverts`], with `N` as the interface index. Version
+/// 2.4.3 is not the reference because its VRRP MIBs are a build option.
 const EXPECTED_TRAPS: [&str; 10] = [
     ".1.3.6.1.2.1.68.1.5.N.51 = IpAddress: 10.0.0.9",
     ".1.3.6.1.2.1.68.1.6.N.51 = INTEGER: 3",

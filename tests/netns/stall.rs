@@ -69,7 +69,7 @@ impl Drop for StallProbe {
 }
 
 impl Shared {
-    /// Alternates between sleeping and calling `operation` until the probe is dropped.
+    /// Sleeps and calls `operation` in a loop until stopped, and records each late iteration as a stall.
     fn sample(&self, operation: impl Fn()) {
         let interval = (self.threshold / 4).max(Duration::from_millis(2));
         let mut previous = unix_time();

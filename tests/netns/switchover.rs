@@ -35,7 +35,7 @@ fn count_lost_pings(lab: &Lab, protocol: Protocol, work: impl FnOnce()) -> u32 {
     sent - received
 }
 
-/// Starts a pair with the program under test as the master, and these instance lines on both nodes.
+/// Starts two nodes with `lines` added to their `vrrp_instance` blocks. The program under test is the master.
 fn pair(protocol: Protocol, lines: &[&str]) -> Pair {
     Pair::settled_with(protocol, SubjectIs::Master, lines, lines)
 }

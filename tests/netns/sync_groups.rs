@@ -14,7 +14,7 @@ use crate::script::executable;
 
 const FIRST: &str = "10.0.0.100/24";
 const SECOND: &str = "10.1.0.100/24";
-/// Time limit for one script run (every second) and an election that waits for the slowest member.
+/// Time limit for a sync group to change state: one run of its track script, then an election of all its members.
 const LIMIT: Duration = Duration::from_secs(8);
 
 macro_rules! with_role {

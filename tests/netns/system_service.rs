@@ -188,7 +188,8 @@ fn a_second_daemon_with_the_same_pid_file_changes_nothing() {
     assert!(node.has_address(VIP));
 }
 
-/// Older keepalived versions, which most hosts still run, do not lock their pid files.
+/// Checks that vrrpd leaves a running keepalived alone even if its pid file is not locked. Older keepalived versions,
+/// which most hosts still run, take no lock.
 #[test]
 fn a_keepalived_that_holds_no_lock_is_left_alone() {
     fails_in_keepalived("a_keepalived_that_holds_no_lock_is_left_alone", || {

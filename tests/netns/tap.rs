@@ -1,4 +1,4 @@
-//! Raw frames on a bridge, readable while a test runs.
+//! Captures the Ethernet frames on a test bridge, so that a test can inspect them while it runs.
 
 use std::cell::RefCell;
 use std::io::IoSliceMut;

@@ -12,7 +12,7 @@ use crate::node::{Node, Program};
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const VIP: &str = "10.0.0.100/24";
-/// Time limit for a session to come up and for node 1 to become MASTER again.
+/// Time limit for a BFD session to come up and for node 1 to become MASTER again.
 const LIMIT: Duration = Duration::from_secs(15);
 /// Time limit for BFD to detect a failure (five packets at 200 ms) and for an election on a busy machine.
 const DETECTION: Duration = Duration::from_secs(8);

@@ -1,5 +1,4 @@
-//! Unicast without `unicast_src_ip`, where peers are configured with addresses that their adverts do not come
-//! from.
+//! Tests of unicast without `unicast_src_ip`, where a peer's adverts do not come from its `unicast_peer` address.
 
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use crate::lab::Lab;
 use crate::node::{Node, Program};
 
 const LIMIT: Duration = Duration::from_secs(6);
-/// Observation time: two master down intervals at an advert interval of 300 ms.
+/// How long a test watches the nodes: two master down intervals at an advert interval of 300 ms.
 const LONG: Duration = Duration::from_millis(2_400);
 
 /// Returns the configuration of a unicast instance with one peer.

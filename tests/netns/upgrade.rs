@@ -26,7 +26,7 @@ fn install(node: &Node, made_by: &str) {
     assert!(made.success());
 }
 
-/// Installs the same binary with its version string patched to [`NEXT`].
+/// Replaces the node's vrrpd binary with a copy whose version string is patched to [`NEXT`].
 fn install_next(node: &Node) {
     let (now, next) = (env!("CARGO_PKG_VERSION").replace('.', "\\."), NEXT.trim_start_matches("vrrpd v"));
     install(node, &format!("LC_ALL=C sed 's/{now}/{next}/g' vrrpd"));
@@ -63,7 +63,7 @@ fn an_upgrade_is_invisible_to_the_peer() {
     lab.wait(LIMIT, "node 2 holds the VIP", || backup.has_address("10.0.0.100/24"));
 }
 
-/// Shell commands that print an unusable binary, each with the error that `upgrade` must report.
+/// Shell commands that write a broken vrrpd binary to stdout, each with the error that `vrrpd upgrade` must report.
 const UNUSABLE: [(&str, &str); 5] = [
     // A version without `upgrade`. Only eight bytes are patched, because the optimiser splits the string
     // comparison.
@@ -123,8 +123,8 @@ const FAILING: [(&str, &str); 2] = [
     ),
 ];
 
-/// Shell fragments for a fake binary that passes the preflight check and dies while it replaces the daemon,
-/// each with a description.
+/// Shell fragments, each with a description, for a fake vrrpd binary that passes the check before an upgrade and then
+/// dies during the upgrade.
 const DYING: [(&str, &str); 3] = [
     ("exit 1", "at once"),
     ("kill -9 $$", "killed"),
@@ -258,8 +258,7 @@ fn a_stop_during_an_upgrade_stops_the_daemon() {
     }
 }
 
-/// Tests that run alone, because a busy loop must kill a process within milliseconds of its start, which
-/// needs an idle CPU.
+/// Upgrade tests that must run alone. They kill a process within milliseconds of its start, which needs an idle CPU.
 mod exclusive {
     use super::*;
 

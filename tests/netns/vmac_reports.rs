@@ -1,5 +1,5 @@
-//! Packets that the kernel generates itself must not have a virtual MAC address as their source. Switches
-//! would redirect the master's traffic to the sender.
+//! Tests that packets which the kernel generates itself never have a virtual MAC address as their source. Such packets
+//! would make switches send the master's traffic to the wrong node.
 
 use std::time::Duration;
 
@@ -70,8 +70,8 @@ fn a_vmac_does_not_answer_for_the_address_of_its_parent() {
     assert!(!kernel_packets_from(&tap, VIRTUAL).contains(&answer));
 }
 
-/// A neighbour solicitation from a VMAC interface with its parent's source address would associate that
-/// address with the virtual MAC address, which moves in a failover.
+/// A VMAC interface sends no neighbour solicitation from its parent's address. Neighbours would associate that address
+/// with the virtual MAC address, which moves in a failover.
 #[test]
 fn a_vmac_sends_no_solicitation_from_the_address_of_its_parent() {
     fails_in_keepalived("a_vmac_sends_no_solicitation_from_the_address_of_its_parent", || {

@@ -1,4 +1,4 @@
-//! A crash or a pause of the VRRP process must not cause a failover.
+//! Tests that a crash or a pause of the VRRP process does not cause a failover.
 
 use std::fs;
 use std::thread;
@@ -50,7 +50,7 @@ fn the_replacement_of_a_terminated_worker_starts_as_backup() {
     pair.lab.wait(pair.master_down() * 2, "the new worker becomes MASTER", again);
 }
 
-/// After SIGCONT, the master down timer has expired and the adverts that cancel it wait in the socket.
+/// Tests that a backup stays BACKUP after SIGSTOP and SIGCONT, when its timer has expired but adverts are queued.
 #[test]
 fn a_backup_that_was_stopped_reads_its_queued_adverts_before_its_timers() {
     // keepalived does not guarantee this order.

@@ -27,7 +27,7 @@ const NEVER_ACCEPTED: &[(&str, &str, &str)] = &[
 const DEPRECATED: &str = "each use is reported as deprecated";
 const NOT_BUILT: &str = "the reference build of 2.4.3 has no RFC SNMP";
 
-/// Keywords that keepalived accepts even where `keywords.tsv` calls the use invalid, with the reason.
+/// Keywords for which keepalived accepts even the invalid example in `keywords.tsv`, each with the reason.
 const NEVER_REJECTED: &[(&str, &str, &str)] = &[
     ("virtual_server/real_server/HTTP_GET/url", "regex_options", ONLY_LOGGED),
     ("virtual_server/real_server/HTTP_GET/url", "regex_min_offset", ONLY_LOGGED),
@@ -41,7 +41,7 @@ const NEVER_REJECTED: &[(&str, &str, &str)] = &[
 
 const ONLY_LOGGED: &str = "keepalived only logs it";
 
-/// The path of a block and a keyword in it.
+/// A keyword's place in the configuration: the path of its enclosing blocks, and the keyword itself.
 type Use = (String, String);
 
 #[test]

@@ -72,7 +72,7 @@ fn samples_pass_where_keepalived_passes_them() {
     );
 }
 
-/// A known difference whose test configuration was removed or renamed would otherwise go unnoticed.
+/// Checks that every listed difference from keepalived still names an existing test configuration.
 #[test]
 fn every_known_difference_names_one_probe_or_sample() {
     let probes: Vec<String> = probes::all().into_iter().map(|probe| probe.name).collect();

@@ -10,7 +10,7 @@ use std::sync::Mutex;
 
 use tempfile::TempDir;
 
-/// Serializes the unpacking of packages.
+/// Lock that lets only one test at a time unpack a Debian package.
 static UNPACKING: Mutex<()> = Mutex::new(());
 
 /// The users that OpenSMTPD switches to.
@@ -63,8 +63,8 @@ impl Server {
         self.spawn(command.args(arguments.split(' ')), &root)
     }
 
-    /// Starts a program that also needs the packages `more`. A private mount namespace provides its users and
-    /// spool directories.
+    /// Starts `program` from the Debian package `package`, which also needs the packages in `more`. It runs in a
+    /// private mount namespace that provides its user accounts and spool directories.
     pub(crate) fn start_isolated(
         self,
         package: &str,

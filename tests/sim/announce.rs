@@ -49,7 +49,7 @@ fn whatever_happens_two_announcements_of_a_node_keep_their_gap() {
     }
 }
 
-/// keepalived starts an additional refresh timer at each transition to MASTER.
+/// Repeated transitions to MASTER must not multiply the periodic gratuitous ARPs, as they do in keepalived.
 #[test]
 fn repeated_transitions_to_master_start_only_one_refresh_timer() {
     let mut lan = Lan::new(1, [paced(200).announced_every(Duration::ZERO)]);

@@ -1,4 +1,4 @@
-//! The simulator's API with configurations parsed from text: wiring, faults and the history.
+//! Tests of the simulator's API with parsed configurations: network setup, fault injection and the event history.
 
 use std::time::Duration;
 

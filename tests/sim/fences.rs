@@ -152,8 +152,8 @@ fn preemption_moves_the_services_without_fencing() {
     }
 }
 
-/// With `on_store_loss keep`, the master's lease expires while it stays active. A node that acquired the
-/// lease would fence it.
+/// With `on_store_loss keep`, a master that loses etcd stays active although its lease expires. It must not be
+/// preempted, because a node that acquired the lease would fence it.
 #[test]
 fn a_master_that_keeps_its_vip_without_etcd_is_not_preempted() {
     let keeps = |own, priority| {
@@ -177,7 +177,7 @@ fn a_master_that_keeps_its_vip_without_etcd_is_not_preempted() {
     assert_eq!((host, lan.fence_count), (0, 0), "{took:?}");
 }
 
-/// The higher-priority node's services fail to start. It gives up, and its further attempts are rate-limited.
+/// A higher-priority node whose services fail to start returns the VIP, and its later preemptions are rate-limited.
 #[test]
 fn a_preempting_node_whose_services_fail_returns_the_vip() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));
@@ -196,8 +196,8 @@ fn a_preempting_node_whose_services_fail_returns_the_vip() {
     assert!(active_node(&lan) == Some(1) && moments > 0 && none < secs(4), "{none:?}");
 }
 
-/// Node 1 needs six seconds to stop its services for a handover. Meanwhile the preempting node dies, or etcd
-/// fails so that no node could acquire the lease.
+/// A preempted master resumes if its peer cannot take over. During the six seconds that it needs to stop its services,
+/// the preempting node dies, or etcd fails so that no node could acquire the lease.
 #[test]
 fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
     for dies in [true, false] {
@@ -235,7 +235,8 @@ fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
     }
 }
 
-/// Node 1 fails to stop a service and all fence agents fail, so only node 1 itself can become active again.
+/// A preempting node backs off if it cannot fence the old master, which has failed to stop a service. The old master
+/// becomes active again.
 #[test]
 fn a_challenger_that_cannot_fence_backs_off() {
     let mut lan = nodes_of(1, &|own, priority| preempting(fenced(own, priority)));

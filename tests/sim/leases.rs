@@ -27,10 +27,10 @@ pub(crate) struct Invariants {
     pub(crate) others: Vec<u8>,
     /// A node that the split brain check ignores, because it cannot know yet that it has lost the lease.
     excused: Option<usize>,
-    /// A split brain is allowed until this time, because etcd is unusable for some node. Never set with
+    /// The time until which the test tolerates a split brain, because some node cannot use etcd. Never set with
     /// `on_store_loss release`.
     pub(crate) split_brain_until: Option<Instant>,
-    /// No node may acquire the VIP after this time. Set with `on_store_loss keep` while etcd is down.
+    /// The time after which no node may acquire the VIP. Set with `on_store_loss keep` while etcd is down.
     pub(crate) no_takeover_since: Option<Instant>,
     last: Vec<String>,
 }

@@ -99,8 +99,8 @@ fn a_challenger_respects_preempt_delay() {
     assert_eq!(watch(&mut lan, secs(6)).1, 1);
 }
 
-/// At every stage of the handover, the preempting node crashes, loses etcd, loses its link or has its VRRP
-/// process replaced.
+/// Tests that a node that fails while it preempts causes no longer outage than a failing master. At varying times it
+/// crashes, loses etcd, loses its link or has its VRRP process replaced.
 #[test]
 fn a_failing_challenger_causes_no_longer_outage_than_a_failing_master() {
     let mut failed_attempts = 0;
@@ -158,7 +158,7 @@ fn a_handover_continues_after_a_worker_crash() {
     }
 }
 
-/// A node that keeps losing etcd gets the VIP at most once per minute.
+/// Tests that a preempting node that keeps losing its connection to etcd takes the VIP at most once per minute.
 #[test]
 fn an_unstable_challenger_moves_the_vip_rarely() {
     let mut lan = low_priority_master(1);
@@ -212,8 +212,8 @@ fn a_sync_group_comes_back_as_a_whole_or_not_at_all() {
     }
 }
 
-/// In the preempting node's sync group, the second instance has a lower priority than its peer but receives
-/// no adverts from it. That must not block the first instance.
+/// Tests that a sync group preempts through its higher-priority member, although its other member has a lower priority
+/// than the peer and receives no adverts from it.
 #[test]
 fn a_sync_group_preempts_although_a_member_receives_no_adverts() {
     let with = |priorities: [u8; 2]| {
@@ -291,8 +291,7 @@ fn a_lower_priority_master_without_a_lease_is_preempted_eventually() {
     }
 }
 
-/// The nodes use different lease names and each finds its own lease free, so etcd alone does not prevent a
-/// split brain.
+/// Tests that no split brain occurs when two nodes use different etcd lease names, so that each finds its lease free.
 #[test]
 fn different_lease_names_cause_no_split_brain() {
     let mut other = preempting(leased(100, ""));
@@ -304,8 +303,8 @@ fn different_lease_names_cause_no_split_brain() {
     assert_eq!((watch(&mut lan, secs(60)), holders(&lan)), ((Duration::ZERO, 0), vec![1]));
 }
 
-/// A third node has the highest priority but does not preempt. It would win the election after any priority 0
-/// advert.
+/// Tests that the VIP goes to the node that asked to preempt, and not to a third node that has the highest priority but
+/// does not preempt. The third node would win if the master resigned with a priority 0 advert.
 #[test]
 fn a_handover_goes_to_the_challenger_and_not_to_a_third_node() {
     for seed in 0..20 {

@@ -1,4 +1,4 @@
-//! Invalid packets must have no effect at any rate. A keepalived master falls silent under such a flood.
+//! Tests that a flood of invalid packets has no effect. A keepalived master stops advertising under such a flood.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -141,7 +141,7 @@ fn invalid_packets(lan: &Lan, to: usize) -> Vec<(&'static str, Packet)> {
     all
 }
 
-/// Returns variants of the valid packet with invalid authentication.
+/// Returns variants of `valid_packet` whose authentication is invalid.
 fn authenticated_otherwise(
     conf: &Conf,
     valid_packet: &Packet,
@@ -214,7 +214,7 @@ fn the_uncorrupted_packet_is_accepted() {
     }
 }
 
-/// Encodes the packet again, so that its checksum matches its changed source.
+/// Re-encodes an advert whose addresses a test has changed, so that its checksum is valid again.
 fn reencode(lan: &Lan, changed: Packet) -> Packet {
     let conf = &lan.nodes[0].conf;
     packet((conf, unix(lan)), conf.interval, 51, changed.source, changed.destination)

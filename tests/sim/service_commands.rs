@@ -16,7 +16,7 @@ use vrrpd_simulate::lan::{AgentBehavior, History, Lan, wire};
 use crate::harness::conf::{ms, secs};
 use crate::harness::models::{SERVICES, address, instance, model};
 
-/// Observation time, longer than a service's monitor interval plus the recovery from a failure.
+/// Simulated time that is enough for a service's monitor to detect a failure and for the service to recover.
 const MONITOR_ROUND: Duration = secs(12);
 
 fn configuration(priority: u8, services: &str) -> Model {

@@ -1,5 +1,5 @@
-//! Services that move with a VIP. An orderly handover never runs them on two nodes, and no node waits
-//! forever.
+//! Simulation tests for services that move with a VIP. They check that an orderly handover never runs a service on two
+//! nodes, and that no node waits forever.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,7 +18,7 @@ const HOUR: Duration = secs(3_600);
 /// the service `fs`.
 #[derive(Default)]
 struct Invariants {
-    /// Allows services to overlap, because a node lost the VIP before it could stop them.
+    /// Whether services may run on two nodes at once, because a node lost the VIP before it could stop them.
     is_forced: bool,
     /// Allows a node to hold the VIP without running the service `fs`, in tests where a service or an agent
     /// fails.

@@ -156,8 +156,8 @@ fn a_reload_with_a_longer_ttl_does_not_extend_the_current_lease() {
     }
 }
 
-/// A split brain is allowed only while etcd is unusable for some node, and shortly afterwards. With
-/// `on_store_loss keep`, no node may acquire the VIP while etcd is down.
+/// Tests under random faults that a split brain occurs only while some node cannot use etcd, or shortly afterwards.
+/// With `on_store_loss keep`, no node may acquire the VIP while etcd is down.
 #[test]
 fn under_random_faults_a_split_brain_needs_an_etcd_outage_and_one_node_recovers() {
     let seeds = seeds(200);

@@ -75,8 +75,8 @@ fn a_single_node_becomes_master_after_one_master_down_interval() {
     }
 }
 
-/// With `down_timer_adverts 1`, every normal gap between adverts is as long as the peers wait, and must not
-/// count as a stall.
+/// Tests that a MASTER with `down_timer_adverts 1` sends exactly one advert per interval. Its peers then time out after
+/// about one interval, so a normal gap between adverts could be mistaken for a stall.
 #[test]
 fn a_master_whose_peers_wait_for_one_advert_sends_one_each_interval() {
     for conf in [prio(200).v2(1), prio(200).v3(10)] {

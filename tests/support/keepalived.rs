@@ -17,14 +17,14 @@ pub fn path() -> io::Result<PathBuf> {
 /// The keepalived releases for which the tests have expected results.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Release {
-    /// 2.2.7, the version in Debian 12.
+    /// keepalived 2.2.7, the version in Debian 12.
     Debian12,
-    /// 2.4.3, the version that vrrpd is compatible with.
+    /// keepalived 2.4.3, the version that vrrpd is compatible with.
     Reference,
 }
 
 impl Release {
-    /// Returns the release of the executable at `path`. Panics for any other version.
+    /// Returns the release of the keepalived binary at `path`. Panics unless it is 2.4.3 or 2.2.7.
     pub fn of(path: &Path) -> Self {
         let output = Command::new(path).arg("-v").output();
         let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));

@@ -77,7 +77,8 @@ impl Case {
         Self { name, files: [one('+', '-'), one('-', '+')], steps, differs: differs.collect() }
     }
 
-    /// Removes the lines that differ on purpose, and normalizes the wording of older keepalived releases.
+    /// Prepares a daemon's output for comparison: drops the lines in which vrrpd and keepalived differ on purpose, and
+    /// updates the wording of older keepalived releases.
     pub(crate) fn comparable(&self, reports: &[String]) -> Vec<String> {
         let older = if is_before_2_4() { BEFORE_2_4 } else { &[] };
         let is_compared = |line: &&String| !self.differs.iter().chain(older).any(|part| line.contains(part));

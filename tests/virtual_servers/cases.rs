@@ -1,4 +1,4 @@
-//! The list of files in `cases/`, which are compiled in because the test runs in a guest.
+//! Embeds the test cases in `cases/` in the test binary, because it runs in a virtual machine.
 
 use crate::case::Case;
 

@@ -31,11 +31,11 @@ use vrrpd_test_support::command::find;
 use vrrpd_test_support::guest::{self, IN_THE_GUEST};
 use vrrpd_test_support::keepalived;
 
-/// Limits the number of cases that start concurrently.
+/// Limits the number of test cases whose daemons start concurrently.
 static STARTS: Semaphore = Semaphore::new(4);
-/// Timeout for one step, long enough for an emulated CPU on a busy machine.
+/// Timeout for one step of a test scenario, long enough for an emulated CPU on a busy machine.
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
-/// Timeout for the remaining notifications, mails and log lines of a step, once the IPVS table is correct.
+/// Timeout for the notifications, mails and log lines of a scenario step, once the IPVS table is correct.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
 
 fn main() -> ExitCode {
@@ -77,7 +77,7 @@ fn in_the_guest(part: Option<&str>) -> ExitCode {
     if *failed.lock().unwrap() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
 }
 
-/// Runs a case in both daemons. Returns the errors and the duration of each step in seconds.
+/// Runs a test case in keepalived and vrrpd. Returns the errors and the duration of each of its steps in seconds.
 fn run_case(case: &Case) -> (Vec<String>, Vec<String>) {
     let (mut errors, mut times) = (Vec::new(), Vec::new());
     // Startup is CPU-bound, while later steps mostly wait.
@@ -113,7 +113,7 @@ fn run_case(case: &Case) -> (Vec<String>, Vec<String>) {
     (errors, times)
 }
 
-/// Returns the lines that only one daemon has reported since the previous step.
+/// Returns the notifications, mails and log lines that only one of keepalived and vrrpd has produced in this step.
 ///
 /// Their order is ignored, because several real servers can change at once.
 fn differences(case: &Case, step: &Step, nodes: &mut [Node; 2]) -> Vec<String> {

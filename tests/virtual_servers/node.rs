@@ -23,7 +23,7 @@ use crate::mails;
 use crate::servers::Server;
 use crate::table;
 
-/// Prefixes of the log lines that operators' alerts match, and that are therefore compared.
+/// Prefixes of the log lines that the tests compare, because operators' alert rules match them.
 const ALERTS: &[&str] = &[
     "Adding ",
     "Removing ",
@@ -49,7 +49,7 @@ const ALERTS: &[&str] = &[
     "Activating healthchecker ",
     "Suspending healthchecker ",
 ];
-/// A configuration that contains this keyword gets a mail server.
+/// The keyword that makes the test start a mock mail server, if the configuration contains it.
 const MAILS: &str = "smtp_alert";
 /// `ip` commands that set up the namespace. The real servers are local addresses.
 const NETWORK: &str = "link set lo up
@@ -92,7 +92,7 @@ pub(crate) fn is_before_2_4() -> bool {
 
 /// The daemon did not reach the expected state in time.
 pub(crate) struct Timeout {
-    /// The last IPVS table, and the first expected line that the daemon has not reported.
+    /// Diagnostics for a timed-out test: the IPVS table, and the first expected output line that is missing.
     pub(crate) state: String,
 }
 
@@ -163,7 +163,7 @@ impl Node {
         node
     }
 
-    /// Records every line from `from`, prefixed with `kind`.
+    /// Spawns a thread that records each line of the daemon's output `from`, prefixed with `kind`.
     fn listen(&self, kind: &'static str, from: impl std::io::Read + Send + 'static) {
         let sender = self.sender.clone();
         thread::spawn(move || {
@@ -269,7 +269,7 @@ impl Node {
         }
     }
 
-    /// Waits up to 100 ms for more reports and records them.
+    /// Waits up to 100 ms for more notifications, mails and log lines from the daemon, and records them.
     pub(crate) fn wait_for_more(&mut self) {
         let first = self.notes.recv_timeout(Duration::from_millis(100));
         let notes: Vec<String> = first.into_iter().chain(self.notes.try_iter()).collect();

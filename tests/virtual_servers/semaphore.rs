@@ -2,13 +2,13 @@
 
 use std::sync::{Condvar, Mutex};
 
-/// Hands out a limited number of permits.
+/// A counting semaphore, which limits how many tests can be starting at the same time.
 pub(crate) struct Semaphore {
     free: Mutex<usize>,
     freed: Condvar,
 }
 
-/// A permit, which is returned on drop.
+/// A semaphore permit, which is released on drop.
 pub(crate) struct Permit<'t>(&'t Semaphore);
 
 impl Semaphore {
@@ -16,7 +16,7 @@ impl Semaphore {
         Self { free: Mutex::new(free), freed: Condvar::new() }
     }
 
-    /// Waits for a free permit.
+    /// Blocks until the semaphore has a free permit, and takes it.
     pub(crate) fn acquire(&self) -> Permit<'_> {
         let free = self.free.lock().unwrap();
         *self.freed.wait_while(free, |free| *free == 0).unwrap() -= 1;

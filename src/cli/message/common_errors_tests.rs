@@ -4,7 +4,7 @@ use vrrpd_config::{Level, Request, read};
 
 use super::{MessageFormat, render_problems};
 
-/// Returns the output for a configuration in those three formats.
+/// Returns the errors of the configuration `text`, printed in the `short`, `log` and `json` formats.
 fn shown(text: &str) -> String {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("k.conf");

@@ -48,7 +48,7 @@ mod tests {
 
     use super::*;
 
-    /// Returns the `human` output for a configuration.
+    /// Checks the configuration `text`, and returns its problems in the `human` output format.
     fn shown(text: &str, colours: bool) -> String {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("keepalived.conf");

@@ -36,9 +36,9 @@ pub(crate) struct GlobalDraft {
     pub(crate) receive_buffers: ReceiveBuffers,
     /// `reload_check_config`: every reported problem is fatal.
     pub(crate) all_problems_fatal: bool,
-    /// `vrrp_ipsets` has occurred, so its warning has been reported.
+    /// Whether the `vrrp_ipsets` keyword has been seen, so that its warning is reported only once.
     pub(crate) has_ipsets: bool,
-    /// Source position of the `script_user` keyword.
+    /// Where the `script_user` keyword occurs in the configuration file.
     pub(crate) script_user: Option<Position>,
     /// Source position of the `lvs_sync_daemon` keyword.
     pub(crate) sync_daemon: Option<Position>,
@@ -75,8 +75,8 @@ impl Default for VrrpDefaults {
 pub(crate) struct GlobalScript {
     pub(crate) keyword: &'static str,
     pub(crate) command: Located<Command>,
-    /// `enable_script_security` appears before this script in the file, but neither `script_user` nor the
-    /// script names a user. keepalived ignores later lines when it checks this.
+    /// Whether keepalived finds no user for this script although `enable_script_security` is set. It considers only the
+    /// script's own line and the lines before it, so a later `script_user` does not count.
     pub(crate) lacks_user: bool,
 }
 
@@ -95,8 +95,8 @@ impl Default for ReceiveBuffers {
     }
 }
 
-/// An argument of `vrrp_rx_bufs_policy`. If several are given, the one that is declared last in this enum
-/// applies.
+/// An argument of `vrrp_rx_bufs_policy`. If several are configured, later variants of this enum take precedence over
+/// earlier ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum ReceivePolicy {
     /// Use the kernel's default receive buffer size.

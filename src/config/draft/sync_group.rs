@@ -24,8 +24,8 @@ impl SyncGroupDraft {
         Self { name, ..Self::default() }
     }
 
-    /// Moves the draft's values into a [`SyncGroup`]. The caller resolves `notify`, which also depends on
-    /// `global_defs`.
+    /// Moves the parsed settings of a `vrrp_sync_group` block into a [`SyncGroup`]. `notify` is passed in because it
+    /// also depends on `global_defs`.
     pub(crate) fn take_group(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
         SyncGroup {
             name: take(&mut self.name.value),

@@ -13,13 +13,13 @@ pub(crate) struct ServerDraft {
     /// The virtual server's settings, except for its sorry server and real servers, which are stored
     /// separately with their source positions.
     pub(crate) server: VirtualServer,
-    /// The block's index in the previous configuration, if its text is unchanged. Its body is then not
-    /// parsed.
+    /// Set if this `virtual_server` block's text is unchanged since the last load: its index in the previous
+    /// configuration. Such a block is not parsed again.
     pub(crate) unchanged: Option<u32>,
     pub(crate) position: Position,
-    /// Source positions of the scripts that this block configures.
+    /// Where each script of this `virtual_server` block occurs in the configuration file.
     pub(crate) commands: Commands,
-    /// Positions of the keywords that validation may report.
+    /// Where keywords occur in the configuration file, so that validation errors can point to them.
     positions: Vec<(&'static str, Position)>,
     pub(crate) sorry: Option<Located<SorryServer>>,
     pub(crate) real_servers: Vec<Located<RealServer>>,
@@ -38,7 +38,7 @@ impl ServerDraft {
         }
     }
 
-    /// Records the position of a keyword.
+    /// Records where a keyword occurs in the configuration file, for error messages.
     pub(crate) fn remember(&mut self, keyword: &'static str, position: Position) {
         self.positions.push((keyword, position));
     }
@@ -52,8 +52,8 @@ impl ServerDraft {
             .map_or(self.position, |(_, position)| *position)
     }
 
-    /// Whether a real server with this forwarding method and address family may join the virtual server. If
-    /// the virtual server has no family yet, the first real server without a tunnel sets it.
+    /// Whether the virtual server accepts a real server: it must be tunneled or have the same address family. A virtual
+    /// server that has no family yet adopts that of its first real server that is not tunneled.
     pub(crate) fn accepts(&mut self, method: Option<Forwarding>, family: Family) -> bool {
         matches!(method, Some(Forwarding::Tunnel(_))) || *self.server.family.get_or_insert(family) == family
     }

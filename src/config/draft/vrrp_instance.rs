@@ -66,7 +66,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) auth_type: Option<Located<AuthType>>,
     pub(crate) auth_pass: Option<Located<Password>>,
     pub(crate) v3_checksum_as_v2: Option<bool>,
-    /// `Some(true)` for `old_unicast_checksum`, and `Some(false)` for `old_unicast_checksum never`.
+    /// The `old_unicast_checksum` setting: `Some(true)` if it is enabled, `Some(false)` if it is set to `never`.
     pub(crate) old_unicast_checksum: Option<bool>,
     /// `kernel_rx_buf_size`: the receive buffer size in bytes.
     pub(crate) receive_buffer: Option<u32>,
@@ -97,7 +97,7 @@ pub(crate) struct InstanceDraft {
     /// The options of `use_vmac` or `use_ipvlan`. They are boxed because most instances have neither.
     pub(crate) own: Option<Box<OwnInterfaceOptions>>,
     pub(crate) use_vmac_addr: bool,
-    /// `Some` if the instance is in a sync group, with the group's `sync_group_tracking_weight`.
+    /// The `sync_group_tracking_weight` setting of the instance's sync group, or `None` if it is in no group.
     pub(crate) grouped: Option<bool>,
     /// The `dev` of each VIP that has its own `use_vmac`.
     pub(crate) address_vmacs: Vec<Located<Option<IfName>>>,
@@ -167,7 +167,7 @@ impl InstanceDraft {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct OwnInterfaceOptions {
     pub(crate) name: Option<IfName>,
-    /// The configured MAC address: five or six bytes.
+    /// The MAC address given to `use_vmac`: five or six bytes.
     pub(crate) mac: Option<Vec<u8>>,
     pub(crate) group: Option<u32>,
     pub(crate) mode: IpvlanMode,

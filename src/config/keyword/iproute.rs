@@ -74,7 +74,7 @@ pub(super) fn named(word: &Word, list: &NameList, line: &Line<'_, '_>) -> Result
     find(word, list, line).ok_or_else(|| expected(word, list.want))
 }
 
-/// Parses an iproute2 name or number like [`named`], for 8-bit values.
+/// Parses an 8-bit value, given as a name from the iproute2 database `list` or as a number.
 pub(super) fn named_byte(word: &Word, list: &NameList, line: &Line<'_, '_>) -> Result<u8, Rejected> {
     u8::try_from(named(word, list, line)?).map_err(|_| expected(word, list.want))
 }

@@ -22,9 +22,9 @@ pub(super) fn leading_integer(word: &str) -> Option<i64> {
 /// A parsed decimal fraction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Decimal {
-    /// The value in millionths.
+    /// The parsed number, multiplied by one million.
     pub(super) micros: i64,
-    /// The text had more decimal places than allowed and was rounded.
+    /// Whether the number was rounded because it had more decimal places than allowed.
     pub(super) rounded: bool,
 }
 

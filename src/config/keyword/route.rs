@@ -24,7 +24,7 @@ struct RouteLine {
     model: Route,
     family: RouteFamily,
     destination: bool,
-    /// The destination is `default` or a synonym, whose family depends on the other options.
+    /// Whether the route's destination is `default` or a synonym. Its address family then follows from other options.
     is_default: bool,
     /// The gateway after `or`, the deprecated syntax for a second next hop.
     second_gateway: Option<IpAddr>,
@@ -168,7 +168,7 @@ impl RouteLine {
         Ok(())
     }
 
-    /// Parses a metric, a route type with its destination, or a plain destination.
+    /// Parses a route argument that is a metric, a route type with its destination, or a plain destination.
     fn other(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
         if metric(&mut self.model, word, words, line)? {
             return Ok(());
@@ -322,7 +322,7 @@ impl RouteFamily {
     }
 }
 
-/// Creates the error for a word of the other address family.
+/// Creates the error for an argument whose address family differs from that of the arguments before it.
 pub(super) fn mixed(word: &Word) -> Rejected {
     expected(word, "what is of one family with the words before it")
 }

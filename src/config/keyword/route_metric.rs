@@ -8,13 +8,13 @@ use crate::text::Word;
 
 /// The syntax of a route metric's value.
 enum Syntax {
-    /// `[lock] NUMBER`.
+    /// A route metric whose value is a number, optionally preceded by `lock`.
     Lockable,
-    /// `[lock] TIME`, which the kernel stores in this many units per millisecond.
+    /// A route metric that is a time (`[lock] TIME`). The field is the number of kernel units per millisecond.
     Time(u32),
-    /// A number up to this maximum.
+    /// A route metric whose value is a plain number, up to the given maximum.
     Plain(i64),
-    /// The word `ecn`.
+    /// The route metric `features`, whose only valid value is `ecn`.
     Features,
 }
 
@@ -66,7 +66,7 @@ pub(super) fn metric(
     Ok(true)
 }
 
-/// Stores a route metric. The last value applies, but a `lock` on any occurrence is kept.
+/// Sets a metric of `route`, replacing any earlier value. A metric that was given with `lock` stays locked.
 fn store(route: &mut Route, kind: RouteMetric, value: u32, locked: bool) {
     let before = route.metrics.get(&kind).is_some_and(|before| before.locked);
     route.metrics.insert(kind, MetricValue { value, locked: locked || before });
@@ -76,7 +76,7 @@ pub(super) fn parse_u32(word: &Word) -> Result<u32, Rejected> {
     number(word, 0, U32)
 }
 
-/// Parses `[lock] VALUE`.
+/// Parses the value of a route metric, optionally preceded by `lock`. Returns the value and whether it is locked.
 fn lockable<'l>(word: &Word, words: &mut Words<'l>) -> Result<(&'l Word, bool), Rejected> {
     let value = words.value(word)?;
     if &**value == "lock" { Ok((words.value(value)?, true)) } else { Ok((value, false)) }

@@ -11,14 +11,14 @@ use crate::text::{Position, Word};
 
 /// A routing rule that is being parsed.
 struct RuleLine {
-    /// The rule so far. Its family, priority and action are placeholders until the line is complete.
+    /// The routing rule as parsed so far. Its family, priority and action are placeholders until the line is complete.
     model: Rule,
     family: RouteFamily,
     preference: Option<u32>,
     action: Option<RuleAction>,
     /// Position of a `suppress_*` or `realms` option, which requires a table lookup.
     table_option: Option<Position>,
-    /// Position of a `protocol` value other than keepalived's.
+    /// Source position of the routing rule's `protocol` option, if it names a protocol other than keepalived's.
     foreign_protocol: Option<Position>,
     track_group: Option<Located<String>>,
 }

@@ -84,7 +84,7 @@ fn escape(rest: &mut std::str::Chars<'_>) -> Option<char> {
     })
 }
 
-/// Converts a numeric escape to the character that represents that byte.
+/// Converts the value of a numeric escape such as `\x41` to a character. Returns `None` if it exceeds one byte.
 fn byte(value: u32) -> Option<char> {
     u8::try_from(value).ok().map(character_of)
 }

@@ -3,9 +3,9 @@
 /// Characters that a shell would interpret, but that the program receives literally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ShellSyntax {
-    /// The shell operator that was found.
+    /// The shell operator, such as `|`, that was found in the command line.
     pub(super) found: String,
-    /// Whether the operator can only be meant as shell syntax. `a|b`, for example, may also be a regular
+    /// Whether the operator that was found is certainly shell syntax. `a|b`, for example, could be a regular
     /// expression.
     pub(super) sure: bool,
 }
@@ -30,11 +30,11 @@ pub(super) fn shell_syntax(line: &str) -> Option<ShellSyntax> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Piece {
     Blank,
-    /// A character outside quotes.
+    /// A command-line character that is outside any quotes.
     Bare(char),
-    /// A character in double quotes, where a shell still expands `$` and backquotes.
+    /// A command-line character inside double quotes, where a shell would still expand `$` and backquotes.
     Quoted(char),
-    /// A character that a shell would not interpret.
+    /// A command-line character that a shell would take literally.
     Kept,
 }
 

@@ -29,7 +29,7 @@ pub enum Status {
 /// A keyword as listed in the documentation.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize)]
 pub struct Listed {
-    /// Path of the enclosing block, or `/` for the top level.
+    /// Path of the configuration block in which the keyword is allowed, or `/` for the top level.
     pub block: &'static str,
     /// The keyword's name.
     #[serde(rename = "keyword")]
@@ -62,8 +62,7 @@ type BlockParser<D> = fn(&mut D, &Statement, &mut Context<'_>);
 pub(super) enum Syntax<D: 'static> {
     /// The keyword takes no arguments, and ignores any that are given.
     Flag(fn(&mut D)),
-    /// Like [`Self::Flag`], but the handler also gets the keyword's position, so that validation can report
-    /// it.
+    /// The keyword takes no arguments. Its handler gets the keyword's position, for use in later error messages.
     FlagAt(fn(&mut D, Position)),
     /// The keyword takes an optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
@@ -196,15 +195,15 @@ impl<D> Keyword<D> {
     }
 }
 
-/// The keywords of one block.
+/// The keywords that are allowed in one type of configuration block.
 pub(super) struct Table<D: 'static> {
-    /// Path of the block, or `/` for the top level.
+    /// Path of the configuration block that these keywords belong to, or `/` for the top level.
     pub(super) block: &'static str,
     keywords: &'static [Keyword<D>],
-    /// Further keywords, shared with other blocks.
+    /// Keywords that this block type has in common with other block types.
     shared: &'static [&'static [Keyword<D>]],
     reuse_test: Option<fn(&[Statement]) -> bool>,
-    /// The table's keywords, indexed by the length of their names.
+    /// The keywords grouped by the length of their names, for fast lookup.
     by_length: OnceLock<Vec<Vec<&'static Keyword<D>>>>,
 }
 
@@ -214,14 +213,14 @@ impl<D> Table<D> {
         Self { block, keywords, shared: &[], reuse_test: None, by_length }
     }
 
-    /// Lets blocks with identical bodies share one parse result, for the bodies that `is_reusable` accepts.
-    /// The block's parser must then handle a `SharedBody`.
+    /// Lets configuration blocks with identical bodies be parsed only once, if `is_reusable` accepts the body. The
+    /// block's parser must then handle a `SharedBody`.
     pub(super) const fn reuse_test(mut self, is_reusable: fn(&[Statement]) -> bool) -> Self {
         self.reuse_test = Some(is_reusable);
         self
     }
 
-    /// Adds keywords that are shared with other blocks.
+    /// Adds keywords that several block types have in common to this keyword table.
     pub(super) const fn sharing(mut self, shared: &'static [&'static [Keyword<D>]]) -> Self {
         self.shared = shared;
         self
@@ -258,12 +257,12 @@ impl<D> Table<D> {
         self.rows().map(row).collect()
     }
 
-    /// Returns the block's name for messages.
+    /// Returns the name of the configuration block type, for use in error messages.
     fn display_name(&self) -> &'static str {
         if self.block == "/" { "the file's root level" } else { self.block }
     }
 
-    /// Parses the block that follows `statement` into `draft`.
+    /// Parses the body of the configuration block that `statement` opens, and stores its settings in `draft`.
     pub(super) fn parse(&'static self, statement: &Statement, draft: &mut D, context: &mut Context<'_>) {
         self.apply(statement.children(), draft, &mut Seen::default(), context);
     }
@@ -351,7 +350,7 @@ impl<D> Table<D> {
         }
     }
 
-    /// Handles a keyword without arguments. Returns whether it is valid, and reports it otherwise.
+    /// Whether the keyword `row` may be used without arguments. If not, reports `statement` as an error.
     fn bare(&self, row: &Keyword<D>, statement: &Statement, context: &mut Context<'_>) -> bool {
         let keyword = row.name.to_owned();
         let what = if row.usage.starts_with('<') { row.usage } else { "a value" };
@@ -366,7 +365,7 @@ impl<D> Table<D> {
     }
 }
 
-/// Parses each line of a block as one entry. An invalid entry does not affect the others.
+/// Parses each line of a list block in the configuration as one entry. An invalid entry does not affect the others.
 fn entries<D>(set: Parser<D>, statement: &Statement, draft: &mut D, line: &mut Line<'_, '_>) {
     line.parse(|line| line.at_most(0));
     for entry in statement.children().iter().filter(|entry| !entry.keyword().is_empty()) {

@@ -17,7 +17,7 @@ const MAX_WEIGHT: i16 = 253;
 
 /// The options after the name of a tracked object.
 struct Options {
-    /// The weight, or `None` if it is missing or invalid.
+    /// The `weight` option of a `track_*` entry; `None` if it is missing or invalid.
     weight: Option<Weight>,
     reverse: Option<bool>,
 }
@@ -99,7 +99,7 @@ fn add_entry(
     Ok(())
 }
 
-/// Returns the default weight of the block `name`, which must already be defined.
+/// Returns the default weight of the tracked script, file, process or BFD session `name`. Fails if it is undefined.
 fn defined(
     kind: &'static str,
     name: &Word,

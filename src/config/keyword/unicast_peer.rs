@@ -6,7 +6,7 @@ use vrrpd_model::units::Family;
 use super::line::{Line, LineResult, Rejected, expected, number, plain_address};
 use crate::draft::InstanceDraft;
 
-/// Parses `ADDR [min_ttl N] [max_ttl N]`.
+/// Parses a `unicast_peer` entry: `ADDR [min_ttl N] [max_ttl N]`.
 pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let words = line.all();
     let first = words.first().ok_or_else(|| line.missing("an address"))?;

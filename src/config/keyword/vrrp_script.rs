@@ -17,7 +17,7 @@ type Row = Keyword<ScriptDraft>;
 
 /// Largest weight that does not overflow a priority.
 const MAX_WEIGHT: i64 = 253;
-/// Maximum `interval` and `timeout` in microseconds.
+/// Maximum `interval` and `timeout` of a `vrrp_script`, in microseconds.
 const MAX_MICROS: i64 = 4_294_000_000;
 
 pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
@@ -61,7 +61,7 @@ pub(super) struct ScriptDraft {
     account: Option<Account>,
     unknown_user: bool,
     init_fail: bool,
-    /// The command cannot have worked under keepalived: it needs a shell, or its line is too long.
+    /// Whether keepalived could never have run this script's command, because it needs a shell or is too long.
     never_ran: bool,
 }
 

@@ -6,7 +6,7 @@ use vrrpd_model::config::Model;
 
 use super::Finding;
 
-/// Detection times below this need real-time scheduling, because a busy host can delay a process that long.
+/// Shortest BFD detection time that is safe without real-time scheduling. A busy host can delay a process this long.
 const MIN_SAFE_DETECTION: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {

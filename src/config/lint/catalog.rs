@@ -7,7 +7,7 @@ pub struct Lint {
     pub code: &'static str,
     /// A short summary of the problem.
     pub title: &'static str,
-    /// Why the problem matters.
+    /// Explains why the configuration problem matters to the operator.
     pub why: &'static str,
     /// A configuration excerpt that triggers the lint.
     pub example: &'static str,

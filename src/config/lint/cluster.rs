@@ -15,7 +15,7 @@ use super::{Finding, Member};
 /// The result of comparing the configurations of a cluster.
 #[derive(Debug, Default)]
 pub struct Cluster {
-    /// The inconsistencies, each with the index of the node to report it on.
+    /// The inconsistencies between the nodes' configurations, each with the index of the node for which it is reported.
     pub findings: Vec<(usize, Finding)>,
     /// One line per virtual router that names the expected MASTER and its backups.
     pub roles: Vec<String>,
@@ -26,8 +26,8 @@ struct Router<'m> {
     members: Vec<(usize, &'m VrrpInstance)>,
 }
 
-/// Maps a node index and an instance name to the instance's sync group. It has only the sync groups of which
-/// no node can be MASTER for all members.
+/// Maps a node index and an instance name to the instance's sync group. Only split groups are listed: those in which
+/// different nodes win the elections of different members.
 type SplitGroups<'m> = HashMap<(usize, &'m str), &'m str>;
 
 /// Checks that the nodes' configurations are consistent, assuming that they share one LAN.

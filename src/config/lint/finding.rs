@@ -14,7 +14,7 @@ pub struct Finding {
     /// The keyword within the block. If the block does not contain it, the finding refers to the block
     /// itself.
     pub keyword: &'static str,
-    /// The message, as one line.
+    /// The text of the lint warning, as one line.
     pub text: String,
 }
 

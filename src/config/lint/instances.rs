@@ -10,7 +10,7 @@ use vrrpd_model::units::Priority;
 use super::Finding;
 use super::scripts::seconds;
 
-/// Advert intervals below this need real-time scheduling.
+/// Shortest advert interval that is safe without real-time scheduling.
 const MIN_SAFE_INTERVAL: Duration = Duration::from_millis(50);
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
@@ -67,7 +67,7 @@ pub(super) struct PriorityRange {
     pub(super) min: u8,
     /// The priority when every check passes.
     pub(super) max: u8,
-    /// The keyword of the first weighted tracking block.
+    /// The keyword, such as `track_script`, of the instance's first tracking block that has a weight.
     pub(super) keyword: &'static str,
 }
 

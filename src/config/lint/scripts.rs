@@ -42,7 +42,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
-/// Returns the keyword that contributes most to the script's detection time.
+/// Returns the keyword, `interval` or `fall`, that is to blame for a track script's slow failure detection.
 fn slowest_part(script: &VrrpScript) -> &'static str {
     if script.interval >= ACCEPTABLE_DETECTION { "interval" } else { "fall" }
 }

@@ -52,8 +52,8 @@ fn is_link_local(address: IpAddr) -> bool {
     }
 }
 
-/// Whether either prefix contains the other's address. Two host prefixes give no information and are
-/// accepted.
+/// Whether two addresses appear to share a subnet: either prefix contains the other's address. Also true for two host
+/// prefixes (/32 or /128), which reveal nothing about the subnet.
 fn share_subnet(own: Prefix, other: Prefix) -> bool {
     let is_host = |prefix: Prefix| prefix == Prefix::host(prefix.address());
     let covers = |one: Prefix, address: IpAddr| {

@@ -175,8 +175,8 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
 
 const GROUP: &str = "vrrp_sync_group g {\n group {\n a\n c\n }\n}\n";
 
-/// A lint code, a text in the first node's configuration, and the replacement on the second node that
-/// triggers it.
+/// Test cases for cluster lints: the expected lint code, a text in the first node's configuration, and the text that
+/// replaces it in the second node's.
 const CLUSTERS: &[(&str, &str, &str)] = &[
     ("", "priority 150", "priority 100"),
     ("addresses-differ", "10.0.0.100/24", "10.0.0.100/24\n 10.0.0.101/24"),
@@ -293,8 +293,8 @@ fn a_group_with_split_priorities_has_no_master() {
     assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);
 }
 
-/// Uses the samples in Debian's keepalived package. Two of them really have virtual servers whose address no
-/// instance holds.
+/// Lints the sample configurations in Debian's keepalived package. Only two get a warning, and rightly so: they have a
+/// virtual server whose address is not a VIP.
 #[test]
 fn keepalived_samples_trigger_only_the_expected_lints() {
     let mut found = Vec::new();

@@ -1,5 +1,5 @@
-//! Detects nested blocks whose body repeats that of an earlier block. In a large file, most real servers
-//! differ only in their address.
+//! Detects nested configuration blocks that have the same body as an earlier block. Such blocks are common, because
+//! most real servers in a large file differ only in their address.
 
 use std::ops::Range;
 
@@ -8,10 +8,10 @@ use super::nesting::Nesting;
 use super::plain;
 use crate::text::{Lines, Origin, Text, offset};
 
-/// Number of recent block bodies that a new block is compared with.
+/// Number of recent configuration blocks whose bodies are kept for comparison with a new block.
 const CACHE_SIZE: usize = 4;
 
-/// A cache of the most recently seen block bodies.
+/// The bodies of the most recently read configuration blocks, kept to detect repeated ones.
 #[derive(Debug, Default)]
 pub(super) struct BodyCache {
     bodies: Vec<Body>,
@@ -25,9 +25,9 @@ struct Body {
     text: Text,
     /// ID of this block body, which all blocks with the same body text share.
     number: u32,
-    /// Position of the body in its file.
+    /// Position of the block's body in its configuration file.
     from: Origin,
-    /// Number of physical lines.
+    /// Number of lines that the block's body takes up in its file.
     height: u32,
     /// The preprocessed lines that the block body produced.
     lines: Range<u32>,
@@ -36,9 +36,9 @@ struct Body {
 /// A nested configuration block that is being read, and whose lines have all been free of comments, quotes
 /// and substitutions so far.
 struct Opened {
-    /// Index of the logical line with the `{`.
+    /// Index of the preprocessed line with the block's opening brace.
     first: u32,
-    /// Position of the first line of the body.
+    /// File position of the first line inside the block's braces.
     from: Origin,
 }
 

@@ -26,7 +26,7 @@ pub(super) struct Definitions {
 /// The random number generator for `$_RANDOM`.
 #[derive(Debug, Default)]
 struct Rng {
-    /// The generator's state after `random_seed`, which makes the numbers reproducible.
+    /// The state of the `$_RANDOM` generator, if `random_seed` has made its numbers reproducible.
     state: Cell<Option<u64>>,
 }
 
@@ -61,25 +61,25 @@ pub(super) enum SubstitutionError {
     Parameters(&'static str, &'static str),
 }
 
-/// An `@` condition that results from substituting the definition at the start of a line.
+/// The expansion of a `$NAME` reference that starts a line and whose value starts with an `@ID` condition.
 pub(super) struct NamedCondition {
-    /// The first line of the definition's value.
+    /// The first line of the `$NAME` definition's value, which starts with the `@ID` condition.
     pub(super) text: String,
     /// Byte offset in the line at which the `$NAME` reference ends.
     pub(super) end: usize,
-    /// The remaining lines of the definition's value.
+    /// The lines after the first, if the `$NAME` definition has a multi-line value.
     pub(super) further: Vec<Rc<str>>,
 }
 
-/// A line after substitution.
+/// A configuration line after its `$NAME` references have been substituted.
 #[derive(Debug)]
 pub(super) struct Substituted {
     pub(super) text: String,
     pub(super) segments: Vec<Segment>,
-    /// The remaining lines of a multi-line value, to be read as separate lines.
+    /// The lines after the first of a multi-line `$NAME` value. They are read as separate configuration lines.
     pub(super) further: Vec<Rc<str>>,
     pub(super) errors: Vec<(u32, SubstitutionError)>,
-    /// Number of `$NAME` references that were looked up.
+    /// Number of `$NAME` references that were looked up while expanding this line.
     pub(super) steps: u32,
 }
 
@@ -102,11 +102,11 @@ struct Reference<'a> {
     start: usize,
     end: usize,
     name: &'a str,
-    /// The arguments after the name, which only the form with braces allows.
+    /// The arguments in a `${NAME ARG ...}` reference. A plain `$NAME` has none.
     parameters: Vec<&'a str>,
 }
 
-/// Finds the next reference at or after byte `from`, whether its name is defined or not.
+/// Finds the next `$NAME` or `${NAME}` reference at or after byte `from`, whether `NAME` is defined or not.
 fn reference(text: &str, from: usize) -> Option<Reference<'_>> {
     let mut at = from;
     loop {
@@ -288,7 +288,7 @@ fn random(parameters: &[&str], rng: &Rng, mut report: impl FnMut(SubstitutionErr
     low + rng.next() % (high - low + 1)
 }
 
-/// Updates the source map after `start..end` of the text has been replaced by `length` bytes.
+/// Updates a configuration line's source map after its bytes `start..end` were replaced by `length` bytes.
 fn replace(segments: &mut Vec<Segment>, start: usize, end: usize, length: usize) {
     let (start, end, length) = (offset(start), offset(end), offset(length));
     let physical = |byte: u32| {

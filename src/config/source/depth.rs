@@ -16,7 +16,7 @@ use crate::text::{Token, tokens};
 /// Maximum number of node names from `@ID` conditions for which the formatter evaluates a file. Further names
 /// are assumed to produce the same blocks.
 const MAX_IDS: usize = 32;
-/// A configuration ID that matches no `@ID` condition.
+/// A placeholder node name that no `@ID` line names, for evaluating a file as any other node would.
 const UNMATCHED_ID: &str = "\u{1}";
 const NAME: &str = "file";
 
@@ -35,9 +35,9 @@ pub enum Unbalanced {
 /// The nesting context of a physical line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct LineNesting {
-    /// Number of enclosing blocks.
+    /// Number of configuration blocks that enclose the line.
     pub(super) depth: usize,
-    /// Whether `\#` is a literal character here instead of starting a comment.
+    /// Whether `\#` on this line is a literal `#` instead of the start of a comment, as it is in `global_defs`.
     pub(super) escapes: bool,
     /// Whether the line's `@ID` condition, if any, matches for at least one configuration ID.
     is_live: bool,

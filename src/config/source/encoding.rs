@@ -21,7 +21,7 @@ pub(super) struct Decoded {
     pub(super) lone_return: Option<usize>,
 }
 
-/// Decodes the bytes of a file.
+/// Decodes the bytes of a configuration file to text, detecting UTF-16 and UTF-32.
 pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
     let mut text = match Wide::of(&bytes) {
         Some(wide) => wide.text(&bytes),

@@ -70,8 +70,7 @@ pub fn read_file(path: &Path) -> Result<Vec<u8>, Unreadable> {
 
 /// Maximum size of one configuration file in bytes.
 const MAX_FILE_BYTES: u64 = 64 << 20;
-/// Attempts at reading a file that is being modified. With the pause between them, a writer has one second to
-/// finish.
+/// Maximum attempts to read a configuration file that is being modified. They give its writer one second.
 const MAX_ATTEMPTS: usize = 20;
 const RETRY_DELAY: Duration = Duration::from_millis(50);
 
@@ -103,9 +102,9 @@ pub enum Unreadable {
 }
 
 impl Unreadable {
-    /// Whether the error hides text that was meant to be part of the configuration.
+    /// Whether this read error leaves the configuration incomplete.
     ///
-    /// keepalived skips missing and special files, and existing configurations rely on that.
+    /// A missing or special file does not: keepalived skips those, and existing configurations rely on that.
     pub(crate) const fn loses_text(&self) -> bool {
         match self {
             Self::Missing | Self::Unresolvable(_) | Self::Directory | Self::NotRegular | Self::Executable => {

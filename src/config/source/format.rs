@@ -15,7 +15,7 @@ const INDENT: usize = 4;
 /// Distance between tab stops.
 const TAB: usize = 8;
 
-/// One output line.
+/// One line of the formatted configuration file.
 #[derive(Debug, Default)]
 struct Row<'t> {
     /// Number of leading spaces.
@@ -23,21 +23,21 @@ struct Row<'t> {
     code: String,
     /// A trailing comment, or the continuation of one from the line above.
     comment: Option<Comment<'t>>,
-    /// The line as it was before formatting.
+    /// The configuration line as it was before formatting.
     before: &'t str,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Comment<'t> {
     text: &'t str,
-    /// The comment's original column.
+    /// The column at which a configuration comment started before formatting.
     before: usize,
-    /// The comment's new column.
+    /// The column at which a configuration comment starts after formatting.
     column: usize,
 }
 
 impl Row<'_> {
-    /// Returns the column after the last character of the code.
+    /// Returns the column at which a formatted line ends, not counting its trailing comment.
     fn end(&self) -> usize {
         if self.code.is_empty() { 0 } else { width(self.indent, &self.code) }
     }

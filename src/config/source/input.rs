@@ -9,18 +9,18 @@ use crate::text::{Origin, Segment, Text, offset};
 
 /// A file that is being read.
 pub(super) struct OpenFile {
-    /// Index of the file in [`Lines`].
+    /// Index of this configuration file among the files recorded in [`Lines`].
     pub(super) index: u16,
     pub(super) path: Arc<Path>,
     pub(super) directory: PathBuf,
-    /// The file's directory as a string, for `$_PWD`.
+    /// The directory of this configuration file as a string, which is substituted for `$_PWD`.
     pub(super) directory_text: Rc<str>,
     pub(super) text: Text,
     /// Byte offset of the next line in `text`.
     pub(super) position: usize,
     /// Number of the last line read, from 1.
     pub(super) number: u32,
-    /// The `include_check` setting to restore at the end of this file.
+    /// The `include_check` setting of the including file, which is restored when this file ends.
     pub(super) outer_strictness: Strictness,
 }
 
@@ -44,7 +44,7 @@ impl Input {
         self
     }
 
-    /// Returns the source map entry for a line without substitutions, which is one contiguous byte range.
+    /// Returns the source map entry for a configuration line in which no variable was substituted.
     pub(super) fn segment(&self) -> Segment {
         Segment { at: 0, from: self.from, copied: self.copied }
     }

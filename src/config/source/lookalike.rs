@@ -8,10 +8,10 @@ use vrrpd_model::units::any_bytes::byte_of;
 /// The first occurrence of a lookalike character in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lookalike {
-    /// Byte offset of the character in the text.
+    /// Byte offset of the lookalike Unicode character in the configuration text.
     pub(super) at: usize,
     pub(super) character: char,
-    /// The warning, which names the character and how it is treated.
+    /// The warning text, which names the lookalike Unicode character and says how it is treated.
     pub(super) what: String,
 }
 
@@ -39,7 +39,7 @@ pub(super) fn replace(text: String) -> (String, Vec<Lookalike>) {
 /// The state of scanning one file for lookalike characters.
 struct Scanner {
     found: Vec<Lookalike>,
-    /// The modified text, from the first replacement on.
+    /// A copy of the file's text with lookalike characters replaced; `None` until the first one is found.
     bytes: Option<Vec<u8>>,
 }
 
@@ -98,7 +98,7 @@ impl Scanner {
         }
     }
 
-    /// Overwrites a character with spaces. A Unicode line separator becomes a newline, as editors display it.
+    /// Replaces a lookalike character with ASCII spaces, or with a newline if it is a Unicode line separator.
     fn blank(&mut self, text: &str, at: usize, character: char) {
         let bytes = self.bytes.get_or_insert_with(|| text.as_bytes().to_vec());
         if let Some(slot) = bytes.get_mut(at..at + character.len_utf8()) {

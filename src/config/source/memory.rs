@@ -10,7 +10,7 @@ use super::file::{Files, MATCHING, Unreadable};
 pub(crate) struct Memory<'m>(Vec<(PathBuf, &'m [u8])>);
 
 impl<'m> Memory<'m> {
-    /// Name of the main file.
+    /// Name of the main configuration file among the in-memory test files.
     pub(crate) const MAIN: &'static str = "k.conf";
     /// Prefix of a line that starts the next file. The rest of the line is that file's name.
     const NEXT: &'static [u8] = b"=== ";
@@ -34,7 +34,7 @@ impl<'m> Memory<'m> {
     }
 }
 
-/// Returns the offset of the next line that starts a new file.
+/// Returns the offset of the next separator line in a fuzzer input that holds several configuration files.
 fn next_file(bytes: &[u8]) -> Option<usize> {
     let marks = bytes.windows(Memory::NEXT.len()).enumerate();
     let begins_line = |at: usize| at.checked_sub(1).and_then(|before| bytes.get(before)) == Some(&b'\n');

@@ -7,7 +7,7 @@ use crate::text::{Token, tokens};
 /// A keyword that affects the preprocessing of later lines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Directive {
-    /// A valid `include_check` directive, which sets the include failures that are errors.
+    /// An `include_check` directive, which selects the kinds of `include` failure that count as errors.
     Includes(Strictness),
     /// A valid `random_seed` directive, which seeds `$_RANDOM`.
     Seed(u32),
@@ -17,7 +17,7 @@ pub(super) enum Directive {
 #[derive(Debug, Default)]
 pub(super) struct Nesting {
     depth: u32,
-    /// The last top-level keyword was `global_defs`.
+    /// Whether the most recent top-level keyword in the configuration was `global_defs`.
     global_defs: bool,
 }
 
@@ -38,7 +38,7 @@ impl Nesting {
         self.depth > 0 && !self.global_defs
     }
 
-    /// Records an opening or closing brace and returns the new depth.
+    /// Records an opening or closing brace in the configuration, and returns the new nesting depth.
     pub(super) fn brace(&mut self, opens: bool) -> u32 {
         self.depth = if opens { self.depth.saturating_add(1) } else { self.depth.saturating_sub(1) };
         self.depth

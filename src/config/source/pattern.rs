@@ -13,7 +13,7 @@ pub(super) const MAX_ALTERNATIVES: usize = 4096;
 /// The files that match one alternative of an include pattern.
 #[derive(Debug)]
 pub(super) struct Matches {
-    /// The alternative after brace expansion, for messages.
+    /// The include pattern after `{a,b}` expansion, for use in messages.
     pub(super) pattern: String,
     /// Whether the pattern contains `*`, `?` or `[`.
     pub(super) wildcard: bool,
@@ -65,7 +65,7 @@ fn alternatives(pattern: &str) -> Option<Vec<String>> {
     Some(done)
 }
 
-/// Returns the offsets of the first `{`, of the commas at its level, and of its `}`.
+/// Finds the first `{a,b}` group in `pattern`. Returns the offsets of its `{`, its own commas and its `}`.
 fn first_group(pattern: &str) -> Option<(usize, Vec<usize>, usize)> {
     let open = pattern.find('{')?;
     let mut depth = 0_usize;

@@ -29,9 +29,9 @@ pub(super) struct PlainLine {
     /// Byte range of the line in its file, without surrounding whitespace. It is empty for a blank line.
     pub(super) start: usize,
     pub(super) end: usize,
-    /// Byte offset of the next line.
+    /// Byte offset in the configuration file of the line after this one.
     pub(super) next: usize,
-    /// `Some(true)` if the line ends with `{`, `Some(false)` if it ends with `}`. It contains no other brace.
+    /// Whether the line ends with `{` (`Some(true)`), `}` (`Some(false)`) or neither. It has no other brace.
     pub(super) brace: Option<bool>,
 }
 

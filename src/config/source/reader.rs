@@ -82,9 +82,10 @@ struct Reader<'r> {
     references: u32,
     /// Total size of the files read and the lines substituted so far.
     bytes: u64,
-    /// A limit was exceeded, so reading has stopped.
+    /// Whether reading the configuration has been aborted, for example because a size limit was exceeded.
     aborted: bool,
-    /// The lookalike characters that have already been reported.
+    /// The confusable characters, such as lookalikes of ASCII ones, that have already been reported in this
+    /// configuration.
     reported_characters: HashSet<char>,
 }
 
@@ -275,7 +276,7 @@ impl Reader<'_> {
         }
     }
 
-    /// Checks a skipped line for an unclosed quote, as keepalived does.
+    /// Reports an unclosed quote in a configuration line that the preprocessor skips, because keepalived does too.
     fn check_quotes(&mut self, input: &Input) {
         let physical = input.copied && input.from == 0;
         if let Some(at) = comment::open_quote(&input.text).filter(|_| physical) {
@@ -486,7 +487,7 @@ impl Reader<'_> {
         self.frames.extend(opened.into_iter().rev());
     }
 
-    /// Reports an include whose content is unavailable, and stops reading.
+    /// Reports why an `include` cannot be processed, and stops reading the configuration.
     fn abort_include(&mut self, position: Position, problem: ProblemKind) {
         self.problems.add(position, problem);
         self.stop();

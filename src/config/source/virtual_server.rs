@@ -85,8 +85,8 @@ impl<'k> ServerBlocks<'k> {
         }
     }
 
-    /// Makes the next reload parse the current `virtual_server` block again, because it depends on text
-    /// outside itself.
+    /// Excludes the current `virtual_server` block from being skipped as unchanged at the next reload. Call it when the
+    /// block's meaning depends on text outside it.
     pub(super) fn abandon(&mut self) {
         self.open = None;
     }

@@ -10,9 +10,9 @@ use super::slice::{Text, is_blank, offset};
 /// A source map entry: maps a byte range of a preprocessed line to the physical line in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Segment {
-    /// Start of the byte range in the preprocessed line.
+    /// Byte offset in the preprocessed configuration line at which this source map entry starts.
     pub(crate) at: u32,
-    /// Start of the byte range in the physical line.
+    /// Byte offset in the file's original line at which this source map entry starts.
     pub(crate) from: u32,
     /// Whether the bytes were copied unchanged from the file. Substituted bytes all map to the `$` of their
     /// `$NAME` reference.
@@ -22,11 +22,11 @@ pub(crate) struct Segment {
 /// The physical line from which a logical line was produced.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Origin {
-    /// Index of the file in [`Lines`].
+    /// Index of the configuration file among all files that were read.
     pub(crate) file: u16,
-    /// Line number, from 1. It is 0 for the file as a whole.
+    /// Line number in the configuration file, from 1. It is 0 for a position that refers to the file as a whole.
     pub(crate) number: u32,
-    /// Byte offset of the line in the file.
+    /// Byte offset at which the line starts in its configuration file.
     pub(crate) start: u32,
 }
 
@@ -40,23 +40,23 @@ impl Origin {
 /// The physical line and byte that a [`Position`] maps to.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Physical<'l> {
-    /// Path of the file, as given or as matched by an include.
+    /// Path of the configuration file, as the user gave it or as an `include` pattern matched it.
     pub(crate) file: &'l Arc<Path>,
-    /// Line number, from 1. It is 0 for the file as a whole.
+    /// Line number in the configuration file, from 1. It is 0 for a position that refers to the file as a whole.
     pub(crate) number: u32,
-    /// The physical line, without its newline.
+    /// The line as it is in the configuration file, without its newline.
     pub(crate) text: &'l str,
-    /// Byte offset in `text`. It is the length of `text` if the position is past the end.
+    /// Byte offset of this position in the line `text`, limited to the length of that line.
     pub(crate) byte: usize,
 }
 
 impl Physical<'_> {
-    /// Returns the column of the position in characters, from 1.
+    /// Returns the column number within the configuration line, counted in characters from 1.
     pub(crate) fn column(&self) -> u32 {
         offset(self.before().chars().count()) + 1
     }
 
-    /// Returns the text of the line before the position.
+    /// Returns the part of the configuration line that precedes this position.
     pub(crate) fn before(&self) -> &str {
         self.text.get(..self.byte).unwrap_or(self.text)
     }
@@ -65,67 +65,67 @@ impl Physical<'_> {
 /// A logical line, stored as a range of its file to keep large configurations small in memory.
 #[derive(Clone, Copy, Debug)]
 struct Line {
-    /// Byte offset of the line in the file.
+    /// Byte offset at which the line starts in its configuration file.
     start: u32,
-    /// Length in bytes.
+    /// Length of the configuration line in bytes.
     length: u16,
-    /// Index of the file.
+    /// Index of the configuration file that contains the line.
     file: u16,
-    /// Number of the physical line.
+    /// Line number in the configuration file, before preprocessing.
     number: u32,
 }
 
 /// A preprocessed configuration line that is not simply a byte range of its file.
 #[derive(Debug)]
 enum Special {
-    /// The line has its own text, as after substitution.
+    /// The configuration line is stored as separate text, for example because `$NAME` substitution changed it.
     Substituted { text: Text, segments: Box<[Segment]> },
-    /// The line is hidden from the parser and only serves as the position of a problem.
+    /// The parser skips this configuration line. It is stored only so that an error message can point to it.
     Hidden,
 }
 
-/// A file that was read.
+/// The path and content of a configuration file that was read.
 #[derive(Debug)]
 struct File {
     path: Arc<Path>,
     text: Text,
 }
 
-/// A nested block whose body may be identical to that of other blocks.
+/// A nested configuration block whose body may be identical to that of other blocks.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RepeatedBlock {
-    /// Index of the line that ends with the opening brace.
+    /// Index of the line with the block's opening brace.
     pub(crate) first: u32,
-    /// Index of the line with the closing brace.
+    /// Index of the line with the block's closing brace.
     pub(crate) last: u32,
-    /// ID of the block body. Identical bodies have the same ID.
+    /// ID of the configuration block's body. Identical bodies have the same ID.
     pub(crate) text: u32,
 }
 
-/// A top-level block whose logical lines depend only on its own source text.
+/// A top-level configuration block that preprocesses to the same lines whatever the rest of the file contains.
 #[derive(Clone, Debug)]
 pub(crate) struct PlainBlock {
-    /// The logical lines of the block.
+    /// The range of preprocessed lines that the configuration block produced.
     pub(crate) lines: Range<u32>,
     /// The block's source text, as whole physical lines.
     pub(crate) text: Text,
 }
 
-/// Every line that was read, in reading order.
+/// The preprocessed lines of the configuration and its included files, in reading order.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
     files: Vec<File>,
     lines: Vec<Line>,
-    /// The substituted and hidden lines, sorted by line index.
+    /// The configuration lines that had `$NAME` substitutions or that the parser skips, sorted by line index.
     special: Vec<(u32, Special)>,
-    /// The last line in which a `global_defs` or a `net_namespace` may begin.
+    /// Index of the last configuration line that may start `global_defs` or `net_namespace`.
     last_global_defs: Option<u32>,
     /// The nested blocks whose body may repeat that of another block, in line order.
     blocks: Vec<RepeatedBlock>,
     /// The `virtual_server` blocks that the next reload may skip if they are unchanged, in line order.
     virtual_servers: Vec<PlainBlock>,
-    /// The blocks that were skipped as unchanged, in line order: the index of the first line, and the block's
-    /// index in the previous configuration.
+    /// The configuration blocks that a reload skipped as unchanged, in line order. Each entry is the index of the
+    /// block's first line and the block's index in the previous configuration.
     unchanged: Vec<(u32, u32)>,
 }
 
@@ -156,12 +156,12 @@ impl Lines {
         position
     }
 
-    /// Returns the position that the next line will have.
+    /// Returns the position of the next configuration line to be appended.
     pub(crate) fn next(&self) -> Position {
         Position { line: offset(self.lines.len()), offset: 0 }
     }
 
-    /// Appends a line without substitutions. `run` is the source map entry for the whole line.
+    /// Appends a configuration line that had no `$NAME` substitutions. `run` maps the whole line to its source.
     pub(crate) fn push(&mut self, text: Text, origin: Origin, run: Segment) {
         let file = self.files.get(usize::from(origin.file));
         let start = file.and_then(|file| text.start_in(&file.text));
@@ -174,15 +174,15 @@ impl Lines {
         }
     }
 
-    /// Appends a line that is a byte range of its file. Its length must fit in a `u16`, and it must not start
-    /// a `global_defs`.
+    /// Appends a configuration line that is the byte range `piece` of its file. Its length must fit in a `u16`, and it
+    /// must not start a `global_defs` block.
     pub(crate) fn push_piece(&mut self, origin: Origin, piece: Range<usize>) {
         let length = u16::try_from(piece.len()).unwrap_or(u16::MAX);
         self.lines.push(Line { length, ..origin.line(offset(piece.start)) });
     }
 
-    /// Appends a copy of the earlier logical `lines`. Their source text is at `before`, and occurs again at
-    /// `now`.
+    /// Appends a copy of the preprocessed `lines`, for source text that occurs twice in the configuration. `before` is
+    /// the position of the first occurrence, and `now` that of the second.
     pub(crate) fn repeat(&mut self, lines: Range<u32>, before: Origin, now: Origin) {
         let known = lines.start as usize..lines.end as usize;
         self.lines.extend_from_within(known);
@@ -193,20 +193,20 @@ impl Lines {
         }
     }
 
-    /// Records that the nested block from line `first` to the latest line has the body ID `text`, which
-    /// blocks with identical bodies share. The block's lines must come from [`Self::push_piece`] or
+    /// Records that the nested configuration block just read, which starts at line `first`, has the body ID `text`.
+    /// Blocks with identical bodies have the same ID. The block's lines must come from [`Self::push_piece`] or
     /// [`Self::repeat`].
     pub(crate) fn note_block(&mut self, first: u32, text: u32) {
         let last = self.next().line - 1;
         self.blocks.push(RepeatedBlock { first, last, text });
     }
 
-    /// Returns the nested blocks whose body may repeat that of another block, in line order.
+    /// Returns the nested configuration blocks that may share their parse result with others, in line order.
     pub(crate) fn blocks(&self) -> &[RepeatedBlock] {
         &self.blocks
     }
 
-    /// Records the source text of the `virtual_server` block from line `first` to the last line.
+    /// Stores the source text of the `virtual_server` block just read, which starts at line `first`.
     pub(crate) fn note_virtual_server(&mut self, first: u32, text: Text) {
         self.virtual_servers.push(PlainBlock { lines: first..self.next().line, text });
     }
@@ -217,8 +217,8 @@ impl Lines {
         &self.virtual_servers
     }
 
-    /// Records that the block opened by the last line is skipped, because it equals the block at this index
-    /// of the previous configuration.
+    /// Records that a reload skips the block just opened, because it equals block `index` of the previous
+    /// configuration.
     pub(crate) fn skip_unchanged(&mut self, index: u32) {
         self.unchanged.push((self.next().line - 1, index));
     }
@@ -236,7 +236,7 @@ impl Lines {
         self.push_special(Special::Substituted { text, segments }, origin.line(origin.start));
     }
 
-    /// Appends a line that is hidden from the parser, as the position of a problem at byte `from`.
+    /// Appends a configuration line that the parser skips. It exists so that an error can point to its byte `from`.
     pub(crate) fn push_hidden(&mut self, origin: Origin, from: u32) {
         self.push_special(Special::Hidden, origin.line(origin.start.saturating_add(from)));
     }
@@ -255,13 +255,13 @@ impl Lines {
         }
     }
 
-    /// Returns the last line in which a `global_defs` or a `net_namespace` may begin.
+    /// Returns the index of the last configuration line that may start `global_defs` or `net_namespace`.
     pub(crate) fn last_global_defs(&self) -> Option<u32> {
         self.last_global_defs
     }
 
-    /// Returns the text of the line at `index`: `Some(None)` if it is hidden from the parser, and `None` past
-    /// the last line.
+    /// Returns the text of the preprocessed configuration line at `index`. Returns `Some(None)` if the parser must skip
+    /// that line, and `None` past the last line.
     pub(crate) fn live(&self, index: u32) -> Option<Option<Text>> {
         let line = self.lines.get(index as usize)?;
         Some(match self.special(index) {

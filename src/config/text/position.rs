@@ -5,9 +5,9 @@ use super::slice::offset;
 /// A byte in a logical line. Lines are numbered in reading order, so positions compare in input order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub(crate) struct Position {
-    /// Index into [`Lines`](super::Lines).
+    /// Index of the logical configuration line in [`Lines`](super::Lines).
     pub(crate) line: u32,
-    /// Byte offset in the line's text.
+    /// Byte offset within the logical configuration line.
     pub(crate) offset: u32,
 }
 

@@ -6,21 +6,21 @@ use std::rc::Rc;
 /// A reference-counted slice of a string, which can be cloned without copying the text.
 #[derive(Clone, Debug)]
 pub(crate) struct Text {
-    /// The underlying string. Converting it to `Rc<str>` would copy the whole file.
+    /// The string that this slice points into. It is not an `Rc<str>`, because creating one would copy the string.
     whole: Rc<String>,
     start: u32,
     end: u32,
 }
 
 impl Text {
-    /// The part of `self` in `range`, which must lie on character boundaries inside it.
+    /// Returns the substring in `range`, which must be in bounds and lie on character boundaries.
     #[inline]
     pub(crate) fn slice(&self, range: Range<usize>) -> Self {
         let start = self.start + offset(range.start);
         Self { whole: Rc::clone(&self.whole), start, end: self.start + offset(range.end) }
     }
 
-    /// Returns the offset of this slice in `file`, if it is a slice of that text.
+    /// Returns the byte offset of this substring in `file`, or `None` if it points into another string.
     pub(crate) fn start_in(&self, file: &Self) -> Option<u32> {
         Rc::ptr_eq(&file.whole, &self.whole).then_some(self.start)
     }

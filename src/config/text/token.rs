@@ -5,7 +5,7 @@ use std::ops::Deref;
 use super::position::Position;
 use super::slice::{Text, is_blank};
 
-/// A word or brace in a line.
+/// A token of a configuration line: a word or a brace.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
     Open,
@@ -58,7 +58,7 @@ struct Class {
     ends_word: bool,
 }
 
-/// The class of each byte value. A table is used because a large file has millions of bytes.
+/// The tokenizer's class for each byte value. A lookup table is used because a large file has millions of bytes.
 const CLASSES: [Class; 256] = {
     let mut classes = [Class { is_blank: false, ends_word: false }; 256];
     let mut byte = 0;

@@ -26,24 +26,24 @@ pub(crate) struct Tree<'l> {
     done: VecDeque<Statement>,
     /// The open blocks, outermost first.
     open: Vec<Frame>,
-    /// The most recent statement. A `{` on a later line may still give it a block.
+    /// The last statement parsed, held back because a `{` on a later line may still open a block for it.
     last: Option<Statement>,
     /// The innermost block whose `}` is indented differently from its first line. It is the likely culprit if
     /// a brace is missing.
     misplaced: Option<Opened>,
-    /// The remaining nested blocks with a possibly repeated body, from [`Lines::blocks`].
+    /// The nested blocks ahead of the parser whose body text may equal that of another block ([`Lines::blocks`]).
     blocks: &'l [RepeatedBlock],
-    /// The remaining blocks that were skipped as unchanged, from [`Lines::unchanged`].
+    /// The `virtual_server` blocks ahead of the parser that are unchanged since the last read ([`Lines::unchanged`]).
     unchanged: &'l [(u32, u32)],
-    /// A `virtual_server` block that was skipped as unchanged is no longer at the top level, so the file must
-    /// be read again in full.
+    /// Whether the configuration must be read again without skipping unchanged `virtual_server` blocks, because a
+    /// skipped block is now nested in another block.
     needs_full_read: bool,
-    /// The block bodies that parsed without problems and can be reused, by body ID, each with the indentation
-    /// of its block.
+    /// The block bodies that parsed without problems, so that identical ones need no parsing. Maps body ID to
+    /// indentation.
     reusable_bodies: FxHashMap<u32, usize>,
 }
 
-/// Yields the top-level statements.
+/// Parses the configuration lazily, one top-level statement at a time.
 impl Iterator for Tree<'_> {
     type Item = Statement;
 
@@ -72,7 +72,7 @@ struct Frame {
     statement: Statement,
     statements: Vec<Statement>,
     inside: Inside,
-    /// Whether the statement's keyword takes a block. If not, the unexpected `{` has been reported.
+    /// Whether the keyword that opened this block takes a block. If not, its `{` has already been reported as an error.
     expected: bool,
     /// Indentation of the statement, or `None` if it does not start its line.
     indent: Option<usize>,
@@ -80,8 +80,9 @@ struct Frame {
     depth: usize,
     shared: Option<SharedBody>,
     unchanged: Option<u32>,
-    /// Set if later blocks may reuse this block's parse result: the block's body, and the problem count when
-    /// the block was opened. Reuse requires that the block adds no problem.
+    /// What is needed to cache this block's parse result for identical blocks: its body, and the number of problems
+    /// reported before it. The result is cached only if that number has not grown. `None` if the block is not
+    /// cacheable.
     candidate: Option<(SharedBody, usize)>,
 }
 
@@ -107,8 +108,8 @@ impl<'l> Tree<'l> {
         Self { blocks, unchanged, ..Self::for_range(lines, (0, u32::MAX), root) }
     }
 
-    /// Parses one occurrence of a block body that several blocks share. It cannot report problems, because
-    /// the first occurrence had none.
+    /// Parses a block body whose text is identical to one parsed earlier. It reports no problems, because the earlier
+    /// one had none.
     pub(crate) fn parse_body(
         lines: &'l Lines,
         body: SharedBody,
@@ -231,7 +232,8 @@ impl<'l> Tree<'l> {
         self.statement(words, line, line.len());
     }
 
-    /// Whether `words` starts a command line, whose own parser reports unclosed quotes.
+    /// Whether the first of `words` is a keyword that takes a command line, such as `script`. Unclosed quotes in a
+    /// command line are reported later, when it is parsed.
     fn is_script(&self, words: &[Word]) -> bool {
         words.first().is_some_and(|first| matches!(self.shape(&first.text), Some(Shape::Script)))
     }
@@ -254,7 +256,7 @@ impl<'l> Tree<'l> {
         self.last = Some(Statement { words, rest, block: None });
     }
 
-    /// Completes the pending statement, which is not followed by `{`.
+    /// Completes the last statement parsed, once no `{` has followed it. Reports an error if its keyword needs a block.
     fn finish_statement(&mut self) {
         let Some(last) = self.last.take() else { return };
         match self.shape(last.keyword()) {
@@ -300,8 +302,8 @@ impl<'l> Tree<'l> {
         }
     }
 
-    /// Mimics keepalived on an unrendered template such as `priority ${priority}`: the word in braces becomes
-    /// a statement that lacks its argument.
+    /// Detects an unexpanded template variable such as `priority ${priority}`. As in keepalived, the keyword inside the
+    /// braces is returned as a separate statement without arguments.
     fn unrendered_placeholder(&self, brace: Position, line: &Text) -> Option<Statement> {
         let inner = brace.offset as usize + 1;
         let mut tokens = tokens(line.get(inner..)?);
@@ -317,8 +319,8 @@ impl<'l> Tree<'l> {
         })
     }
 
-    /// Recovers from a missing `}` when a block keyword is valid only further out. Returns whether it closed
-    /// any blocks.
+    /// Recovers from a missing `}`: if `statement` starts a block that is valid only at an outer nesting level, closes
+    /// the open blocks down to that level. Returns whether it closed any.
     fn recover(&mut self, statement: &Statement, shape: Option<Shape>) -> bool {
         let keyword = statement.keyword();
         let bounded = (1..=MAX_DEPTH).contains(&self.open.len());

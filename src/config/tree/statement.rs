@@ -2,12 +2,12 @@
 
 use crate::text::{Position, Word};
 
-/// The words up to a brace or the end of a line, with the block that follows them.
+/// A configuration statement: the words up to a brace or the end of a line, and the block that follows them.
 #[derive(Clone, Debug)]
 pub(crate) struct Statement {
-    /// The keyword and its arguments. Never empty.
+    /// The keyword and arguments of a configuration statement. Never empty.
     pub(crate) words: Vec<Word>,
-    /// The raw text after the first word, quotes included.
+    /// The raw text of a configuration statement after its keyword, quotes included.
     pub(crate) rest: Word,
     pub(crate) block: Option<Block>,
 }
@@ -34,11 +34,12 @@ impl Statement {
 #[derive(Clone, Debug)]
 pub(crate) struct Block {
     pub(crate) statements: Vec<Statement>,
-    /// Whether the statement's keyword takes a block. If not, the unexpected `{` has been reported.
+    /// Whether the keyword before this `{ }` block takes a block. If not, a problem has already been reported.
     pub(crate) expected: bool,
-    /// Set if other blocks have an identical body.
+    /// Set if other configuration blocks have the same text between their braces, so that it is parsed only once.
     pub(crate) shared_body: Option<SharedBody>,
-    /// The block's index in the previous configuration, if its text is unchanged. `statements` is then empty.
+    /// If the `virtual_server` block is unchanged in a reload, its index in the previous configuration. It is then not
+    /// parsed, and `statements` is empty.
     pub(crate) unchanged: Option<u32>,
 }
 
@@ -46,22 +47,22 @@ pub(crate) struct Block {
 /// first of these blocks carries the statements.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct SharedBody {
-    /// ID of the block body. Identical bodies have the same ID.
+    /// Identifies the text between a configuration block's braces. Blocks with identical text have the same ID.
     pub(crate) text: u32,
-    /// The half-open range of the body's logical lines.
+    /// The logical configuration lines between the block's braces, as a half-open range.
     pub(super) lines: (u32, u32),
 }
 
 /// The syntax that follows a keyword.
 #[derive(Clone, Copy)]
 pub(crate) enum Shape {
-    /// The keyword takes only arguments, and no block.
+    /// The configuration keyword takes only arguments, and no `{ }` block.
     Line,
-    /// The keyword takes a command line, which has its own quoting rules.
+    /// The configuration keyword takes a script's command line, which has its own quoting rules.
     Script,
-    /// The keyword opens a block whose lines are list entries, not keywords.
+    /// The configuration keyword opens a block whose lines are list entries, such as addresses, and not keywords.
     Entries,
-    /// The keyword opens a block of further keywords.
+    /// The configuration keyword opens a `{ }` block that contains further keywords.
     Block(&'static dyn Shapes),
 }
 

@@ -71,9 +71,8 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     global.notify.lvs_fifo.reader.take_if(|_| !keeps("lvs_notify_fifo_script"));
 }
 
-/// Whether keepalived gets as far as checking the permissions of the script that `keyword` configures. Its
-/// VRRP and checker processes check the scripts of their notify FIFOs, and its parent process checks the
-/// other scripts.
+/// Whether keepalived would check the permissions of the script that `keyword` configures. It checks a notify FIFO
+/// script only if the VRRP or checker process that uses the FIFO runs, and all other scripts always.
 fn keepalived_checks(keyword: &str, blocks: ConfiguredBlocks, context: &Context<'_>) -> bool {
     let runs_vrrp = blocks.instances && !context.interface_missing;
     match keyword {

@@ -8,7 +8,7 @@ use vrrpd_model::units::IfName;
 use crate::context::Context;
 use crate::draft::Located;
 
-/// Shortens link delays that exceed the time for which an instance on that interface may miss adverts.
+/// Shortens each `interface_up_down_delays` entry that is so long that a backup router would take over meanwhile.
 pub(super) fn delays(
     delays: Vec<Located<UpDownDelay>>,
     instances: &[Arc<VrrpInstance>],

@@ -37,8 +37,8 @@ pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<
     global.notify.lvs_fifo.reader.take_if(|_| removed.contains(&"lvs_notify_fifo_script"));
 }
 
-/// Checks a script's permissions, and returns whether the script stays in the configuration for later
-/// validation. `noted` is whether keepalived only logs a problem with such a script.
+/// Checks a script's permissions, and returns whether to keep the script in the configuration. `noted` means that
+/// keepalived would only log a permission problem with this script.
 fn is_kept(
     command: &Command,
     position: Position,

@@ -49,8 +49,8 @@ pub(super) fn keepalived_tries(why: &Option<BadProgram>) -> bool {
     matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
 }
 
-/// Checks that a `vrrp_script` can run, and reports the problem if not. The error is `Some` if the cause is
-/// the script's program, and `None` if it is a missing user.
+/// Checks that a `vrrp_script` can run, and reports a problem if not. Fails with `Some` if its program is unusable, and
+/// with `None` if it has no user to run as.
 fn check_script(
     script: &VrrpScript,
     position: Position,
@@ -109,8 +109,8 @@ pub(super) fn check_program(command: &Command, context: &Context<'_>) -> Result<
     context.host.program(name).map_err(|why| (name.clone(), why))
 }
 
-/// Removes a notify script that cannot run. Returns the script's position if it can run or keepalived would
-/// still try it.
+/// Validates the notify script in `slot`, and clears `slot` if the script cannot run. Returns the script's position in
+/// the configuration, unless keepalived would not try to run it either.
 fn check_notify_script(
     slot: &mut NotifySlot,
     global: &GlobalDraft,
@@ -151,8 +151,8 @@ pub(super) fn lacks_user(command: &Command, global: &GlobalDraft, context: &Cont
     command.account.is_none() && (global.unknown_script_user.is_some() || no_default_user())
 }
 
-/// Checks that root can safely run the program of a resource or fence agent. The error is a description and,
-/// if the directory has a file with a similar name, a suggestion formatted by `named`.
+/// Checks that root can safely run the program of a resource or fence agent. On failure, returns the reason and an
+/// optional suggestion: a similar file name from the same directory, formatted by `named`.
 pub(super) fn check_agent(
     program: &Path,
     context: &Context<'_>,

@@ -52,8 +52,8 @@ mod tests {
 
     use crate::{Request, read};
 
-    /// Returns the resulting sync daemon and the number of warnings. `line` goes into the second of two
-    /// instances.
+    /// Parses a test configuration and returns its IPVS sync daemon and the number of warnings. `global` goes into
+    /// `global_defs`, and `line` into the second of two instances.
     fn daemon(global: &str, line: &str) -> (Option<SyncDaemon>, usize) {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("k.conf");

@@ -149,7 +149,7 @@ fn clear_weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
     }
 }
 
-/// Reports interfaces that both the group and the member track.
+/// Reports each interface that is tracked both by a sync group and by its `member` instance.
 fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, context: &mut Context<'_>) {
     for tracked in &group.tracks.interfaces {
         let name = &tracked.value.name;
@@ -182,7 +182,7 @@ fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     merge(&mut member.track_bfds, &group.track_bfds, named);
 }
 
-/// Merges a sync group's tracking entries, `ours`, into a member's `list`, replacing the entries that match.
+/// Adds a sync group's tracked objects (`ours`) to those of a member (`list`), replacing any duplicates.
 fn merge<T: Clone>(list: &mut Vec<T>, ours: &[T], is_same: impl Fn(&T, &T) -> bool) {
     for entry in ours {
         match list.iter().position(|known| is_same(known, entry)) {

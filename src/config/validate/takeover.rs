@@ -223,7 +223,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
     })
 }
 
-/// Queries the agent's meta-data. The error has a description and an optional suggestion.
+/// Queries a resource agent's meta-data. On failure, returns an error message and possibly a suggested correction.
 fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (String, Option<String>)> {
     let program = agent.program();
     check_agent(&program, context, |near| match agent {

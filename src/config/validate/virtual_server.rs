@@ -110,8 +110,8 @@ fn mark_unproven(
     }
 }
 
-/// Reports why a command cannot run. Returns whether keepalived would try to run it, and whether vrrpd runs
-/// it.
+/// Validates a virtual server's script, and reports why it cannot run, if so. Returns whether keepalived would try to
+/// run it, and whether vrrpd runs it.
 fn check_command(
     command: &Command,
     position: Position,

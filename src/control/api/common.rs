@@ -82,7 +82,7 @@ pub struct AdminStatus {
     pub since: Timestamp,
     /// The user who ran the command.
     pub by: String,
-    /// The text given with `--reason`.
+    /// The operator's explanation, given with `--reason`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub reason: String,
     /// When the administrative state expires, or `None` if it has no time limit.

@@ -65,15 +65,15 @@ pub enum Outcome {
 /// Why a command was rejected without being attempted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RefusalReason {
-    /// The request is invalid.
+    /// The request to the daemon is malformed.
     Malformed,
-    /// The user lacks permission.
+    /// The user is not permitted to run this command.
     NotPermitted,
     /// No instance, sync group, server or service has the given name.
     UnknownName,
-    /// Another command is in progress.
+    /// The command was rejected because another operator command is in progress.
     Busy,
-    /// The process that would execute the command does not respond.
+    /// The operator's command was rejected because the vrrpd process that executes it does not respond.
     Unavailable,
 }
 

@@ -79,15 +79,15 @@ pub struct RealServer {
 /// An operator's override of a real server, set with `vrrpd server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOverride {
-    /// What the override does, such as `drain` or `weight 5`.
+    /// What the operator's override does to the real server, such as `drain` or `weight 5`.
     #[serde(rename = "order")]
     pub action: String,
-    /// The user who set the override.
+    /// The user who set the override of the real server.
     pub by: String,
-    /// The text given with `--reason`.
+    /// The operator's explanation, given with `--reason`.
     pub reason: Option<String>,
     pub since: Timestamp,
-    /// When the override expires, if it does.
+    /// When the operator's override of the real server expires; `None` if it has no time limit.
     pub until: Option<Timestamp>,
 }
 
@@ -109,7 +109,7 @@ pub struct CheckResult {
     pub result: String,
     /// When the health check produced its latest result.
     pub at: Option<Timestamp>,
-    /// Why the check failed.
+    /// Why the health check failed.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
 }

@@ -75,7 +75,7 @@ fn request(socket: &Path, text: &str, read_timeout: Option<Duration>) -> io::Res
 }
 
 impl Response {
-    /// Reads the body and parses it as JSON.
+    /// Reads the body of the daemon's HTTP response and parses it as JSON.
     pub(super) fn parse<T: DeserializeOwned>(self) -> Result<Reply<T>, ClientError> {
         let (status, json) = self.into_text()?;
         match serde_json::from_str(&json) {

@@ -13,9 +13,9 @@ use crate::metrics;
 /// Which metrics `vrrpd metrics` wrote.
 #[derive(Debug)]
 pub enum Written {
-    /// The daemon's metrics.
+    /// The daemon responded, and its metrics were written.
     Metrics,
-    /// Only the `up` gauges, set to 0, because the daemon did not respond.
+    /// The daemon did not respond, so the only metrics written were its `up` gauges, with the value 0.
     DaemonDown,
 }
 

@@ -86,7 +86,7 @@ async fn call_bus(stream: &mut UnixStream, call: Message) -> io::Result<Message>
     }
 }
 
-/// Reads exactly one message. Returns `None` if the message is too long or cannot be decoded.
+/// Reads one D-Bus message from `stream`. Returns `None` if the message is too long or cannot be decoded.
 pub(super) async fn read_message(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Option<Message>> {
     let mut head = [0; HEADER_LEN];
     stream.read_exact(&mut head).await?;
@@ -101,8 +101,7 @@ pub(super) async fn read_message(stream: &mut (impl AsyncRead + Unpin)) -> io::R
     Ok(Message::decode(&bytes))
 }
 
-/// Relays messages between the bus and the control process, which is connected to `service`, until either
-/// side closes.
+/// Relays D-Bus messages between `bus` and the control process's socket `service`, until either side closes.
 pub async fn relay(mut bus: UnixStream, mut service: UnixStream) {
     let (mut from_bus, mut to_bus) = bus.split();
     let (from_service, mut to_service) = service.split();

@@ -35,9 +35,9 @@ pub enum BusCommand {
 /// The result of dispatching a method call.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Dispatch {
-    /// Send this reply to the caller.
+    /// The D-Bus method call is answered directly with this message.
     Reply(Message),
-    /// Forward this command to the supervisor.
+    /// The D-Bus method call is a command, which must be forwarded to the supervisor process.
     Command(BusCommand),
 }
 
@@ -174,7 +174,7 @@ mod tests {
         super::dispatch(&call, &objects, &|_| State::Master)
     }
 
-    /// The expected messages were recorded from keepalived 2.4.3.
+    /// Invalid D-Bus calls get the error messages that were recorded from keepalived 2.4.3.
     #[test]
     fn invalid_calls_get_keepalived_s_error_messages() {
         for (path, interface, member, values, error, text) in [

@@ -13,7 +13,7 @@ const DELETED: u32 = 97;
 pub(crate) enum InstanceEvent {
     /// The instance entered this state.
     Entered(Identity, State),
-    /// A reload removed the instance. The number is the status for its final D-Bus signal.
+    /// A reload removed the instance. The number is the state code to send in its last D-Bus signal.
     Removed(Identity, u32),
 }
 

@@ -7,7 +7,7 @@ const HEAD: &str = r#"<!DOCTYPE node PUBLIC "-//freedesktop//DTD D-BUS Object In
 <node>
 "#;
 
-/// The standard interfaces, which every object implements.
+/// Introspection XML for the standard D-Bus interfaces that every object implements.
 const COMMON: &str = r#" <interface name="org.freedesktop.DBus.Properties">
   <method name="Get">
    <arg type="s" name="interface_name" direction="in"/>
@@ -53,8 +53,8 @@ const DAEMON: &str = r#" <interface name="org.keepalived.Vrrp1.Vrrp">
  </interface>
 "#;
 
-/// The introspection XML of an instance's interface. `Name` is a struct of one string, as in keepalived,
-/// because generated proxies reject a value of any other type.
+/// The D-Bus introspection XML for a VRRP instance. As in keepalived, the `Name` property is a struct of one string:
+/// clients with generated proxies reject any other type.
 const INSTANCE: &str = r#" <interface name="org.keepalived.Vrrp1.Instance">
   <method name="SendGarp"/>
   <signal name="VrrpStatusChange">
@@ -65,7 +65,7 @@ const INSTANCE: &str = r#" <interface name="org.keepalived.Vrrp1.Instance">
  </interface>
 "#;
 
-/// Returns the introspection XML for a path that holds `object` and has the child nodes `below`.
+/// Returns the D-Bus introspection XML for one object path: the interfaces of `object`, and the child nodes `below`.
 pub(super) fn document(object: Option<&Object>, below: &[&str]) -> String {
     let own = match object {
         None => [""; 2],

@@ -72,7 +72,7 @@ mod tests {
     use crate::dbus::root;
     use crate::state::Description;
 
-    /// The expected paths were recorded from keepalived 2.4.3.
+    /// Tests that the D-Bus object paths equal those recorded from keepalived 2.4.3.
     #[test]
     fn paths_are_those_of_keepalived() {
         let mut model = Model::default();

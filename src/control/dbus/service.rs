@@ -237,8 +237,7 @@ fn status(path: &str, number: u32) -> Message {
     Message::signal(path, INSTANCE, "VrrpStatusChange").with_body("u", |body| body.number(number))
 }
 
-/// Reads one message. Takes and returns the reader, so that the future can be kept across `select!`
-/// iterations.
+/// Reads one D-Bus message. The future owns `reader` and returns it, so it can be kept across `select!` iterations.
 async fn receive(
     mut reader: BufReader<OwnedReadHalf>,
 ) -> (io::Result<Option<Message>>, BufReader<OwnedReadHalf>) {

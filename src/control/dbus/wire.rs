@@ -18,7 +18,7 @@ impl Writer {
         self.align(4).bytes(&value.to_le_bytes())
     }
 
-    /// Writes a string or an object path.
+    /// Writes a D-Bus string or object path.
     pub(super) fn string(&mut self, value: &str) -> &mut Self {
         self.number(u32::try_from(value.len()).unwrap_or(u32::MAX));
         self.bytes(value.as_bytes()).byte(0)
@@ -66,7 +66,7 @@ impl<'b> Reader<'b> {
         Self { bytes, position: 0, is_big_endian }
     }
 
-    /// Returns the number of bytes consumed.
+    /// Returns how many bytes of the D-Bus message have been read.
     pub(super) fn position(&self) -> usize {
         self.position
     }

@@ -27,7 +27,7 @@ impl StatusQuery {
         }
     }
 
-    /// Whether the client has stopped waiting.
+    /// Whether the client that sent this status query has stopped waiting for the response.
     pub fn is_cancelled(&self) -> bool {
         self.done.is_closed()
     }

@@ -177,7 +177,7 @@ pub struct Session {
     /// Received bytes that do not form a complete message yet.
     received: Vec<u8>,
     ids: PduIds,
-    /// The registered OID subtrees.
+    /// The OID subtrees that this AgentX session has registered with the SNMP master agent.
     subtrees: Vec<Oid>,
 }
 
@@ -193,8 +193,7 @@ impl Session {
         Ok(())
     }
 
-    /// Sends the most recently built AgentX PDU and waits for its response. Returns the session ID in the
-    /// response.
+    /// Sends an AgentX request to the master agent, waits for the response, and returns the session ID in it.
     async fn call(&mut self, message: Message) -> io::Result<u32> {
         self.send(message).await?;
         timeout(IO_TIMEOUT, async {

@@ -17,7 +17,7 @@ pub(crate) struct Links {
 }
 
 impl Links {
-    /// Reads the interfaces if the cache has expired. Returns whether they have changed.
+    /// Reads the host's network interfaces again if the cached list has expired. Returns whether they have changed.
     pub(crate) fn refresh(&mut self) -> bool {
         if self.read_at.is_some_and(|read_at| read_at.elapsed() < MAX_AGE) {
             return false;

@@ -46,7 +46,7 @@ pub(super) struct Header {
     kind: Kind,
     flags: u8,
     pub(super) ids: PduIds,
-    /// Length of the payload in bytes.
+    /// Length of the AgentX PDU's payload in bytes.
     pub(super) length: usize,
 }
 
@@ -54,9 +54,9 @@ pub(super) struct Header {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Range {
     pub(super) start: Oid,
-    /// Whether `start` itself is part of the range.
+    /// Whether the search range includes its first OID, `start`.
     pub(super) includes_start: bool,
-    /// The exclusive upper bound, or empty for no bound.
+    /// The OID at which the search range ends (exclusive); empty if it has no upper bound.
     pub(super) end: Oid,
 }
 
@@ -83,7 +83,7 @@ pub(super) enum Request {
 }
 
 impl Header {
-    /// Decodes a header. Returns `None` if the version is not 1 or the payload is too long.
+    /// Decodes an AgentX PDU header. Returns `None` if the version is not 1 or the payload is too long.
     pub(super) fn read(bytes: &[u8; HEADER_LEN]) -> Option<Self> {
         let flags = bytes[2];
         let mut reader = Reader { rest: &bytes[4..], network_order: flags & NETWORK_ORDER != 0 };
@@ -100,7 +100,7 @@ impl Request {
         matches!(self, Self::Get(_) | Self::GetNext(_) | Self::GetBulk { .. })
     }
 
-    /// Decodes a payload. Returns `None` if it is malformed.
+    /// Decodes the payload of an AgentX PDU. Returns `None` if it is malformed.
     pub(super) fn read(header: &Header, payload: &[u8]) -> Option<Self> {
         let mut reader = Reader { rest: payload, network_order: header.flags & NETWORK_ORDER != 0 };
         // net-snmp also sets this flag for the default context, whose name is empty.

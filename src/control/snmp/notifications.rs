@@ -38,7 +38,7 @@ pub(crate) enum TrapEvent {
     Rejected(Rejection),
     /// The daemon has stopped its instances.
     InstancesStopped,
-    /// The daemon has removed its virtual servers. The state cache has their last status.
+    /// The daemon has removed its virtual servers at shutdown. Their last status is still cached.
     ServersStopped,
 }
 

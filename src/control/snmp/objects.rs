@@ -17,11 +17,11 @@ pub(crate) struct Objects(Vec<Table>);
 /// An SNMP table, or a group of scalars stored as one row with index 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Table {
-    /// The OID of the table entry, without column and row index.
+    /// The OID of the SNMP table's entry, to which the column number and row index are appended.
     entry: Oid,
     /// A bitmap of the column numbers that occur in any row of the SNMP table.
     columns: u128,
-    /// The rows, sorted by index.
+    /// The rows of the SNMP table, sorted by their OID index.
     rows: Vec<Row>,
 }
 

@@ -1,4 +1,4 @@
-//! Resolves the dynamic SNMP values from the state cache.
+//! Looks up the SNMP values that change at run time in the cached state of the daemon.
 
 use std::net::IpAddr;
 

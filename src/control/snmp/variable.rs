@@ -23,7 +23,7 @@ pub(crate) enum Variable {
     /// The source address of an instance's adverts: an `InetAddress` if the `bool` is true, else an
     /// `IpAddress`.
     Source(u32, bool),
-    /// When an instance left INIT or FAULT, relative to when the configuration was loaded.
+    /// When an instance left INIT or FAULT, measured from the loading of the configuration.
     Since(u32),
     /// The time since an instance left INIT or FAULT.
     UpTime(u32),
@@ -35,7 +35,7 @@ pub(crate) enum Variable {
     Counted(u32, Statistic, NumberType),
     /// A VRRP statistic summed over all instances.
     Total(Statistic, NumberType),
-    /// A value of a virtual server, or of its sorry server or one of its real servers.
+    /// An SNMP value of a virtual server, of its sorry server, or of one of its real servers.
     Server(u32, Server, ServerVariable),
     /// The ifIndex of an interface.
     IfIndex(String),

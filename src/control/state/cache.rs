@@ -110,9 +110,8 @@ impl StateCache {
         Some((index, instances.get(index)?))
     }
 
-    /// Gives the instances in a status batch the names that they have in the cached configuration, and drops
-    /// instances that are not in it. During a reload, the VRRP process switches to the new configuration
-    /// before the control process does.
+    /// Renames the instances in a status report to match the cached configuration, and drops unknown ones. The names
+    /// can differ during a reload, which reaches the VRRP process before the control process.
     pub fn use_described_names(&self, batch: &mut StatusBatch) {
         let mut identities = std::mem::take(&mut batch.identities).into_iter();
         batch.instances.retain_mut(|(name, ..)| {
@@ -138,8 +137,8 @@ impl StateCache {
         self.description.instances.len()
     }
 
-    /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns
-    /// `None` if nothing matches, or if so many match that polling all instances costs no more.
+    /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns `None`
+    /// for no match or more than 16, in which case it is as cheap to query the status of all instances.
     pub(crate) fn find_instances(&self, name: &str) -> Option<Vec<(usize, String)>> {
         const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();

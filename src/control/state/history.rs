@@ -20,12 +20,12 @@ const MIN_COMPACT_BYTES: usize = 64 * 1024;
 /// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct History {
-    /// The encoded changes, oldest first.
+    /// The serialized VRRP state changes, oldest first.
     packed: Vec<u8>,
     /// How many state changes were dropped from the history, for each instance, state and reason. These
     /// counts keep the Prometheus counters monotonic.
     dropped: Vec<u8>,
-    /// Length of the encoded changes, in bytes, that triggers the next compaction.
+    /// Size in bytes of the state change history at which it is next compacted.
     compact_at: usize,
 }
 
@@ -47,8 +47,8 @@ impl History {
         unpack(&self.packed).map(|(change, _)| change)
     }
 
-    /// Iterates over the counts of state changes that were dropped from the history. Each count comes with a
-    /// sample change that gives the instance, state and reason.
+    /// Iterates over the number of state changes dropped from the history, per instance, state and reason. Each count
+    /// is paired with one such change, which identifies the group.
     pub fn dropped(&self) -> impl Iterator<Item = (InstanceTransition, u64)> {
         unpack(&self.dropped).map(|(counted, _)| counted)
     }

@@ -81,7 +81,7 @@ pub(crate) fn notes(instance: &Instance) -> String {
 
 const ETCD_UNREACHABLE: &str = "the store of its lease does not answer";
 
-/// Returns the etcd error of an instance that is not yet trying to acquire its etcd lease.
+/// Returns the instance's etcd error, unless the instance is currently waiting for its etcd lease.
 fn standby_etcd_error(instance: &Instance) -> Option<&NoLease> {
     instance.etcd_error.as_deref().filter(|_| instance.missing_lease.is_none())
 }

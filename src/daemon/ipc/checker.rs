@@ -18,8 +18,8 @@ pub(crate) struct Start {
     /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
     /// IPVS table instead.
     pub(crate) is_first: bool,
-    /// No earlier checker process has sent [`FromChecker::QuorumReported`], so this process reports the
-    /// initial quorum state of every virtual server.
+    /// Whether this checker process must report the initial quorum state of every virtual server, because no earlier
+    /// one has done so ([`FromChecker::QuorumReported`]).
     pub(crate) quorum_pending: bool,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
@@ -43,7 +43,7 @@ pub(crate) struct UndoLog {
     /// `lvs_sync_daemon` was configured, so sync daemons may be running.
     #[serde(rename = "synchronised")]
     pub(crate) had_sync_daemon: bool,
-    /// Name of the last `nftables_ipvs` table.
+    /// Name of the nftables table most recently created for the `nftables_ipvs` keyword.
     #[serde(rename = "marks")]
     pub(crate) marks_table: Option<String>,
 }
@@ -68,8 +68,8 @@ pub(crate) enum ToChecker {
     Dump(Dump),
     /// Tells the checker process to remove the virtual servers from IPVS and exit.
     Stop,
-    /// The configuration needs no health checks any more, so the process must remove what its predecessor
-    /// left in the kernel, as a reload would, then exit.
+    /// Tells the checker process to remove the IPVS state left by an earlier one, then exit. Sent when the
+    /// configuration no longer needs health checks.
     RemoveAll,
     /// Tells the checker process to exit and leave the IPVS table in place (`-I`).
     Leave,
@@ -96,8 +96,8 @@ pub(crate) enum FromChecker {
     Mail(Alert),
     /// The original IPVS connection timeouts, sent before they are changed.
     Timeouts(Timeouts),
-    /// Lists `MISC_CHECK` commands that have just succeeded for the first time. keepalived would have
-    /// disabled them; vrrpd ignores their results only until that first success.
+    /// Lists `MISC_CHECK` commands that keepalived would have disabled, but that have just succeeded for the first
+    /// time. vrrpd ignored their failures until now.
     Proven(Vec<Command>),
     /// The initial quorum of every virtual server has been reported.
     QuorumReported,

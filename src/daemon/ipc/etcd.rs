@@ -10,7 +10,7 @@ use vrrpd_proto::takeover::lease::QueryReply;
 /// Maximum number of IP addresses used for one etcd host name.
 pub(crate) const MAX_ADDRESSES: usize = 16;
 
-/// The last known addresses of each host name.
+/// The last known IP addresses of each etcd host name.
 pub(crate) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
 
 /// An etcd query, with the addresses and the password cached from earlier client processes. It does not

@@ -49,8 +49,8 @@ impl SplitModel {
         self.base.without_servers_mut().trust(proven);
     }
 
-    /// Chooses the names of the VMAC and ipvlan interfaces, and returns the configuration without its VRRP instances,
-    /// and the instances. The instances are deserialized only if one of them needs such an interface.
+    /// Chooses the names of the VMAC and ipvlan interfaces, then splits the VRRP instances off the configuration. The
+    /// instances are deserialized only if one of them needs such an interface.
     pub(super) fn choose_interface_names(self) -> (BaseModel, Instances) {
         let Self { mut base, mut instances, has_own_interfaces } = self;
         if has_own_interfaces {

@@ -150,7 +150,7 @@ impl StateWriter {
         })
     }
 
-    /// Makes every heartbeat postpone the supervisor's hang timer.
+    /// Makes every heartbeat of this worker restart `timer`, with which the supervisor detects a hung worker.
     pub(crate) fn with_hang_timer(self, timer: HangTimer) -> Self {
         Self { hang_timer: Some(timer), ..self }
     }
@@ -260,9 +260,8 @@ impl StateWriter {
         self.store(self.services.get(name), 2, condition_word(condition));
     }
 
-    /// Returns the services that were removed from these `vrrp_takeover` blocks and that the previous VRRP
-    /// process could not stop. Must be called before the first [`Self::arrange`], which drops the records
-    /// that it is not given.
+    /// Returns the services that a reload removed from these `vrrp_takeover` blocks but the previous VRRP process could
+    /// not stop. Must be called before [`Self::arrange`] rewrites the state file and drops their records.
     pub(crate) fn left_by_predecessor<'a>(
         &self,
         takeovers: impl Iterator<Item = &'a str>,
@@ -276,8 +275,8 @@ impl StateWriter {
         takeovers.flat_map(left_in).collect()
     }
 
-    /// Whether the previous VRRP process kept the file with the `vrrp_takeover` state up to date. Valid until
-    /// the first [`Self::arrange`].
+    /// Whether the previous VRRP process saved an up-to-date `vrrp_takeover` state. Must be called before
+    /// [`Self::arrange`] rewrites the state file.
     pub(crate) fn predecessor_saved_takeovers(&self) -> bool {
         read_records(&self.file, host_id()).is_ok_and(|records| records.has_takeover_file)
     }

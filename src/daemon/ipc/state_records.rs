@@ -36,14 +36,13 @@ pub(crate) const SESSION_UP: u64 = 5;
 /// State field value for a BFD session whose state has not been reported yet.
 pub(crate) const SESSION_UNKNOWN: u64 = 6;
 
-/// Base of the state field values in `vrrp_service` records; the state's index in [`CONDITIONS`] is added to
-/// it.
+/// In the state file, a `vrrp_service`'s state is stored as this number plus its index in [`CONDITIONS`].
 const SERVICE: u64 = 16;
 /// Record type of a service that was removed from the configuration but has not stopped. The record holds the
 /// name hashes of its `vrrp_takeover` block and of the service.
 pub(crate) const LEFT_RUNNING: u64 = 66;
-/// A marker record: the VRRP process keeps the file with the `vrrp_takeover` state up to date. The older
-/// release 788821e does not preserve this record, so its absence marks that file as stale.
+/// A record in the state file that marks the separate file with the `vrrp_takeover` state as up to date. The older
+/// release 788821e does not preserve this record, so that file counts as stale after that release has run.
 pub(crate) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(crate) const LEASE: u64 = 64;
@@ -58,7 +57,7 @@ pub(crate) struct Record {
     pub(crate) state: State,
     /// When the instance last sent an advert.
     pub(crate) last_advert: Instant,
-    /// The notify scripts for `state` have not started.
+    /// Whether the notify scripts for the instance's recorded VRRP state have yet to be started.
     pub(crate) notify_pending: bool,
 }
 
@@ -177,7 +176,7 @@ impl Records {
     }
 }
 
-/// Reads the whole file without moving the file offset, which the supervisor and the worker share.
+/// Reads all of `file` without moving its offset, because the supervisor and the worker share that offset.
 pub(crate) fn read_whole(file: &File) -> io::Result<Vec<u8>> {
     let len = usize::try_from(file.metadata()?.len()).map_err(io::Error::other)?;
     let mut bytes = vec![0; len];
@@ -227,8 +226,8 @@ pub(crate) fn build_hash(value: &impl Hash) -> u64 {
     hasher.finish()
 }
 
-/// Identifies this boot, network namespace and program version. Monotonic times and addresses from any other
-/// are meaningless.
+/// Returns a hash of the boot ID, network namespace and program version. Saved monotonic times and addresses are valid
+/// only if they were saved with the same hash.
 pub(crate) fn host_id() -> u64 {
     let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
     let namespace = fs::metadata("/proc/self/ns/net").map(|metadata| (metadata.dev(), metadata.ino())).ok();

@@ -37,7 +37,8 @@ pub(crate) type PackedServers = Vec<PackedServer>;
 pub(crate) struct PackedServer {
     service: Service,
     pub(crate) server: Packed<VirtualServer>,
-    /// Lets the next reload skip the virtual server's block if its text is unchanged.
+    /// Hash of the virtual server's configuration text, with which the next reload can skip the block if it is
+    /// unchanged.
     pub(crate) fingerprint: Option<Fingerprint>,
 }
 
@@ -88,7 +89,7 @@ impl<S> WorkerConfig<S> {
 }
 
 impl WorkerConfig {
-    /// Serializes the virtual servers of a complete `model`. They get no fingerprints.
+    /// Builds a child process's configuration from `model`, serializing its virtual servers without their text hashes.
     pub(crate) fn from_model(model: Model, permissions: ScriptPermissions, fifos: Vec<String>) -> Self {
         let virtual_servers = model.virtual_servers.iter().map(|one| PackedServer::new(one, None)).collect();
         Self { model: BaseModel::new(model), virtual_servers, permissions, fifos }
@@ -307,7 +308,7 @@ pub(crate) enum FromVrrp {
     Unmanaged(Unmanaged),
     /// The results of operator commands ([`ToVrrp::Command`]), each with the ID of its command.
     CommandResults(Vec<(u32, OperatorReply)>),
-    /// Names of interfaces that have appeared, including all that existed when the worker started.
+    /// Names of network interfaces that have appeared, including all that existed when the VRRP process started.
     Interfaces(Vec<IfName>),
     /// The response to [`ToVrrp::QueryInstances`].
     Instances(StatusBatch),

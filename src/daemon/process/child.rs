@@ -181,7 +181,7 @@ pub(crate) fn has_hung_up(socket: impl AsFd, limit: Duration) -> bool {
     poll(&mut hangup, limit).is_ok_and(|ready| ready > 0)
 }
 
-/// A process that cannot be waited for no longer exists, and counts as killed.
+/// Returns the exit status of a child. If waiting failed, the child no longer exists and is reported as killed.
 fn status_or_killed(status: io::Result<ExitStatus>) -> ExitStatus {
     status.unwrap_or_else(|_| ExitStatus::from_raw(libc::SIGKILL))
 }

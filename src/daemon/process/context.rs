@@ -17,7 +17,7 @@ impl<T> Context<T> for io::Result<T> {
     }
 }
 
-/// Keeps the system's error as its source, so that a resource shortage can still be recognized.
+/// An I/O error with the operation that failed. The source is kept so that callers can detect resource shortages.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {operation}: {source}")]
 struct ContextError {

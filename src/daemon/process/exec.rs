@@ -46,7 +46,7 @@ impl InheritableFds {
         Ok(number)
     }
 
-    /// Removes the descriptor with this number from the set and returns it.
+    /// Takes ownership of the inheritable file descriptor `number`, if there is one.
     pub(crate) fn take(&mut self, number: RawFd) -> Option<OwnedFd> {
         let index = self.0.iter().position(|open| open.as_raw_fd() == number)?;
         Some(self.0.swap_remove(index))

@@ -7,8 +7,8 @@ use vrrpd_model::units::Instant;
 
 /// Maximum time between two heartbeats, and therefore the longest that a worker may sleep.
 pub(crate) const INTERVAL: Duration = Duration::from_secs(2);
-/// A worker without a heartbeat for this long counts as hung. At the usual advert interval its peers have
-/// taken over by then, so this limits how long two nodes hold the same VIPs.
+/// Time without a heartbeat after which a worker process counts as hung. It limits how long a hung node keeps VIPs that
+/// a peer has already taken over, as the peer has by then at the usual advert interval.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a worker's first heartbeat. At its start it loads the configuration and reads the kernel's
 /// state.
@@ -19,7 +19,7 @@ const PAUSE_THRESHOLD: Duration = Duration::from_millis(250);
 /// The hang detector for one worker process.
 #[derive(Debug)]
 pub(crate) struct Heartbeat {
-    /// Missing heartbeats are counted from this time at the earliest.
+    /// The earliest time from which a worker's hang timeout is counted, even if its last heartbeat is older.
     from: Instant,
     /// When the next heartbeat check is due.
     next: Instant,

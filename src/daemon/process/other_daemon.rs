@@ -14,7 +14,7 @@ use crate::cli::Options;
 
 /// Interval between checks whether a process has exited.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Some file systems round modification times down to whole seconds.
+/// Tolerance for comparing file modification times, which some file systems round down to whole seconds.
 const TIMESTAMP_RESOLUTION: Duration = Duration::from_secs(1);
 
 /// The kind of process that a pid file names.
@@ -94,8 +94,8 @@ pub(crate) async fn wait_for_exit(orphan: i32, timeout: Duration) {
 }
 
 impl Stat {
-    /// Whether the pid file at `path`, which contains this process's pid, was written for it. After a crash or a reboot,
-    /// the pid may have been reused by a process of another daemon.
+    /// Whether this process really owns the pid file at `path`, which contains its pid. After a crash or a reboot, the
+    /// pid may have been reused by a process of another daemon.
     fn owns(&self, path: &Path, role: Role) -> bool {
         let options = Options::of_other_process(self.id.arguments().into_iter().skip(1));
         let Some(options) = options else { return !self.is_newer_than(path) };
@@ -122,7 +122,7 @@ impl Stat {
         }
     }
 
-    /// Whether the process started after the file was last written.
+    /// Whether this process started after the file at `path` was last modified.
     fn is_newer_than(&self, path: &Path) -> bool {
         let file_age =
             fs::metadata(path).and_then(|file| file.modified()).ok().and_then(|at| at.elapsed().ok());
@@ -178,7 +178,7 @@ mod tests {
             Self::copy_of("/bin/sleep", name, &["60"])
         }
 
-        /// Runs a copy of `original` with a standard input that stays open.
+        /// Copies the program `original` to a file called `name`, and runs the copy with a stdin that stays open.
         fn copy_of(original: &str, name: &str, arguments: &[&str]) -> Self {
             let temp_dir = tempfile::tempdir().unwrap();
             let program = temp_dir.path().join(name);

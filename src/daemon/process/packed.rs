@@ -72,7 +72,7 @@ fn pack(value: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("all serialized sequences have a known length")
 }
 
-/// Serializes as one byte string rather than byte by byte, because a configuration can have megabytes.
+/// Serializes the encoded value as one byte string. Byte by byte would be slow for a configuration of megabytes.
 impl<T> Serialize for Packed<T> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&self.bytes)

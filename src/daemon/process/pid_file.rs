@@ -87,7 +87,7 @@ impl PidFile {
     }
 }
 
-/// The lock on a pid file belongs to the open file description, so a duplicate of this descriptor keeps the lock.
+/// Borrows the pid file's descriptor. A duplicate of it keeps the file locked.
 impl AsFd for PidFile {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.file.as_fd()

@@ -23,14 +23,14 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The locked pid files of the supervisor and the VRRP process. The order of the fields is the order of their removal.
 pub(crate) struct PidFiles {
-    /// Marks this daemon as the owner of its files in `/dev/shm`. It is dropped first, while the pid file locks
-    /// still keep the next daemon from starting.
+    /// Marks this daemon as the owner of its files in `/dev/shm`. This field must be dropped before the pid files,
+    /// whose locks keep the next daemon from starting.
     _shm_owner: Option<ShmOwner>,
     /// Whether this daemon writes the checker pid file. A VRRP-only daemon (`-P`) does not: its checker process
     /// only runs `lvs_sync_daemon`, and the pid file belongs to another daemon.
     writes_checker: bool,
     vrrp: Arc<PidFile>,
-    /// The checker process's pid file that the previous binary has handed over in an upgrade, until it is taken.
+    /// The checker process's pid file as inherited in an upgrade; `None` once it has been taken for use.
     checker: Option<PidFile>,
     /// The supervisor's pid file. It is removed after the others, because it shows that the daemon as a whole
     /// is running.
@@ -48,7 +48,7 @@ impl Drop for PidDirectories {
 }
 
 impl PidFiles {
-    /// Locks the pid files, unless a running daemon owns the pid file of a process that `options` enable.
+    /// Creates and locks the daemon's pid files. Fails if another daemon already runs a process that `options` enable.
     pub(crate) fn acquire(paths: PidPaths, options: &Options) -> Result<Self, PidFileError> {
         // Checked first, because a pid file that has been acquired is removed on failure.
         let timeout = if systemd::is_listening() { OTHER_DAEMON_TIMEOUT } else { LOCK_RELEASE_TIMEOUT };
@@ -127,7 +127,7 @@ impl PidFiles {
 #[derive(Default)]
 pub(crate) struct ChildPidFile {
     storage: Storage,
-    /// The pid that was written last.
+    /// The PID that was last written to the child's pid file.
     pid: Option<u32>,
 }
 

@@ -17,7 +17,7 @@ const PID_DIRECTORY: &str = "/run/keepalived";
 /// keepalived's default pid files for the checker process (`-c`) and the BFD process (`-b`).
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
-/// Suffix of the pid file of the idle VRRP process in a daemon started with `-C`.
+/// Suffix added to the name of the VRRP process's pid file when the daemon runs only the load balancer (`-C`).
 const WITHOUT_VRRP: &str = ".lvs";
 /// Default directory of the control sockets.
 const CONTROL_DIRECTORY: &str = "/run/vrrpd";
@@ -30,13 +30,13 @@ pub(crate) struct PidPaths {
     pub(crate) worker: PathBuf,
     /// The pid files of the checker process and the BFD process.
     pub(crate) others: [PathBuf; 2],
-    /// Directories to create, outermost first.
+    /// The directories to create for the pid files, parents first.
     #[serde(rename = "folders")]
     directories: Vec<PathBuf>,
 }
 
 impl PidPaths {
-    /// Returns the paths for a daemon that starts with these options and global settings.
+    /// Returns the pid file paths for a daemon that starts with these options and global settings.
     pub(crate) fn of(options: &Options, global: &GlobalDefs) -> Self {
         if options.without_vrrp {
             Self::without_vrrp(options, global)
@@ -66,9 +66,10 @@ impl PidPaths {
         Self::named([pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file].map(Option::as_ref), global)
     }
 
-    /// Returns the pid file paths of a checker-only daemon (`-C`). Sockets and state files are named after
-    /// the VRRP pid file, so that file gets a distinct name, which lets a VRRP-only daemon (`-P`) run
-    /// alongside.
+    /// Returns the pid file paths of a daemon that runs only the load balancer (`-C`).
+    ///
+    /// Its VRRP pid file gets a suffix, and so do the sockets and state files that are named after that file. A
+    /// VRRP-only daemon (`-P`) can therefore run on the same host.
     fn without_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let paths = Self::with_vrrp(options, global);
         let mut worker = options.vrrp_pid_file.as_ref().unwrap_or(&paths.others[0]).clone().into_os_string();
@@ -76,7 +77,7 @@ impl PidPaths {
         Self { worker: worker.into(), ..paths }
     }
 
-    /// Returns the paths that apply when no command-line option overrides them.
+    /// Returns the default pid file paths, which apply when no command-line option overrides them.
     pub(crate) fn defaults(global: &GlobalDefs) -> Self {
         Self::named([None; 4], global)
     }
@@ -103,7 +104,8 @@ impl PidPaths {
         Self { daemon, worker, others, directories }
     }
 
-    /// Creates missing directories. A failure is only logged, because creating the pid file then fails too.
+    /// Creates the missing pid file directories. A failure is only logged, because creating the pid file then fails
+    /// too.
     pub(crate) fn create_directories(&self) {
         for directory in &self.directories {
             match fs::DirBuilder::new().mode(0o755).create(directory) {

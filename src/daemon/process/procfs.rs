@@ -11,7 +11,7 @@ use nix::time::{ClockId, clock_gettime};
 use nix::unistd::{SysconfVar, sysconf};
 use serde::{Deserialize, Serialize};
 
-/// Identifies a process even after its pid has been reused.
+/// A pid together with the process's start time, which distinguishes it from a later process with the same pid.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ProcessId {
     pub(crate) pid: i32,
@@ -20,7 +20,7 @@ pub(crate) struct ProcessId {
 }
 
 impl ProcessId {
-    /// Reads the status of the process, unless it has been reaped.
+    /// Reads this process's `/proc/PID/stat`. Returns `None` if the process has been reaped.
     fn stat(self) -> Option<Stat> {
         Stat::read(self.pid).filter(|stat| stat.id == self)
     }

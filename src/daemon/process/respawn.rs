@@ -19,9 +19,9 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// What happens when a process keeps crashing after the longest restart delay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RestartPolicy {
-    /// The daemon gives up, so that its service manager notices the failure.
+    /// The daemon exits if a worker keeps crashing, so that its service manager notices the failure.
     Limited,
-    /// The process is restarted once a minute.
+    /// A worker that keeps crashing is restarted once a minute, indefinitely.
     Unlimited,
 }
 
@@ -37,10 +37,10 @@ pub(crate) enum Restart {
 #[derive(Debug)]
 pub(super) struct Restarts {
     policy: RestartPolicy,
-    /// Total run time of all of the worker's processes so far. The age of a crash is measured in this time, so that restart
-    /// delays do not make crashes expire.
+    /// Total time that the worker has run, across restarts. Old crashes are forgotten by this clock, so time spent
+    /// waiting for a restart does not count.
     run_time: Duration,
-    /// The value of `run_time` at each crash within [`WINDOW`].
+    /// The times of the worker's crashes within [`WINDOW`], measured in its total run time.
     crashes: VecDeque<Duration>,
     backoff: Backoff,
     due_at: Option<Instant>,
@@ -70,7 +70,7 @@ impl Restarts {
         Restart::After(delay)
     }
 
-    /// Schedules another start after [`RETRY_DELAY`] without counting a crash.
+    /// Schedules another attempt to start the worker after [`RETRY_DELAY`], without counting a crash.
     pub(super) fn retry_later(&mut self, now: Instant) {
         self.due_at = Some(now + RETRY_DELAY);
     }

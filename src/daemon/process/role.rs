@@ -52,8 +52,8 @@ impl Role {
         channel::read(&mut stream)
     }
 
-    /// Starts a child process of this kind, and returns it with the parent's end of its standard input.
-    /// `spawn` completes and runs the command, and may write to that socket first.
+    /// Starts a child process of this kind. Returns the child and a socket connected to its standard input. The
+    /// callback `spawn` runs the prepared command, and may write to the socket first.
     pub(crate) fn start<Child>(
         &self,
         spawn: impl FnOnce(Command, &UnixStream) -> io::Result<Child>,

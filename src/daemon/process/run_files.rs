@@ -49,7 +49,7 @@ impl RunFile {
             .then(|| Self(Path::new(SHARED_MEMORY).join(format!("{PREFIX}{flat}"))))
     }
 
-    /// Returns the runtime file of the same daemon with another extension.
+    /// Returns the path of this runtime file with its extension replaced by `extension`.
     pub(crate) fn sibling(&self, extension: &str) -> Self {
         Self(self.0.with_extension(extension))
     }

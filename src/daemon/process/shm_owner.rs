@@ -18,14 +18,15 @@ use super::run_files::{PREFIX, RunFile, SHARED_MEMORY, is_tmpfs};
 
 /// File name extension of an owner file.
 const OWNER: &str = "owner";
-/// File name extensions of all other run files.
+/// File name extensions of a daemon's runtime files, except for the file that records their owner.
 const KINDS: [&str; 5] = ["state", "takeovers", "inventory", "servers", "balancing"];
 
 /// The content of an owner file, from which other daemons decide whether a daemon's files in `/dev/shm` are
 /// stale.
 #[derive(Serialize, Deserialize)]
 struct Record {
-    /// Device and inode of `/`. Containers may share `/dev/shm`, but cannot check each other's paths.
+    /// Device and inode of the daemon's root directory. They identify daemons of other containers, which may share
+    /// `/dev/shm` but whose paths cannot be checked.
     root: (u64, u64),
     /// Paths that must exist for the daemon to be restarted.
     requires: Vec<PathBuf>,
@@ -39,7 +40,8 @@ pub(super) struct ShmOwner {
 }
 
 impl ShmOwner {
-    /// Writes the owner file for the worker with this pid file. Returns `None` if its run files are not in `/dev/shm`.
+    /// Writes the file that marks the worker with this pid file as the owner of its runtime files in `/dev/shm`.
+    /// Returns `None` if they are kept elsewhere.
     pub(super) fn register(pid_file: &Path) -> Option<Self> {
         let directory = pid_file.parent().filter(|directory| !is_tmpfs(directory))?;
         let file = RunFile::beside(pid_file, OWNER)?;

@@ -82,7 +82,7 @@ pub(crate) fn all_but_termination() -> SigSet {
     others
 }
 
-/// Sleeps for `pause` with SIGTERM and SIGINT unblocked, so that they terminate the process.
+/// Sleeps for `pause`. SIGTERM and SIGINT are unblocked meanwhile, so either one terminates the process.
 pub(crate) fn interruptible_sleep(pause: Duration) {
     // An error means that a signal interrupted the sleep.
     let _ = ppoll(&mut [], Some(pause.into()), Some(all_but_termination()));
@@ -112,7 +112,7 @@ pub(crate) struct Signals {
 }
 
 impl Signals {
-    /// Installs the handlers and unblocks all signals. Requires a tokio runtime.
+    /// Installs the daemon's signal handlers and unblocks all signals. Requires a tokio runtime.
     pub(crate) fn new() -> io::Result<Self> {
         let listen = |number| signal(SignalKind::from_raw(number));
         let handled = Signalled::all().map(|signalled| Ok((signalled, listen(signalled.number())?)));

@@ -40,7 +40,7 @@ pub(crate) trait WorkerKind {
     /// Starts one worker process.
     fn spawn(&mut self) -> io::Result<Child<Self::ToWorker, Self::FromWorker>>;
 
-    /// Waits until the next heartbeat check, which is due at `deadline` at the earliest. Cancel-safe.
+    /// Waits until the worker's heartbeat must be checked again, which is not before `deadline`. Cancel-safe.
     async fn wait_for_check(&mut self, deadline: Instant) {
         sleep_until(Some(deadline)).await;
     }
@@ -60,13 +60,13 @@ pub(crate) struct Supervised<W: WorkerKind> {
 
 /// A message, hang, exit or due restart of a supervised worker process.
 pub(crate) enum Event<M> {
-    /// The active process has sent a message.
+    /// The active worker process has sent a message to the supervisor.
     Message(M),
-    /// The active process has missed its heartbeat and has been killed. [`Self::Exited`] follows.
+    /// The active worker process has missed its heartbeat and has been killed. [`Self::Exited`] follows.
     Hung,
-    /// The active process or the standby has exited. No restart has been scheduled yet.
+    /// The active or the standby worker process has exited. No restart has been scheduled yet.
     Exited(ChildExit),
-    /// The delay before the next start has passed.
+    /// The restart delay has passed, so the worker process should be started again.
     RestartDue,
 }
 
@@ -100,22 +100,22 @@ impl<W: WorkerKind> Supervised<W> {
         self.standby.is_some()
     }
 
-    /// Whether a start has been postponed until [`Event::RestartDue`].
+    /// Whether the worker process is waiting for a delayed restart, which [`Event::RestartDue`] will announce.
     pub(crate) fn is_restart_pending(&self) -> bool {
         self.restarts.due_at().is_some()
     }
 
-    /// Returns the time of the active process's latest heartbeat, or `None` before the first.
+    /// Returns the time of the active worker process's latest heartbeat, or `None` before the first.
     pub(crate) fn last_heartbeat(&self) -> Option<Instant> {
         self.active.as_ref()?.last_heartbeat()
     }
 
-    /// Returns the time left until the active process's heartbeat must be checked.
+    /// Returns the time left until the active worker process's heartbeat must be checked.
     pub(crate) fn time_to_next_check(&self) -> Duration {
         self.active.as_ref().and_then(Child::next_check).map_or(Duration::ZERO, |at| at.since(kernel::now()))
     }
 
-    /// Returns the open pid file of the active process, if it has one.
+    /// Returns the open pid file of the active worker process, if it has one.
     pub(crate) fn pid_file(&self) -> Option<BorrowedFd<'_>> {
         self.pid_file.as_fd()
     }
@@ -135,12 +135,12 @@ impl<W: WorkerKind> Supervised<W> {
         Ok(())
     }
 
-    /// Starts the active process. A failure is logged and schedules a retry.
+    /// Starts the active worker process. A failure is logged and retried later.
     pub(crate) fn start(&mut self) -> io::Result<()> {
         self.try_start().inspect_err(|error| self.start_failed(error))
     }
 
-    /// Starts the standby process and sends it `first`. A failure is logged and schedules a retry.
+    /// Starts a standby worker process and sends it the message `first`. A failure is logged and retried later.
     pub(crate) fn start_standby(&mut self, first: &W::ToWorker) {
         match self.kind.spawn() {
             Ok(child) => self.standby.insert(child).send(first),
@@ -181,8 +181,8 @@ impl<W: WorkerKind> Supervised<W> {
         error!("{} ended unexpectedly: {status}", W::NAME);
     }
 
-    /// Queues a message for the active process without blocking, or discards it if there is none. A process that has
-    /// exceeded [`WorkerKind::MAX_BACKLOG`] is killed instead.
+    /// Queues a message for the active worker process without blocking, or discards it if there is no process. A
+    /// process whose unread messages exceed [`WorkerKind::MAX_BACKLOG`] is killed instead.
     pub(crate) fn send(&mut self, message: &W::ToWorker) {
         let Some(child) = &mut self.active else { return };
         if child.backlog() <= W::MAX_BACKLOG {
@@ -228,7 +228,7 @@ impl<W: WorkerKind> Supervised<W> {
         Event::Exited(ChildExit { status, lifetime })
     }
 
-    /// Kills the active process if its heartbeat is overdue, and returns whether it was overdue.
+    /// Kills the active worker process if its heartbeat is overdue, and returns whether it was overdue.
     pub(crate) fn kill_if_hung(&mut self) -> bool {
         let is_hung = self.active.as_mut().is_some_and(|child| child.is_hung(kernel::now()));
         if is_hung {
@@ -242,34 +242,34 @@ impl<W: WorkerKind> Supervised<W> {
         self.kill();
     }
 
-    /// Sends SIGKILL to the active process. [`Self::next`] then reports its exit.
+    /// Sends SIGKILL to the active worker process. [`Self::next`] then reports its exit.
     pub(crate) fn kill(&mut self) {
         if let Some(child) = &mut self.active {
             child.kill();
         }
     }
 
-    /// Kills the standby process without waiting for its exit or reporting it.
+    /// Kills the standby worker process without waiting for its exit or reporting it.
     pub(crate) fn discard_standby(&mut self) {
         if let Some(mut child) = self.standby.take() {
             child.kill();
         }
     }
 
-    /// Closes the channel to the active process, which makes it exit by itself. The exit is not reported.
+    /// Closes the channel to the active worker process, which makes it exit by itself. The exit is not reported.
     pub(crate) fn disconnect(&mut self) {
         self.active = None;
     }
 
-    /// Kills the active process without reporting its exit, and forgets earlier crashes.
+    /// Kills the active worker process without reporting its exit, and resets the restart backoff.
     pub(crate) fn reset(&mut self) {
         self.kill();
         self.disconnect();
         self.restarts = Restarts::new(W::RESTART);
     }
 
-    /// Waits at most `limit` for the active process to exit, passing its messages to `on_message`. Returns `None` on a timeout
-    /// or if there is no process. Cancel-safe.
+    /// Waits at most `limit` for the active worker process to exit, passing its messages to `on_message`. Returns
+    /// `None` on a timeout or if there is no process. Cancel-safe.
     pub(crate) async fn wait_for_exit(
         &mut self,
         limit: Duration,
@@ -280,19 +280,19 @@ impl<W: WorkerKind> Supervised<W> {
         Some(status)
     }
 
-    /// Logs that the active process has not stopped on request, and kills it as [`Self::kill_and_wait`] does.
+    /// Logs that a worker process has not stopped on request, then kills it and waits for its exit.
     pub(crate) async fn force_stop(&mut self, on_message: impl FnMut(W::FromWorker)) {
         error!("{} does not stop; killing it", W::NAME);
         self.kill_and_wait(on_message).await;
     }
 
-    /// Kills the active process and waits at most [`KILL_TIMEOUT`] for its exit, passing its last messages to `on_message`.
-    /// The pid file stays, so that an upgrade can hand it over.
+    /// Kills the active worker process and waits at most [`KILL_TIMEOUT`] for its exit, passing its last messages to
+    /// `on_message`. The pid file stays, so that an upgrade can hand it over.
     pub(crate) async fn kill_and_wait(&mut self, on_message: impl FnMut(W::FromWorker)) {
         Self::reap(self.active.take(), on_message).await;
     }
 
-    /// Kills the standby process and waits at most [`KILL_TIMEOUT`] for its exit.
+    /// Kills the standby worker process and waits at most [`KILL_TIMEOUT`] for its exit.
     pub(crate) async fn kill_standby(&mut self) {
         Self::reap(self.standby.take(), drop).await;
     }
@@ -329,7 +329,7 @@ mod tests {
 
     use super::*;
 
-    /// A shell command with the channel as its standard input and output.
+    /// A mock worker process: a shell command whose standard input and output connect to the supervisor.
     struct Shell(&'static str);
 
     impl WorkerKind for Shell {

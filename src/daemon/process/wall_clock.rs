@@ -10,7 +10,7 @@ use vrrpd_sys::kernel;
 /// seconds, so smaller steps do not matter.
 const MIN_STEP: Duration = Duration::from_millis(10);
 
-/// The clock readings that were last reported to the protocol code.
+/// Detects wall clock steps and system suspends by comparing the clocks with their last reported readings.
 #[derive(Debug, Default)]
 pub(crate) struct WallClock {
     reported: Option<Duration>,

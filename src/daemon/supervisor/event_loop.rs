@@ -1,4 +1,4 @@
-//! The supervisor's event loop, and the steps that involve more than one of its parts.
+//! The supervisor's event loop, which coordinates the child processes, reloads, upgrades and the shutdown.
 
 use std::convert::Infallible;
 use std::future::pending;
@@ -60,7 +60,7 @@ pub(crate) struct Startup {
     pub(crate) fifos: FifoFiles,
     pub(crate) pid_files: PidFiles,
     pub(crate) caller: Caller,
-    /// Present if this binary was executed by an upgrade or a rollback.
+    /// The state inherited from the previous binary, if this one was executed by an upgrade or a rollback.
     pub(crate) inherited: Option<InheritedState>,
 }
 
@@ -84,7 +84,7 @@ pub(crate) struct Supervisor<'a> {
     alerts: Alerts,
     dumps: DumpWriter,
     pid_files: PidFiles,
-    /// The foreground process that waits for the result of the startup.
+    /// The process that launched the daemon and waits in the foreground to learn whether the startup succeeded.
     caller: Caller,
     log: Option<LogHandle>,
     /// The thread that writes the log file. Dropping it flushes the log.
@@ -430,8 +430,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Starts a new VRRP process that resumes `past`. If that fails, removes the VIPs and retries later. An error is the exit
-    /// status with which the daemon gives up.
+    /// Starts a new VRRP process that resumes the instance states in `past`. If that fails, removes the VIPs and
+    /// retries later. Returns `Err` with an exit status if the daemon must exit instead.
     fn restart_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) -> Result<(), Exit> {
         if let Some(config) = self.reload.take_applying() {
             // The previous process may have applied any part of the reload, so the new configuration takes effect.
@@ -457,7 +457,7 @@ impl<'a> Supervisor<'a> {
         self.recovery.resume_states(&self.config.config.vrrp_model())
     }
 
-    /// Unpacks the configurations whose entries may be in the kernel: the running one, and the new one during a reload.
+    /// Deserializes the running configuration and any that a reload is applying. Both may have entries in the kernel.
     fn models(&self) -> Vec<Model> {
         let configs = [Some(&self.config), self.reload.applying()];
         configs.into_iter().flatten().map(|config| config.config.vrrp_model()).collect()
@@ -519,7 +519,8 @@ impl<'a> Supervisor<'a> {
         }
     }
 
-    /// Prepares email, the FIFOs and the inventory for a new configuration, and sends it to the VRRP process.
+    /// Sends a reloaded configuration to the VRRP process, after updating mail settings, FIFOs and crash cleanup
+    /// records.
     fn send_reload(&mut self, loaded: LoadedConfig) {
         let LoadedConfig { mut model, servers, permissions, envelope } = loaded;
         self.recovery.apply_proven_checks(&mut model);
@@ -766,8 +767,8 @@ impl<'a> Supervisor<'a> {
     }
 }
 
-/// Handles the reports of the VRRP process that matter even during a shutdown: recovery state, and events that may cause an
-/// email. Returns any other report.
+/// Handles two kinds of message from the VRRP process: saves crash recovery state, and sends email alerts for events.
+/// Both are needed even during a shutdown. Any other message is returned to the caller.
 fn record(
     message: FromVrrp,
     recovery: &mut Recovery,

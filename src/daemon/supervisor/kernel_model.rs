@@ -1,5 +1,5 @@
-//! The part of a configuration that describes kernel state, as the inventory and the upgrade handover store
-//! it for other versions.
+//! Extracts and deserializes the part of a configuration that describes kernel state, such as VIPs and routes. It is
+//! saved for crash cleanup and for upgrades, so other vrrpd versions must be able to read it.
 
 use std::sync::Arc;
 
@@ -50,7 +50,7 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
         .chain(model.linkbeats.iter().map(|(name, _)| name))
 }
 
-/// The fields that are read from a stored `Model`. All others are ignored and get their defaults.
+/// The kernel-related fields of a saved configuration. Other fields are not deserialized and get their defaults.
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct StoredModel {
@@ -82,12 +82,12 @@ impl From<StoredModel> for Model {
     }
 }
 
-/// Deserializes one stored `Model`.
+/// Deserializes the kernel-related part of a configuration, which another vrrpd version may have saved.
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(stored: D) -> Result<Model, D::Error> {
     StoredModel::deserialize(stored).map(Model::from)
 }
 
-/// Deserializes a list of stored `Model`s.
+/// Deserializes the kernel-related parts of a list of configurations, which another vrrpd version may have saved.
 pub(super) fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Model>, D::Error> {
     Ok(Vec::<StoredModel>::deserialize(deserializer)?.into_iter().map(Model::from).collect())
 }

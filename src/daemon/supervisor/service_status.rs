@@ -18,7 +18,7 @@ pub(super) struct ServiceStatus {
     watchdog_at: Option<Instant>,
     /// When the status line is to be updated; `None` if no state has changed.
     status_at: Option<Instant>,
-    /// A timerfd, because tokio's timer would wake the process three times for each deadline.
+    /// The timer for notifications to systemd. It is a timerfd, because tokio's timer wakes three times per deadline.
     timer: DeadlineTimer,
     status: String,
 }

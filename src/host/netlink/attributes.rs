@@ -15,14 +15,14 @@ use super::RouteNetlinkMessage;
 pub enum Kind {
     /// A macvlan in private mode, as created for `use_vmac`.
     PrivateMacvlan,
-    /// A macvlan of another mode.
+    /// A macvlan that is not in private mode.
     Macvlan,
     /// An ipvlan in L2 mode, as created for `use_ipvlan`.
     L2Ipvlan,
-    /// An ipvlan of another mode.
+    /// An ipvlan that is not in L2 mode.
     Ipvlan,
     Vrf,
-    /// Any other interface type.
+    /// An interface type that vrrpd does not treat specially.
     Other,
 }
 

@@ -32,7 +32,7 @@ pub enum RouteNetlinkMessage {
 }
 
 impl RouteNetlinkMessage {
-    /// Returns the message type number and the payload.
+    /// Returns the type number and the payload of the rtnetlink message.
     fn parts(&self) -> (u16, &dyn Emitable) {
         match self {
             Self::NewLink(link) => (libc::RTM_NEWLINK, link),
@@ -69,7 +69,7 @@ impl NetlinkSerializable for RouteNetlinkMessage {
 impl NetlinkDeserializable for RouteNetlinkMessage {
     type Error = DecodeError;
 
-    /// Parses only the message types that the kernel sends.
+    /// Parses a new or deleted link, address, route or rule. The kernel sends no other types for these objects.
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, DecodeError> {
         match header.message_type {
             libc::RTM_NEWLINK => parse_link(payload).map(Self::NewLink),

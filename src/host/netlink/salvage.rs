@@ -15,7 +15,7 @@ const MAX_DEPTH: u8 = 2;
 /// time.
 const MAX_NESTED_BYTES: usize = 1024;
 
-/// Parses the message without its unparsable attributes. Returns `None` if it still cannot be parsed.
+/// Parses a netlink message, skipping its unparsable attributes. Returns `None` if it still cannot be parsed.
 pub(super) fn salvage(message: &[u8]) -> Option<Message> {
     let kind = u16::from_ne_bytes(*message.get(4..)?.first_chunk()?);
     let (head, attributes) = message.split_at_checked(HEADER + family_header(kind)?)?;

@@ -25,7 +25,7 @@ pub trait Message: NetlinkSerializable + NetlinkDeserializable + Clone {
     /// The protocol number (`NETLINK_*`).
     const PROTOCOL: isize;
 
-    /// Parses one message. Returns `None` if it is invalid.
+    /// Parses one netlink message. Returns `None` if it is invalid.
     fn parse(message: &[u8]) -> Option<NetlinkMessage<Self>> {
         NetlinkMessage::deserialize(message).ok()
     }

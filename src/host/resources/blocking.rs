@@ -21,7 +21,7 @@ use super::shortage;
 
 /// Maximum number of threads per pool. Further jobs are queued.
 const MAX_THREADS: usize = 512;
-/// An idle thread exits after this time.
+/// How long a thread of the blocking pool may be idle before it exits.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 type Job = Box<dyn FnOnce() + Send>;
@@ -29,7 +29,8 @@ type Job = Box<dyn FnOnce() + Send>;
 static THREAD_SETUP: OnceLock<Box<dyn Fn() + Send + Sync>> = OnceLock::new();
 
 thread_local! {
-    /// One pool per calling thread, because a new thread inherits namespaces and capabilities from its creator.
+    /// The calling thread's pool for blocking work. Each thread has its own pool, because a new thread inherits
+    /// namespaces and capabilities from its creator.
     static POOL: Arc<Pool> = Arc::default();
 }
 
@@ -163,7 +164,7 @@ struct Pool {
 struct State {
     queue: VecDeque<Job>,
     threads: usize,
-    /// Number of threads that are running a job.
+    /// Number of the pool's threads that are running a job.
     busy: usize,
 }
 

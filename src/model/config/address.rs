@@ -15,7 +15,7 @@ pub struct Prefix {
 }
 
 impl Prefix {
-    /// Returns `None` if `length` exceeds the number of bits in the address.
+    /// Creates an IP prefix. Returns `None` if `length` exceeds the number of bits in `address`.
     pub const fn new(address: IpAddr, length: u8) -> Option<Self> {
         let max_length = Self::host_length(address);
         if length <= max_length { Some(Self { address, length }) } else { None }

@@ -21,7 +21,7 @@ pub struct Gaps {
 pub struct GarpGroup {
     /// The group's `garp_interval` and `gna_interval`.
     pub gaps: Gaps,
-    /// The group's members, from `interface` and `interfaces`.
+    /// The interfaces of the `garp_group`, from its `interface` and `interfaces` lines.
     pub interfaces: Vec<IfName>,
 }
 

@@ -24,7 +24,7 @@ pub enum Authentication {
 pub struct Password([u8; 8]);
 
 impl Password {
-    /// Uses the first 8 bytes of `secret`. Returns `None` if `secret` is empty.
+    /// Creates a VRRPv2 password from the first 8 bytes of `secret`. Returns `None` if `secret` is empty.
     pub fn new(secret: &[u8]) -> Option<Self> {
         let mut bytes = [0; 8];
         let used = secret.len().min(8);
@@ -38,7 +38,7 @@ impl Password {
     }
 }
 
-/// Omits the password.
+/// Prints a placeholder instead of the password.
 impl fmt::Debug for Password {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Password(..)")
@@ -68,7 +68,7 @@ pub struct HmacKey {
     pub secret: Vec<u8>,
 }
 
-/// Omits the secret.
+/// Prints the HMAC key's ID but not its secret.
 impl fmt::Debug for HmacKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "HmacKey({}, ..)", self.id)

@@ -53,7 +53,7 @@ pub struct ConnectionTimeouts {
 /// How the IPVS table is cleaned up at shutdown.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TableAtStop {
-    /// The default: remove the real servers one by one, then their virtual servers.
+    /// The default IPVS cleanup at shutdown: remove the real servers one by one, then their virtual servers.
     #[default]
     Emptied,
     /// `lvs_flush_on_stop VS`: remove each virtual server together with its real servers.
@@ -109,7 +109,8 @@ impl FirewallMarks {
     /// Default name of the nftables table.
     pub const TABLE: &str = "keepalived_ipvs";
 
-    /// Assigns each of `groups` the firewall mark that it has in `before`, or else the next unused mark.
+    /// Assigns firewall marks to virtual server groups. A group keeps its mark from `before`, or gets the next unused
+    /// one.
     pub fn give(&mut self, groups: impl Iterator<Item = (String, Protocol)>, before: &Given) {
         let mut next = before.values().max().map_or(self.first, |last| last.saturating_add(1));
         self.given.clear();

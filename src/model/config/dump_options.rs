@@ -21,10 +21,10 @@ pub struct DumpOptions {
 /// Top-level layout of the JSON dump file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum JsonVersion {
-    /// Version 1: an array of instances.
+    /// Version 1 of the JSON dump: an array of VRRP instances.
     #[default]
     Instances,
-    /// Version 2: an object that also lists the tracked processes.
+    /// Version 2 of the JSON dump: an object that lists the VRRP instances and the tracked processes.
     Everything,
 }
 

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-/// The receive buffer of a socket.
+/// The size settings for a socket's receive buffer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReceiveBuffer {
-    /// Size in bytes. 0 selects vrrpd's default.
+    /// Size of the receive buffer in bytes. 0 selects vrrpd's default.
     pub bytes: u32,
-    /// Allow the size to exceed `net.core.rmem_max`.
+    /// Whether the receive buffer may be larger than `net.core.rmem_max`.
     pub force: bool,
 }
 

@@ -9,7 +9,7 @@ use super::{Account, Command};
 /// A FIFO that receives one line per state change, and the optional script that reads it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Fifo {
-    /// Path, not empty.
+    /// Path of the notify FIFO; never empty.
     pub path: String,
     /// Owner of the FIFO. `None` means the default script user.
     pub account: Option<Account>,

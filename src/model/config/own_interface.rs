@@ -8,22 +8,24 @@ use crate::units::{Family, IfName, MacAddr, Vrid};
 /// A VMAC or ipvlan interface, created at startup and deleted at shutdown.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OwnInterface {
-    /// Interface name. It is the first of [`Self::candidates`] until it has been checked against the host's
-    /// interfaces.
+    /// Name of the VMAC or ipvlan interface. It starts as the first of [`Self::candidates`], and may change when it is
+    /// checked against the host's existing interfaces.
     pub name: IfName,
-    /// The parent interface.
+    /// The interface on which the VMAC or ipvlan is created.
     pub parent: IfName,
     /// Whether the interface is a VMAC or an ipvlan.
     pub kind: OwnKind,
     /// Address family that the interface is created for. It determines the interface's sysctl settings.
     pub family: Family,
-    /// Leave IPv6 enabled on an IPv4 interface, because its instance also has IPv6 addresses.
+    /// Whether IPv6 stays enabled on the VMAC or ipvlan of an IPv4 instance, because the instance also has IPv6
+    /// addresses.
     pub keeps_ipv6: bool,
-    /// Copy the parent's IPv6 link-local address to this interface, as the source address of adverts.
+    /// Whether the VMAC or ipvlan gets a copy of its parent's IPv6 link-local address, as the source address of
+    /// adverts.
     pub copies_link_local: bool,
     /// `group`: the interface group number. `None` inherits the parent's group.
     pub group: Option<u32>,
-    /// The inputs from which the interface name is chosen.
+    /// The configured name, prefix and VRID from which the name of the VMAC or ipvlan is chosen.
     pub wish: NameWish,
 }
 
@@ -34,7 +36,7 @@ pub enum OwnKind {
     Vmac(MacAddr),
     /// An ipvlan in L2 mode.
     Ipvlan {
-        /// The isolation mode: `bridge`, `private` or `vepa`.
+        /// Whether ipvlans on the same parent interface can reach each other: `bridge`, `private` or `vepa`.
         mode: IpvlanMode,
         /// The address of the ipvlan, which is the source address of adverts.
         address: Option<Prefix>,
@@ -44,23 +46,23 @@ pub enum OwnKind {
 /// Isolation between the ipvlans on one parent interface.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum IpvlanMode {
-    /// The ipvlans can reach each other directly.
+    /// Bridge mode: ipvlan interfaces on the same parent reach each other directly.
     #[default]
     Bridge,
-    /// The ipvlans cannot reach each other.
+    /// Private mode: ipvlan interfaces on the same parent cannot reach each other.
     Private,
-    /// The ipvlans reach each other through the external switch.
+    /// VEPA mode: ipvlan interfaces on the same parent reach each other through the external switch.
     Vepa,
 }
 
 /// The inputs from which the name of a VMAC or ipvlan is chosen.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NameWish {
-    /// The configured name, if any.
+    /// The name that the configuration gives to the VMAC or ipvlan, if any.
     pub given: Option<IfName>,
-    /// `vmac_prefix` or `vmac_addr_prefix`.
+    /// The prefix of a generated interface name, from `vmac_prefix` or `vmac_addr_prefix`.
     pub prefix: String,
-    /// The instance's VRID, which ends a generated name.
+    /// The instance's VRID, which is the suffix of a generated interface name such as `vrrp.51`.
     pub vrid: Vrid,
 }
 
@@ -88,7 +90,7 @@ impl OwnInterface {
         MacAddr([0, 0, 0x5e, 0, of_family, vrid.get()])
     }
 
-    /// Whether `self` and `other` describe the same interface, ignoring the chosen names.
+    /// Whether `self` and `other` describe the same VMAC or ipvlan interface, even if it was given different names.
     pub fn is_same_as(&self, other: &Self) -> bool {
         let kind = match (&self.kind, &other.kind) {
             (OwnKind::Vmac(one), OwnKind::Vmac(two)) => one == two,

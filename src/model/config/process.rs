@@ -64,11 +64,11 @@ pub struct ProcessOptions {
     pub keep_at_stop: bool,
     /// `-I`: leave the IPVS table in place at shutdown.
     pub keep_table: bool,
-    /// `-C`: another daemon may run VRRP on this host, so its firewall table must not be removed.
+    /// `-C`: run without VRRP. Any VRRP firewall table is left alone, because it may belong to another daemon.
     #[serde(default)]
     pub without_vrrp: bool,
-    /// The configuration has a `virtual_server` block, usable or not, or `--all` is given. The checker
-    /// process then runs even if it has nothing to check, because monitoring tools expect its pid file.
+    /// Whether the checker process runs: there is a `virtual_server` block, even an invalid one, or `--all` is given.
+    /// It runs even with nothing to check, because monitoring tools expect its pid file.
     #[serde(default)]
     pub runs_checker: bool,
     /// `startup_script`: runs before the workers start.

@@ -139,11 +139,11 @@ pub enum RouteTable {
 /// How a route is inserted relative to existing routes with the same destination and metric.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Placing {
-    /// `add`: insert the route only if no such route exists.
+    /// `add`: insert the route only if none exists with the same destination and metric.
     Add,
-    /// `append`: insert the route after the existing ones.
+    /// `append`: insert the route after existing routes with the same destination and metric.
     Append,
-    /// `prepend`, the default: insert the route before the existing ones.
+    /// `prepend`, the default: insert the route before existing routes with the same destination and metric.
     Prepend,
 }
 
@@ -199,18 +199,18 @@ impl RouteMetric {
 /// The value of a route metric, with its `lock` flag.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MetricValue {
-    /// The value, in the unit that [`RouteMetric`] documents.
+    /// The route metric's value, in the unit that [`RouteMetric`] documents.
     pub value: u32,
-    /// `lock`: the kernel must not update the value.
+    /// `lock`: the kernel must not update this route metric.
     pub locked: bool,
 }
 
 /// The TCP congestion control algorithm of a route (`congctl [lock] NAME`).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CongestionControl {
-    /// The kernel's name of the algorithm.
+    /// The kernel's name of the TCP congestion control algorithm.
     pub name: String,
-    /// `lock`: applications cannot override the algorithm.
+    /// `lock`: applications cannot override the route's TCP congestion control algorithm.
     pub locked: bool,
 }
 

@@ -42,7 +42,7 @@ pub struct Rule {
     pub source_ports: Option<(u16, u16)>,
     /// `dport`: inclusive range of destination ports to match.
     pub destination_ports: Option<(u16, u16)>,
-    /// The action for matching packets.
+    /// What the routing rule does with matching packets.
     pub action: RuleAction,
     /// `realms`: source and destination routing realm to assign, IPv4 only.
     pub realms: Option<Realms>,
@@ -94,7 +94,7 @@ pub enum RuleAction {
     L3mdev,
     /// `goto`: continue at the rule with this preference.
     Goto(u32),
-    /// `nop`: continue with the next rule.
+    /// `nop`: do nothing, and continue with the next routing rule.
     Nop,
     /// `blackhole`: drop the packet silently.
     Blackhole,

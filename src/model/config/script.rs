@@ -17,7 +17,7 @@ pub struct Command {
 pub struct Account {
     /// User name or number.
     pub user: String,
-    /// The group as written: `GROUP`, `:GROUP` or `:`. Without a name, the user's primary group is used.
+    /// The script's Unix group as configured: `GROUP`, `:GROUP` or `:`. No name means the user's primary group.
     pub group: Option<String>,
 }
 

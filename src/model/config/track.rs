@@ -13,9 +13,9 @@ pub struct Tracked {
     /// Name of a block in [`super::Model::track_files`], [`super::Model::track_processes`] or
     /// [`super::Model::bfd_instances`].
     pub name: String,
-    /// The entry's `weight`, or else that of the named block.
+    /// The tracked object's weight: from the tracking entry's `weight`, or else from the block that defines the object.
     pub weight: Weight,
-    /// The entry's `reverse` or `noreverse`, or else the setting of the named block.
+    /// Whether the tracked object's effect is inverted: set by `reverse` or `noreverse`, or else by its own block.
     pub reverse: bool,
 }
 
@@ -30,16 +30,16 @@ pub struct TrackFile {
     pub reverse: bool,
     /// `file`: path of the tracked file. Its directory existed when the configuration was read.
     pub path: String,
-    /// `init_file`: the value to write to the file at startup.
+    /// `init_file`: the value to write to the tracked file at startup.
     pub initial: Option<InitialContent>,
 }
 
 /// `init_file`: the initial content of a tracked file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct InitialContent {
-    /// The number to write. The default is 0.
+    /// The number that `init_file` writes to the tracked file. The default is 0.
     pub value: i32,
-    /// `overwrite`: write the number even if the file exists.
+    /// `overwrite`: write the `init_file` value even if the tracked file already exists.
     pub overwrite: bool,
 }
 
@@ -75,11 +75,12 @@ pub struct TrackProcess {
 /// `param_match`: how the configured parameters are compared with a process's arguments.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ParameterMatch {
-    /// The arguments must equal the parameters. This is the default when parameters are given.
+    /// A tracked process's arguments must equal the configured parameters. This is the default if there are parameters.
     Exact,
-    /// `partial`: the arguments must start with the parameters.
+    /// `param_match partial`: a tracked process's arguments must start with the configured parameters.
     Partial,
-    /// `initial`: like `partial`, but the last parameter only has to be a prefix of its argument.
+    /// `param_match initial`: a tracked process's arguments must start with the configured parameters. The last
+    /// parameter may be just a prefix of its argument.
     Initial,
 }
 
@@ -100,11 +101,11 @@ pub struct UpDownDelay {
 pub enum Linkbeat {
     /// Poll the link state with the first of `MII`, `ETHTOOL` and `IOCTL` that the interface supports.
     Any,
-    /// `MII`: the link bit of the PHY's status register.
+    /// `MII`: poll the link state by reading the link bit of the PHY's status register.
     Mii,
-    /// `ETHTOOL`: the link status that the driver reports.
+    /// `ETHTOOL`: poll the link state by asking the network driver.
     Ethtool,
-    /// `IOCTL`: the flags of the interface.
+    /// `IOCTL`: poll the link state by reading the interface flags.
     Ioctl,
 }
 

@@ -82,7 +82,7 @@ pub struct VrrpInstance {
     /// `track_bfd`: the BFD sessions that the instance and its sync group track.
     #[serde(default)]
     pub track_bfds: Vec<Tracked>,
-    /// The notify scripts and related settings.
+    /// The instance's notify scripts, which run when its VRRP state changes, and their settings.
     pub notify: Arc<NotifyScripts>,
     /// The `garp_*` settings: when VIPs are announced.
     pub announce: AnnounceSchedule,
@@ -162,7 +162,7 @@ impl VrrpInstance {
         }
     }
 
-    /// The VRRP version, which is stored in the advert interval.
+    /// Returns the instance's VRRP version.
     pub const fn version(&self) -> Version {
         self.advert_interval.version()
     }
@@ -220,7 +220,7 @@ impl VrrpInstance {
         self.own_interface.iter().map(Box::as_ref).chain(&self.address_interfaces)
     }
 
-    /// Mutable version of [`Self::own_interfaces`], for assigning names.
+    /// Returns the instance's VMAC and ipvlan interfaces mutably, so that their names can be assigned.
     pub fn own_interfaces_mut(&mut self) -> impl Iterator<Item = &mut OwnInterface> {
         self.own_interface.iter_mut().map(Box::as_mut).chain(&mut self.address_interfaces)
     }
@@ -276,7 +276,7 @@ pub enum Transport {
         /// The multicast group: 224.0.0.18 or ff02::12, unless another is configured.
         group: IpAddr,
     },
-    /// Unicast to each peer.
+    /// Adverts are sent to each peer by unicast.
     Unicast(UnicastPeers),
 }
 
@@ -298,7 +298,8 @@ pub struct UnicastPeers {
 /// the multicast group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum OldChecksum {
-    /// The default: accept both the old and the correct checksum, and send the correct one.
+    /// The default: accept both the correct VRRP checksum and that of old keepalived versions, and send the correct
+    /// one.
     Accepted(Ipv4Addr),
     /// `old_unicast_checksum`: accept both checksums, and send the old one.
     Sent(Ipv4Addr),
@@ -333,9 +334,10 @@ pub struct TrackInterface {
 pub struct TrackScript {
     /// Name of a script in [`super::Model::scripts`].
     pub name: String,
-    /// The entry's `weight`, or else that of the `vrrp_script`.
+    /// The script's priority adjustment: the `weight` in `track_script`, or else that in the `vrrp_script`.
     pub weight: Weight,
-    /// The entry's `reverse` or `noreverse`, or else the setting of the `vrrp_script`.
+    /// Whether the script's effect is inverted: `reverse` or `noreverse` in `track_script`, or else in the
+    /// `vrrp_script`.
     pub reverse: bool,
 }
 

@@ -9,9 +9,9 @@ use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 
-/// Code point to which a byte value is added. Only bytes from 0x80 are mapped.
+/// Base of the private-use characters that stand for non-UTF-8 bytes: byte `b` (0x80 or more) becomes `BASE + b`.
 const BASE: u32 = 0x10_ff00;
-/// First UTF-8 byte of every character that represents a raw byte.
+/// First UTF-8 byte of the private-use characters that stand for non-UTF-8 bytes in a string.
 const MARK: u8 = 0xf4;
 
 /// Maps a byte to a character. ASCII maps to itself, and other bytes to characters that [`bytes_of`] converts
@@ -54,7 +54,7 @@ pub fn text_of(bytes: Vec<u8>) -> String {
     text
 }
 
-/// Recovers the original bytes of a string made by [`text_of`].
+/// Converts a string to bytes, restoring any non-UTF-8 bytes that [`text_of`] has encoded in it.
 #[must_use]
 pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
     if !contains_raw_bytes(text) {
@@ -70,7 +70,7 @@ pub fn bytes_of(text: &str) -> Cow<'_, [u8]> {
     Cow::Owned(bytes)
 }
 
-/// Converts a string made by [`text_of`] to an `OsStr`, such as a program argument.
+/// Converts a string to an `OsStr`, restoring any non-UTF-8 bytes that [`text_of`] has encoded in it.
 #[must_use]
 pub fn word_of(text: &str) -> Cow<'_, OsStr> {
     match bytes_of(text) {
@@ -79,7 +79,7 @@ pub fn word_of(text: &str) -> Cow<'_, OsStr> {
     }
 }
 
-/// Converts a string made by [`text_of`] to a path.
+/// Converts a string to a path, restoring any non-UTF-8 bytes that [`text_of`] has encoded in it.
 #[must_use]
 pub fn path_of(text: &str) -> Cow<'_, Path> {
     match word_of(text) {
@@ -98,7 +98,7 @@ pub fn readable(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.chars().map(shown).collect())
 }
 
-/// Whether `text` contains a character that represents a raw byte. The common negative case is fast.
+/// Whether `text` contains a private-use character that stands for a non-UTF-8 byte. Fast if it contains none.
 fn contains_raw_bytes(text: &str) -> bool {
     text.as_bytes().contains(&MARK) && text.chars().any(|character| byte_of(character).is_some())
 }

@@ -7,12 +7,12 @@ use std::time::Duration;
 pub struct Backoff {
     first: Duration,
     longest: Duration,
-    /// The most recent delay, or zero before the first failure.
+    /// The most recent retry delay, or zero before the first failure.
     pause: Duration,
 }
 
 impl Backoff {
-    /// The default for operations that the kernel or a server rejects: 1, 2, 4 s and so on, up to one minute.
+    /// The default retry delays after the kernel or a server rejects an operation: 1, 2, 4 s and so on, up to 60 s.
     pub const RETRY: Self = Self::new(Duration::from_secs(1), Duration::from_secs(60));
 
     /// Creates a backoff with the given initial and maximum delay.
@@ -27,7 +27,7 @@ impl Backoff {
         self.pause
     }
 
-    /// Returns the most recent delay, or zero before the first failure.
+    /// Returns the most recent retry delay, or zero before the first failure.
     #[must_use]
     pub const fn pause(&self) -> Duration {
         self.pause
@@ -39,13 +39,13 @@ impl Backoff {
         self.pause.is_zero()
     }
 
-    /// Whether the delay has reached its maximum.
+    /// Whether the retry delay has reached its maximum.
     #[must_use]
     pub fn is_longest(&self) -> bool {
         self.pause == self.longest
     }
 
-    /// Records a success, so that the next failure gets the initial delay.
+    /// Resets the retry delay after a success, so that the next failure gets the initial delay.
     pub const fn reset(&mut self) {
         self.pause = Duration::ZERO;
     }

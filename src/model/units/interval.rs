@@ -48,7 +48,7 @@ impl Centiseconds {
         }
     }
 
-    /// Rounds to the nearest centisecond; `None` if that is 0 or above [`Self::MAX`].
+    /// Rounds `duration` to the nearest centisecond. Returns `None` if the result is 0 or above [`Self::MAX`].
     pub fn from_duration(duration: Duration) -> Option<Self> {
         Self::new(u16::try_from((duration.as_micros() + 5_000) / 10_000).ok()?)
     }
@@ -65,14 +65,14 @@ impl Centiseconds {
 /// represented.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum AdvertInterval {
-    /// VRRPv2: whole seconds.
+    /// A VRRPv2 advertisement interval, in whole seconds.
     V2(Seconds),
-    /// VRRPv3: centiseconds.
+    /// A VRRPv3 advertisement interval, in centiseconds.
     V3(Centiseconds),
 }
 
 impl AdvertInterval {
-    /// Returns the VRRP version that uses this unit.
+    /// Returns the VRRP version of this advertisement interval: 2 for seconds, 3 for centiseconds.
     pub const fn version(self) -> Version {
         match self {
             Self::V2(_) => Version::V2,

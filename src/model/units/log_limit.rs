@@ -16,7 +16,7 @@ pub struct LogLimit<K> {
     kinds: HashMap<K, Kind>,
     /// While the table of message kinds is full, the earliest time at which an entry can be evicted.
     full_until: Instant,
-    /// Overall limit across all kinds: a number of messages per time window.
+    /// Limit on log messages of all kinds together: a number of messages per time window.
     overall_limit: Option<(u32, Duration)>,
     window_ends: Instant,
     in_window: u32,
@@ -43,7 +43,7 @@ impl fmt::Display for LeftOut {
 }
 
 impl<K: Clone + Eq + Hash> LogLimit<K> {
-    /// Maximum number of kinds tracked at once. Messages of further kinds are suppressed.
+    /// Maximum number of distinct kinds of log message that the rate limiter tracks. Further kinds are suppressed.
     pub const MAX_KINDS: usize = 1024;
 
     /// Creates a limiter that admits one message of each kind per `interval`.

@@ -55,7 +55,7 @@ impl fmt::Display for Priority {
 pub enum WirePriority {
     /// Priority 0: the MASTER is resigning (RFC 9568 §5.2.4).
     Release,
-    /// The sender's priority.
+    /// The priority of the advert's sender, 1 to 255.
     Is(Priority),
 }
 

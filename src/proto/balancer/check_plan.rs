@@ -30,12 +30,12 @@ pub struct Timing {
     /// The health check starts down and must pass before the real server gets traffic.
     pub alpha: bool,
     pub log_all_failures: bool,
-    /// Failures are ignored until the first success. This is set for a `MISC_CHECK` whose script keepalived
-    /// would refuse to run.
+    /// Whether the health check's failures are ignored until its first success. Set for a `MISC_CHECK` whose script
+    /// keepalived would refuse to run.
     pub unproven: bool,
 }
 
-/// The input that decides whether a health check is up.
+/// What a health check is based on: network probes, a tracked file or a BFD session.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Subject {
     /// Probes that run in sequence and must all pass.

@@ -35,7 +35,7 @@ pub struct Balancer {
     factory: CheckFactory,
     overrides: Overrides,
     mails: MailLimiter,
-    /// This is the first checker process since the daemon started, so no notify script has run yet for
+    /// Whether this is the first checker process since the daemon started. If so, no notify script has run yet for
     /// servers that are already in the IPVS table.
     is_daemon_start: bool,
     /// What happens to the IPVS table at shutdown.
@@ -98,12 +98,13 @@ impl Balancer {
         self.is_daemon_start = true;
     }
 
-    /// Whether a quorum notification from startup is still waiting for health checks with `alpha` to pass.
+    /// Whether a virtual server has yet to send its first quorum notification, because its health checks with `alpha`
+    /// have not passed yet.
     pub fn has_unreported_quorum(&self) -> bool {
         self.pools.iter().any(Pool::is_unconfirmed)
     }
 
-    /// When to send [`Event::Due`].
+    /// Returns when the load balancer's next timer expires. The caller must then pass it [`Event::Due`].
     pub fn deadline(&self) -> Option<Instant> {
         match (&self.phase, &self.unreported_start) {
             (Phase::New(_, at), _) => Some(*at),
@@ -121,8 +122,8 @@ impl Balancer {
         }
     }
 
-    /// Returns one IPVS service that the kernel should have. If it is missing, another program has changed
-    /// the table.
+    /// Returns any one IPVS service that the kernel should have. The caller looks it up to detect whether another
+    /// program has changed the IPVS table.
     pub fn service_in_table(&self) -> Option<ServiceId> {
         self.table.any_service()
     }
@@ -397,7 +398,7 @@ impl Balancer {
         self.replay_sessions(now, out);
     }
 
-    /// Shuts down, and leaves out the IPVS changes that `lvs_flush_on_stop` makes unnecessary.
+    /// Removes all virtual servers at shutdown. Omits the IPVS changes that `lvs_flush_on_stop` makes unnecessary.
     fn stop(&mut self, out: &mut Vec<Action>) {
         let mut actions = Vec::new();
         self.remove_all(&mut actions);

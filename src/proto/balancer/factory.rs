@@ -1,6 +1,6 @@
-//! Creates health checks, and keeps what their initial state depends on: tracked file values, BFD session states, and which
-//! `MISC_CHECK` commands have succeeded. keepalived would disable some of those commands; vrrpd runs them, but ignores their
-//! failures until they have succeeded once.
+//! Creates health checks. Their initial state depends on data that is also kept here: the values of tracked files, the
+//! states of BFD sessions, and which `MISC_CHECK` commands have ever succeeded. The failures of a command that
+//! keepalived would disable are ignored until its first success.
 
 use std::collections::{HashMap, HashSet};
 
@@ -99,8 +99,8 @@ impl SucceededCommands {
         plan.unproven_command().is_some_and(|command| !self.all.contains(command))
     }
 
-    /// Makes the failures of a new `MISC_CHECK` count at once if it replaces a check of the same program that
-    /// has succeeded. Otherwise, editing the arguments would send traffic to dead servers again.
+    /// Marks a new `MISC_CHECK` command as having succeeded if the check that it replaces ran the same program with
+    /// success. Its failures then count at once, so editing a script's arguments does not send traffic to dead servers.
     pub(super) fn inherit(&mut self, plan: &CheckPlan, replaced: &[Check]) {
         let Some(command) = plan.unproven_command() else { return };
         let mut commands = replaced.iter().filter_map(|check| check.plan.unproven_command());

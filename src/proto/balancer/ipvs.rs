@@ -11,7 +11,7 @@ use vrrpd_model::units::Family;
 /// The packets that an IPVS service matches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Selector {
-    /// Packets to an address and port; port 0 matches every port.
+    /// The IPVS service matches packets to this address and port; port 0 matches every port.
     Address { protocol: Protocol, address: IpAddr, port: u16 },
     /// Packets with this firewall mark.
     Fwmark(u32),
@@ -52,8 +52,8 @@ pub struct ServiceSettings {
 }
 
 impl ServiceSettings {
-    /// Returns the IPVS settings as the kernel would report them: a persistence granularity that covers the
-    /// whole address becomes the default.
+    /// Normalizes IPVS service settings for comparison with the kernel's: a full-length persistence mask becomes
+    /// `None`.
     pub(super) fn normalized(self, family: Family) -> Self {
         let full_length = match family {
             Family::V4 => u32::MAX,

@@ -21,7 +21,7 @@ pub(super) struct MailLimiter {
     sent: usize,
     /// End of the current rate limit period, when the email digest is sent.
     end: Instant,
-    /// The length of a rate limit period, which grows while alerts keep coming.
+    /// The length of the email rate limit period, which grows while alerts keep coming.
     periods: Backoff,
     /// The subjects of the delayed email alerts, oldest first, without their `UP` or `DOWN` suffix.
     order: Vec<String>,

@@ -16,11 +16,11 @@ use super::pool::{Pool, Real, fifo_line};
 pub(super) struct Notifications {
     down: Vec<Action>,
     up: Vec<Action>,
-    /// Address and `notify_down` of each removed real server.
+    /// The address and `notify_down` script of each real server that the reload removed.
     removed: HashSet<(IpAddr, Command)>,
-    /// The notify FIFO names that a reload renames, each with whether its virtual or real server was up.
+    /// For each virtual or real server that a reload renames: its old name in the notify FIFO, and whether it was up.
     old_names: BTreeMap<String, bool>,
-    /// The new notify FIFO names of the servers that a reload renames, each with whether the server is up.
+    /// For each virtual or real server that a reload renames: its new name in the notify FIFO, and whether it is up.
     new_names: BTreeMap<String, bool>,
 }
 
@@ -40,8 +40,8 @@ impl Notifications {
         down_script(real).is_some_and(|script| self.removed.contains(&script))
     }
 
-    /// Records the notify FIFO names and states of a virtual server before a reload renames it: `[GROUP]:N`
-    /// depends on its position.
+    /// Records a virtual server's notify FIFO names and states before a reload. The reload may change a name such as
+    /// `[GROUP]:N`, in which `N` depends on the server's position in the configuration.
     pub(super) fn record_old_names(&mut self, pool: &Pool) {
         self.old_names.extend(pool.fifo_states());
     }

@@ -33,7 +33,7 @@ pub(super) struct Plan {
     pub(super) protocol: Option<Protocol>,
     /// The default forwarding method of the real servers.
     pub(super) forwarding: Forwarding,
-    /// One IPVS service for each address and firewall mark.
+    /// The virtual server's IPVS services: one for each of its addresses and firewall marks.
     pub(super) services: Vec<ServiceId>,
     pub(super) settings: ServiceSettings,
     pub(super) quorum: u64,
@@ -51,11 +51,11 @@ pub(super) struct Plan {
 /// A real or sorry server, which becomes an IPVS destination.
 #[derive(Clone, Debug)]
 pub(super) struct Member {
-    /// The protocol and port in the real server's log name. The name is formatted on demand, since few of
-    /// thousands of servers are ever logged.
+    /// The protocol and port from which the real server's log name is formatted. The name itself is not stored, since
+    /// few of thousands of servers are ever logged.
     protocol_and_port: (Option<Protocol>, u16),
     pub(super) address: IpAddr,
-    /// The configured port; 0 means the port of the service.
+    /// The real server's configured port; 0 means the virtual server's port.
     pub(super) port: u16,
     pub(super) forwarding: Forwarding,
     pub(super) weight: u32,

@@ -25,15 +25,15 @@ pub struct Target {
     pub address: IpAddr,
     /// The destination port; 0 for probes without a port.
     pub port: u16,
-    /// The source address (`bindto`), if configured.
+    /// The source address of the health check's packets (`bindto`), if configured.
     pub source: Option<IpAddr>,
     /// The source port; 0 for any.
     pub source_port: u16,
-    /// The interface to bind to (`bind_if`), if configured.
+    /// The interface to which the health check's socket is bound (`bind_if`), if configured.
     pub interface: Option<IfName>,
     /// The firewall mark of the probe's packets; 0 for none.
     pub fwmark: u32,
-    /// The `connect_timeout` setting.
+    /// The health check's timeout (`connect_timeout`).
     pub timeout: Duration,
 }
 
@@ -100,7 +100,7 @@ pub struct HttpProbe {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
     Passed {
-        /// The weight that a `misc_dynamic` script has set.
+        /// The real server's weight, if a `MISC_CHECK` script with `misc_dynamic` has set one through its exit status.
         weight: Option<u32>,
     },
     /// The real server failed the probe, with the reason for the log.

@@ -23,11 +23,12 @@ use super::{Action, ServiceId};
 #[derive(Default)]
 struct Inherited {
     had_quorum: bool,
-    /// The health check state that each real server inherits, by its new index.
+    /// The health check state that each real server keeps across a reload, by the server's index in the new
+    /// configuration.
     reals: HashMap<usize, InheritedChecks>,
 }
 
-/// The initial state of the health checks that a reload adds to a real server, and the health checks that it had before.
+/// For one real server in a reload: the initial state for newly added health checks, and its previous health checks.
 type InheritedChecks = (InitialState, Vec<Check>);
 
 /// A virtual server of the new configuration whose state has not been evaluated or reported yet.
@@ -94,8 +95,8 @@ impl<'b> Reload<'b> {
         pools
     }
 
-    /// Replaces only the virtual servers at the indices in `changed`, each of which keeps its index and IPVS
-    /// service.
+    /// Applies a partial reload: replaces only the virtual servers at the indices in `changed`. Each must keep its
+    /// index and its IPVS service.
     pub(super) fn replace_some(mut self, old: Vec<Pool>, changed: Vec<(usize, FullPlan)>) -> Vec<Pool> {
         let count = old.len();
         let mut pools: Vec<Option<Pool>> = old.into_iter().map(Some).collect();
@@ -251,8 +252,8 @@ impl Rebuilt {
     }
 }
 
-/// For each virtual server of a reloaded configuration, collects the state of the old virtual servers that
-/// had one of its IPVS services. Its own predecessor, given in `matches`, is left out.
+/// Returns, for each new virtual server in a reload, the state that it inherits from old virtual servers with which it
+/// shares an IPVS service. Its own previous version, given in `matches`, is not considered.
 fn inherit_from_others(old: &[Pool], plans: &[FullPlan], matches: &[Option<usize>]) -> Vec<Inherited> {
     let mut owners: FxHashMap<ServiceId, usize> = FxHashMap::default();
     for (index, pool) in old.iter().enumerate() {
@@ -315,9 +316,8 @@ fn identity(plan: &Plan) -> (Option<Protocol>, [bool; 2]) {
     (plan.protocol, [Family::V4, Family::V6].map(has))
 }
 
-/// Whether an old and a new virtual server are the same although a reload changed their
-/// `virtual_server_group`. The change may have added an address family, or a protocol to a group of only
-/// fwmarks.
+/// Whether `old` and `new` are the same virtual server before and after an edit of its `virtual_server_group`. They
+/// must share an address family, and their protocols must be equal if both have one.
 fn is_same_edited_group(old: &Plan, new: &Plan) -> bool {
     let ((old_protocol, old_families), (new_protocol, new_families)) = (identity(old), identity(new));
     let shares_family = old_families.into_iter().zip(new_families).any(|(old, new)| old && new);

@@ -16,7 +16,7 @@ pub(super) struct Table {
     services: FxHashMap<ServiceId, Service>,
     /// IPVS entries whose state in the kernel may differ from the desired state.
     dirty: Vec<Entry>,
-    /// Some changed IPVS entries may no longer be needed by any server, and must then be removed.
+    /// Whether some IPVS entries may have to be removed because no virtual or real server needs them any more.
     has_removals: bool,
     /// Rejected IPVS entries to send to the kernel again at `retry_at`.
     to_retry: Vec<Entry>,
@@ -55,7 +55,7 @@ struct Slot<S> {
 enum Presence<S> {
     Absent,
     Present(S),
-    /// The kernel rejected a change or removal, so the entry exists with unknown settings.
+    /// The IPVS entry exists, but its settings are unknown because the kernel rejected a change or removal.
     Unknown,
 }
 

@@ -10,8 +10,8 @@ pub(super) const EARLY_DIVISOR: u32 = 32;
 /// Maximum BFD transmit jitter, in 1/1024 of the interval. Together with sending early for batching, it
 /// amounts to the 25 % that RFC 5880 allows.
 const MAX_JITTER: u64 = 256 - 1024 / EARLY_DIVISOR as u64;
-/// Minimum jitter with a detect multiplier of 1, in 1/1024 of the interval. Without this 10 % reduction, a
-/// packet would arrive after the detection time.
+/// Minimum reduction of the BFD transmit interval when the detect multiplier is 1, in 1/1024 of the interval. Without
+/// these 10 %, a packet would arrive after the peer's detection time.
 const MIN_JITTER_AT_MULTIPLIER_1: u64 = 103;
 
 /// A deterministic pseudorandom generator for transmit jitter.

@@ -35,7 +35,7 @@ pub struct Peer {
     pub multiplier: u8,
     /// The neighbor's Desired Min TX Interval.
     pub desired_tx: Duration,
-    /// The neighbor's Required Min RX Interval.
+    /// The BFD neighbor's Required Min RX Interval: the shortest interval at which it can receive packets.
     pub required_rx: Duration,
     /// Whether the neighbor is in Demand mode, in which it wants no periodic packets while both ends are Up.
     pub demand: bool,

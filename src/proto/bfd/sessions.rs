@@ -17,7 +17,7 @@ use super::session::{Action, Session};
 /// process determines them again.
 #[derive(Clone, Copy, Debug)]
 struct Path {
-    /// The session's VRF and interface; `None` while the configured interface does not exist.
+    /// The BFD session's VRF and interface; `None` while the configured interface does not exist.
     scope: Option<Scope>,
     /// The source address of the last accepted packet.
     source: Option<IpAddr>,
@@ -58,7 +58,7 @@ pub struct Sessions {
     changed: bool,
     /// A reusable buffer for the actions of one BFD session; empty between calls.
     actions: Vec<Action>,
-    /// When this process should have woken up. The difference from the actual time reveals a stall.
+    /// When the BFD process is due to wake up next. A much later wakeup shows that the process was stalled.
     expected_wakeup: Option<Instant>,
 }
 
@@ -170,7 +170,7 @@ impl Sessions {
         self.next.first().map_or(Instant::MAX, |(at, _)| *at)
     }
 
-    /// Whether the detection time of any session has expired.
+    /// Whether the detection time of any BFD session has expired.
     pub fn has_expired_session(&self, now: Instant) -> bool {
         self.next.iter().take_while(|(at, _)| *at <= now).any(|(_, index)| self.all[*index].has_expired(now))
     }
@@ -356,7 +356,7 @@ fn is_same_path(one: &BfdInstance, two: &BfdInstance) -> bool {
 pub struct SessionUpdate {
     /// The name of the session's `bfd_instance`.
     pub name: String,
-    /// Whether the session counts as up. Init and AdminDown count as down, as in keepalived.
+    /// Whether the BFD session counts as up. Init and AdminDown count as down, as in keepalived.
     pub up: bool,
     /// When the BFD process sent the update.
     pub sent: Instant,

@@ -37,7 +37,7 @@ fn block(name: &str, neighbor: u8) -> BfdInstance {
     }
 }
 
-/// Returns a new session in state Down.
+/// Returns a new BFD session in state Down.
 pub(crate) fn session(name: &str) -> Session {
     Session::new(block(name, 2), 7, 1)
 }
@@ -73,7 +73,7 @@ fn due(session: &mut Session, now: Instant) -> Vec<Action> {
     out
 }
 
-/// Returns a session that has been brought into `state`.
+/// Returns a BFD session that has been brought into `state`.
 fn in_state(state: State) -> Session {
     let mut session = session("a");
     let received: &[State] = match state {
@@ -257,7 +257,7 @@ fn two_sessions() -> Sessions {
     sessions_of(vec![block("a", 2), block("b", 3)])
 }
 
-/// Returns new sessions; the first has discriminator 1.
+/// Creates the BFD sessions for `blocks`. The first gets discriminator 1.
 fn sessions_of(blocks: Vec<BfdInstance>) -> Sessions {
     let (mut sessions, mut random) = (Sessions::default(), 0_u64);
     sessions.reload(at(0), blocks, Vec::new(), || {
@@ -267,7 +267,7 @@ fn sessions_of(blocks: Vec<BfdInstance>) -> Sessions {
     sessions
 }
 
-/// Returns two sessions in state Up; the first has discriminator 1.
+/// Returns two BFD sessions in state Up; the first has discriminator 1.
 fn two_up() -> Sessions {
     let mut sessions = two_sessions();
     for (place, neighbor) in [2, 3].into_iter().enumerate() {
@@ -487,7 +487,7 @@ fn a_local_stall_extends_the_detection_time() {
     assert_eq!(lost_at(12..62), Some(30 + 45), "it should have looked at 17 ms");
 }
 
-/// Two sessions connected by a simulated path.
+/// Two BFD sessions connected by a simulated network path.
 struct Path {
     ends: [Session; 2],
     now: Instant,
@@ -497,7 +497,7 @@ struct Path {
     delay: Duration,
     /// Whether the simulated path delivers packets to each of the two sessions.
     carries: [bool; 2],
-    /// Every nth packet is lost.
+    /// Loss interval of the simulated path: with the value n, every nth BFD packet is lost.
     loses: u64,
     sent: u64,
 }

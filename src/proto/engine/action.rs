@@ -31,7 +31,7 @@ pub enum Action {
     CreateInterface(InterfaceRequest),
     /// Delete a VMAC or ipvlan interface that is no longer needed.
     RemoveInterface(Arc<OwnInterface>),
-    /// An action of one instance or sync group.
+    /// An action that the state machine of a VRRP instance or sync group has requested.
     Vrrp(InstanceId, vrrp::Action),
     /// Add the given static addresses, then the routes and rules. An entry that already exists is adopted.
     AddStatics(HeldResources),
@@ -84,8 +84,8 @@ pub enum ListenTo {
 pub struct InterfaceRequest {
     pub interface: Arc<OwnInterface>,
     pub parent: IfIndex,
-    /// The VRF of the parent, which the new interface must join too.
+    /// The VRF of the parent interface, which the new VMAC or ipvlan must join too.
     pub vrf: Option<IfIndex>,
-    /// The parent's link-local address, if the interface gets a copy of it.
+    /// The parent interface's IPv6 link-local address, if it is to be copied to the new VMAC or ipvlan.
     pub link_local: Option<Ipv6Addr>,
 }

@@ -42,7 +42,7 @@ pub(super) struct HostView<'a> {
     pub(super) tracking: &'a Tracking,
     /// The objects that the instance tracks.
     pub(super) tracks: &'a Tracks,
-    /// The interface that the instance has used for adverts until now.
+    /// The interface on which the VRRP instance last sent and received adverts.
     pub(super) last_interface: Option<IfIndex>,
 }
 
@@ -155,8 +155,8 @@ impl Assessment {
         }
     }
 
-    /// Checks the instance's VMAC or ipvlan interface. It adds no fault if it is down only because its parent
-    /// is.
+    /// Adds a fault if the instance's VMAC or ipvlan interface is missing or down. A down interface is not reported if
+    /// there is already a fault, such as its parent being down.
     fn upper_interface(&mut self, settings: &VrrpInstance, name: &IfName, link: Option<&Link>) {
         match link {
             None => self.faults.push(Fault::InterfaceMissing(name.clone())),

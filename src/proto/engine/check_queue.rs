@@ -10,19 +10,19 @@ use super::ScriptId;
 use super::schedule::Schedule;
 use crate::track::ScriptMonitor;
 
-/// The deadlines of all checks, and the scripts that started recently.
+/// Schedules the track scripts, and limits how many of them start at the same time.
 #[derive(Debug)]
 pub(super) struct CheckQueue {
-    /// When each idle check is due to start.
+    /// When each track script that is not running is due to start.
     schedule: Schedule,
     /// When each running script times out. Timeouts are not subject to the concurrency limit.
     running: Schedule,
     /// The recently started scripts, which count towards the concurrency limit. Each has the time at which it
     /// stops counting.
     recent: Vec<(Instant, ScriptId)>,
-    /// When the number of recently started scripts last fell below the concurrency limit.
+    /// When the number of recently started track scripts last fell below the concurrency limit.
     free_since: Instant,
-    /// The number of checks whose first run had to wait in the queue.
+    /// The number of track scripts whose first run was delayed by the concurrency limit.
     waited: u32,
     log_limit: LogLimit<()>,
 }
@@ -41,40 +41,38 @@ impl Default for CheckQueue {
 }
 
 impl CheckQueue {
-    /// Maximum number of checks handled in one event. Packets that arrive meanwhile are read before the next
-    /// batch.
+    /// Maximum number of track scripts handled in one event, so that arriving packets are read between batches.
     pub(super) const BATCH: usize = 16;
-    /// Minimum time between two warnings about late checks.
+    /// Minimum time between two warnings about track scripts that start late.
     const WARNING_INTERVAL: Duration = Duration::from_secs(3_600);
-    /// Maximum number of scripts that may need the CPU at the same time.
+    /// The concurrency limit: how many recently started track scripts may compete for the CPU.
     const MAX_RECENT: usize = 8;
     /// How long a started script counts towards the concurrency limit. After that it is assumed to be waiting
     /// for I/O.
     const CPU_TIME: Duration = Duration::from_millis(5);
-    /// How long a script counts towards the concurrency limit if spawning it hangs, for example on a dead
-    /// file server.
+    /// How long a track script whose spawning hangs (as on a dead file server) counts towards the concurrency limit.
     const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-    /// Resizes the queue for `checks` checks, none of which is due. Running scripts still count towards the
-    /// concurrency limit.
+    /// Resizes the queue for `checks` track scripts, none of which is due. Scripts that are already running still count
+    /// towards the concurrency limit.
     pub(super) fn reset(&mut self, checks: usize) {
         self.schedule = Schedule::with_slots(checks);
         self.running = Schedule::with_slots(checks);
     }
 
-    /// Sets the deadline of the check at index `slot` (`None` for never), and whether its script is running.
+    /// Sets when the track script at index `slot` is due, or when it times out if `is_running`. `None` means never.
     pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>, is_running: bool) {
         self.schedule.set(slot, deadline.filter(|_| !is_running));
         self.running.set(slot, deadline.filter(|_| is_running));
     }
 
-    /// Returns when [`Self::next`] will return a check.
+    /// Returns when the next track script may start or times out.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let begins_at = self.schedule.first().map(|(_, at)| at.max(self.free_at()));
         self.running.first().map(|(_, at)| at).into_iter().chain(begins_at).min()
     }
 
-    /// Returns the next check that is due at `now`, and whether it had to wait for others.
+    /// Returns the index of the next track script that is due at `now`, and whether the concurrency limit delayed it.
     pub(super) fn next(&mut self, now: Instant) -> Option<(usize, bool)> {
         if let Some((slot, _)) = self.running.first().filter(|(_, at)| *at <= now) {
             return Some((slot, false));
@@ -102,21 +100,21 @@ impl CheckQueue {
         }
     }
 
-    /// Records that a script is about to be spawned.
+    /// Records that a track script is about to be spawned, so that it counts towards the concurrency limit.
     pub(super) fn record_spawn(&mut self, now: Instant, id: ScriptId) {
         self.free_since = self.free_at();
         self.recent.retain(|(until, _)| *until > now);
         self.recent.push((now + Self::SPAWN_TIMEOUT, id));
     }
 
-    /// Records that a script has been spawned.
+    /// Records that a track script has been spawned. It counts towards the concurrency limit for a short time more.
     pub(super) fn record_start(&mut self, now: Instant, id: ScriptId) {
         if let Some((until, _)) = self.recent.iter_mut().find(|(_, other)| *other == id) {
             *until = now + Self::CPU_TIME;
         }
     }
 
-    /// Records that a script has ended.
+    /// Records that a track script has ended, so that it no longer counts towards the concurrency limit.
     pub(super) fn record_exit(&mut self, now: Instant, id: ScriptId) {
         let was_full = self.recent.len() >= Self::MAX_RECENT;
         self.recent.retain(|(_, fresh)| *fresh != id);
@@ -128,8 +126,8 @@ impl CheckQueue {
     /// Returns a factor between 0.5 and 1 for the first interval of a track script whose first run was
     /// delayed. Different factors spread out the scripts that were first due at the same time.
     pub(super) fn next_spread(&mut self) -> f64 {
-        /// The fractional parts of successive multiples of the golden ratio are evenly distributed, however
-        /// many there are.
+        /// Factor for spreading out track scripts in time: the fractional parts of its multiples are evenly
+        /// distributed.
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
         self.waited = self.waited.wrapping_add(1);
         0.5 + (f64::from(self.waited) * GOLDEN_RATIO).fract() / 2.0
@@ -144,7 +142,7 @@ mod tests {
         Instant::ZERO + Duration::from_millis(1_000 + milliseconds)
     }
 
-    /// Returns a queue with a hundred checks that are due together.
+    /// Returns a queue with a hundred track scripts that are all due at the same time.
     fn crowd() -> CheckQueue {
         let mut queue = CheckQueue::default();
         queue.reset(100);

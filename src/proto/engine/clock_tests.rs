@@ -10,7 +10,7 @@ use crate::vrrp;
 
 const UNIX: Duration = Duration::from_secs(1_700_000_000);
 
-/// Returns an engine with masters on an Ethernet link, so that they have something to announce.
+/// Returns an engine whose `instances` are MASTER on an Ethernet interface, where they can send gratuitous ARP.
 fn masters<const N: usize>(instances: [VrrpInstance; N]) -> Engine {
     let mut engine = started(instances);
     let eth0 = Link::plain(IfIndex::new(2).unwrap(), IfName::new("eth0").unwrap());
@@ -19,8 +19,8 @@ fn masters<const N: usize>(instances: [VrrpInstance; N]) -> Engine {
     engine
 }
 
-/// Sets the wall clock `milliseconds` after the start, and returns the number of resulting announcements.
-/// There must be no other action.
+/// Reports a wall-clock change to the engine at `milliseconds` into the test, and returns how many address
+/// announcements (gratuitous ARP) it requests. Panics if it requests anything else.
 fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> usize {
     let (now, mut out) = (Instant::ZERO + Duration::from_millis(1_000_000 + milliseconds), Vec::new());
     engine.handle(now, Event::Clock(unix_at_zero), &mut out);

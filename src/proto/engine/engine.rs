@@ -56,7 +56,7 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The VRRP state of one node. It takes [`Event`]s and returns [`Action`]s, and does no I/O.
 #[derive(Debug)]
 pub struct Engine {
-    /// The running configuration, shared with snapshots.
+    /// The running configuration, shared with the snapshots that are taken for dumps.
     model: Arc<Model>,
     index: Index,
     stage: Stage,
@@ -84,7 +84,7 @@ pub struct Engine {
 
     /// The end of `vrrp_startup_delay`.
     quiet_until: Instant,
-    /// The wall clock at [`Instant::ZERO`], since the Unix epoch.
+    /// The Unix time that corresponds to [`Instant::ZERO`] of the monotonic clock.
     unix_at_zero: Duration,
     /// The earliest of all engine timers except those of the instances. It is cached because periodic
     /// adverts, sent or received, cannot change it.
@@ -106,7 +106,7 @@ enum Stage {
     Stopped,
 }
 
-/// Construction and queries.
+/// Methods that create the VRRP engine and query its state.
 impl Engine {
     /// Creates an engine that only collects state until [`Event::Start`]. `vrrp_startup_delay` counts from `now`.
     pub fn new(model: Model, now: Instant) -> Self {
@@ -386,7 +386,7 @@ impl Engine {
     }
 }
 
-/// Event dispatch.
+/// Methods that pass each incoming event to its handler.
 impl Engine {
     /// Handles one event that happened at `now`, and appends the resulting actions to `out`. Never blocks or fails.
     #[inline]
@@ -566,9 +566,9 @@ impl Engine {
     }
 }
 
-/// Start, reload and shutdown.
+/// Methods that start, reload and shut down the VRRP engine.
 impl Engine {
-    /// Applies `model` to the engine's components, and returns the instances that it no longer has. No
+    /// Applies the configuration `model` to the engine's components, and returns the VRRP instances that it removes. No
     /// instance changes state yet.
     fn configure(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) -> Vec<Removed> {
         self.tracking.configure(now, &model, out);
@@ -650,8 +650,7 @@ impl Engine {
         });
     }
 
-    /// Withholds the VIPs of the instances whose services must start first, so that they become MASTER
-    /// without them.
+    /// Makes instances become MASTER without adding their VIPs if they have services that must start before the VIPs.
     fn withhold_vips(&mut self) {
         for slot in self.takeovers.withheld_members() {
             // An instance that is not MASTER has no VIPs to remove, so there are no actions.
@@ -720,12 +719,12 @@ impl Engine {
         self.run_instance(now, slot, out, |instance, out| instance.retire(&next, out));
     }
 
-    /// Applies a reload to an instance that both configurations have: calls `update`, and restores missing
-    /// routes. With `fifo_write_vrrp_states_on_reload`, it also writes an unchanged state to the notify
-    /// FIFOs.
+    /// Applies a reload to a VRRP instance that is in both the old and the new configuration: calls `update`, and
+    /// restores missing routes. With `fifo_write_vrrp_states_on_reload`, it also writes an unchanged state to the
+    /// notify FIFOs.
     ///
-    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to
-    /// another host.
+    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to another
+    /// host.
     fn keep_instance(
         &mut self,
         now: Instant,
@@ -777,7 +776,7 @@ impl Engine {
     }
 }
 
-/// Passing events to instances and their sync groups.
+/// Methods that pass events to VRRP instances and their sync groups.
 impl Engine {
     /// Calls `act` on the instance at index `slot`, and appends the instance's actions to `out`. The caller
     /// must update the instance's sync group.
@@ -924,7 +923,7 @@ impl Engine {
     }
 }
 
-/// Assessment: how the state of the host becomes the priority and faults of each instance.
+/// Methods that compute each instance's priority and faults from the state of the host.
 impl Engine {
     /// Recomputes the priority and faults of the given instances. Does nothing before [`Event::Start`].
     fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = usize>, out: &mut Vec<Action>) {
@@ -970,14 +969,14 @@ impl Engine {
         }
     }
 
-    /// Recomputes the priority and faults of one instance without updating its sync group. Used for changes
-    /// that the caller applies to all members, so that each member sends its own priority 0 advert.
+    /// Recomputes the priority and faults of one instance without updating its sync group. The caller does this for
+    /// every member of the group, so that each one sends its own priority 0 advert.
     fn reassess_without_group(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let conditions = self.assess(slot);
         self.run_instance(now, slot, out, |instance, out| instance.update(now, conditions, out));
     }
 
-    /// Records the health of every group member before any of them acts on a new configuration.
+    /// Records the health of all sync group members, before any of them acts on a new configuration.
     fn assess_groups(&mut self) {
         for slot in 0..self.instances.len() {
             if self.groups.is_member(slot) {
@@ -1103,9 +1102,9 @@ impl Engine {
         self.reassess_all(now, affected, out);
     }
 
-    /// Handles an added or removed interface address. If the address is a VIP, only instances with
-    /// `track_src_ip` are reassessed. Otherwise a new master with thousands of VIPs would be reassessed once
-    /// for each VIP, at quadratic cost.
+    /// Handles an added or removed interface address. For a VIP, only the instances with `track_src_ip` recompute their
+    /// priority and faults. Doing that for all instances would take quadratic time when a master adds thousands of
+    /// VIPs.
     fn on_address_change(&mut self, now: Instant, name: &IfName, address: IpAddr, out: &mut Vec<Action>) {
         if !self.index.is_vip(address) {
             self.on_interface_change(now, name, out);
@@ -1198,7 +1197,7 @@ impl Engine {
         self.instances.close_if_unused(listen, out);
     }
 
-    /// Returns the socket on which an instance would receive adverts if that socket could be opened.
+    /// Identifies the socket that an instance needs for receiving adverts, whether or not it is open.
     fn wanted_socket(&self, slot: usize) -> Option<Listen> {
         Some(self.instances.socket_for(slot, &self.assess(slot).path?))
     }
@@ -1246,8 +1245,9 @@ impl Engine {
 
     /// Handles a change of the wall clock.
     ///
-    /// A jump is the only sign that a hypervisor paused this machine, during which a peer may have been MASTER. It looks
-    /// the same when an administrator sets the clock, so it must cost no more than a few announcements.
+    /// After a jump, masters announce their VIPs again: a hypervisor may have paused this machine, and a peer may have
+    /// been MASTER meanwhile. Nothing more disruptive is done, because an administrator who sets the clock causes the
+    /// same jump.
     fn set_clock(&mut self, now: Instant, unix_at_zero: Duration, out: &mut Vec<Action>) {
         let before = std::mem::replace(&mut self.unix_at_zero, unix_at_zero);
         for instance in self.instances.iter_mut() {

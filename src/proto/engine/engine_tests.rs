@@ -183,8 +183,8 @@ fn wall_clock_applies_to_instances_added_by_a_reload() {
     assert!(stamp.is_after(crate::packet::Stamp::at(Duration::from_secs(5_000))));
 }
 
-/// Returns the instances that receive a packet for VRID 51. The packet has a wrong checksum, which they
-/// count.
+/// Delivers a packet for VRID 51 and returns the names of the instances that receive it. The packet has a wrong
+/// checksum, so its recipients can be recognized by their checksum error counters.
 fn recipients(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String> {
     let (family, interface) = (Family::V4, IfIndex::new(2));
     let listen = Listen { family, sealed: false, interface, to: ListenTo::Unicast };

@@ -30,21 +30,21 @@ pub enum Event<'a> {
     /// The last known state of each service in the previous VRRP process, by name; must precede
     /// [`Event::Start`].
     Services(Vec<(String, Condition)>),
-    /// The services that a reload removed and the previous VRRP process could not stop, each as the name of
-    /// its `vrrp_takeover` block and a number that identifies the service.
+    /// The services that a reload removed but that the previous VRRP process could not stop. Each is identified by the
+    /// name of its `vrrp_takeover` block and a number.
     LeftRunning(Vec<(String, u64)>),
     /// The state of the `vrrp_takeover` blocks that the previous VRRP process saved; must precede
     /// [`Event::Start`].
     Takeovers(Vec<SavedTakeover>),
-    /// The previous VRRP process died during a shutdown, so no service may be started; must precede
+    /// The previous VRRP process died during a shutdown, so no service may be started. This event must precede
     /// [`Event::Start`].
     ShuttingDown,
     /// The etcd leases of the previous VRRP process; must precede [`Event::Start`].
     Leases(Vec<SavedLease>),
-    /// Start the instances, in the given states of the previous VRRP process if there was one. All existing
-    /// links and addresses must have been reported.
+    /// Start all instances, resuming the given states that a previous VRRP process saved, if any. All existing links
+    /// and addresses must have been reported before this event.
     Start(&'a [ResumeState]),
-    /// The engine's deadline has passed.
+    /// The time at which the VRRP engine asked to be woken has passed.
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
     Packet(Listen, Datagram<'a>),
@@ -77,7 +77,7 @@ pub enum Event<'a> {
     File {
         /// The `file` of the `vrrp_track_file` block.
         path: String,
-        /// The number in the file; 0 if the file does not exist.
+        /// The number in the tracked file; 0 if the file does not exist.
         value: i32,
     },
     /// The process count for a `vrrp_track_process` block. For a new block, this event must precede the
@@ -89,16 +89,15 @@ pub enum Event<'a> {
     Listening(Listen),
     /// A receive socket could not be opened, or has failed.
     ListenFailed(Listen),
-    /// The process woke up late, by the given time. All packets that arrived meanwhile must be passed to the
-    /// engine first.
+    /// The VRRP process woke up later than scheduled, by the given time. All packets that arrived meanwhile must be
+    /// passed to the engine before this event.
     WokeLate(Duration),
     /// The machine was suspended for the given time, during which the monotonic clock stood still.
     /// [`Event::Clock`] follows.
     Suspended(Duration),
     /// The wall clock was set. The value is the Unix time that corresponds to zero on the monotonic clock.
     Clock(Duration),
-    /// The state of the IPVS table. An instance must not attract traffic for virtual servers that IPVS does
-    /// not provide.
+    /// Reports which virtual servers IPVS provides. An instance must not hold the VIP of one that is missing.
     Ipvs(IpvsStatus),
     /// Reload: switch to the given configuration.
     Reload(Box<Model>),
@@ -115,7 +114,7 @@ pub enum Event<'a> {
 pub enum IpvsStatus {
     /// The IPVS table is being filled for the first time.
     NotYet,
-    /// No virtual server is known to have failed.
+    /// IPVS provides all configured virtual servers, as far as is known.
     All,
     /// IPVS has rejected some or all of the virtual servers.
     Except(FailedVirtualServers),
@@ -132,7 +131,7 @@ impl From<Option<FailedVirtualServers>> for IpvsStatus {
 pub struct FailedVirtualServers {
     /// The IPVS error message, for the log.
     pub reason: Arc<str>,
-    /// The addresses of the failed virtual servers; `None` means all virtual servers, for example when they
-    /// match by firewall mark.
+    /// The addresses of the failed virtual servers. `None` means that every address may be affected, for example
+    /// because a failed virtual server matches by firewall mark.
     pub addresses: Option<Vec<IpAddr>>,
 }

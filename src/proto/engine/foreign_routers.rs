@@ -16,7 +16,7 @@ use crate::packet::{Datagram, in_words};
 /// Minimum time between two log messages about the same virtual router.
 const LOG_INTERVAL: Duration = Duration::from_secs(3600);
 
-/// Maximum number of packets inspected in one [`WINDOW`]. Each may list 255 addresses, and a flood must cost little.
+/// Maximum number of other virtual routers' adverts inspected per [`WINDOW`], to limit the CPU cost of a flood.
 const MAX_INSPECTED: u32 = 256;
 const WINDOW: Duration = Duration::from_millis(100);
 
@@ -95,7 +95,7 @@ impl ForeignRouters {
     }
 }
 
-/// Returns the settings and source address of the instance among `slots` that has `vip` and an open receive socket.
+/// Finds the VRRP instance that has `vip` and an open receive socket, and returns its settings and source address.
 fn listening_instance<'a>(
     instances: &'a Instances,
     slots: &[usize],

@@ -140,8 +140,8 @@ impl SyncGroups {
         }
     }
 
-    /// Assumes that the previous VRRP process ran the notify scripts of each sync group whose members were
-    /// all in the same state.
+    /// After a restart of the VRRP process, marks a sync group as already notified if all its members had the same
+    /// state before the restart. The group's notify scripts then do not run again for that state.
     pub(super) fn assume_notified(&mut self, previous_state: impl Fn(usize) -> Option<State>) {
         for group in &mut self.groups {
             let mut states = group.members.iter().map(|slot| previous_state(*slot));

@@ -27,7 +27,7 @@ fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(milliseconds)
 }
 
-/// Returns instance `V1` on `eth1` with VRID 1 and VIP 10.0.1.100, and likewise for other numbers.
+/// Returns a test instance derived from `number`. For 1, it is `V1` on `eth1` with VRID 1 and VIP 10.0.1.100.
 fn member(number: u8, priority: u8) -> VrrpInstance {
     VrrpInstance {
         interface: IfName::new(&format!("eth{number}")),
@@ -63,7 +63,7 @@ fn grouped(instances: Vec<Arc<VrrpInstance>>) -> Model {
     Model { instances, sync_groups: vec![group], ..Model::default() }
 }
 
-/// Makes V2 track a script.
+/// Adds a `vrrp_script` to `model` and makes the instance `V2` track it.
 fn with_script(mut model: Model) -> Model {
     let name = "check".to_owned();
     model.scripts.push(VrrpScript {
@@ -88,7 +88,7 @@ fn with_script(mut model: Model) -> Model {
 
 struct Host {
     engine: Engine,
-    /// The immediate result of every script run.
+    /// The result that the simulated host returns at once whenever a track script is run.
     script: Outcome,
 }
 

@@ -59,7 +59,7 @@ impl Index {
         self.vips.extend(settings.all_addresses().map(|address| (address.prefix.address(), slot)));
     }
 
-    /// Records the load-balanced addresses: those of the model's virtual servers and of `services`.
+    /// Records which IP addresses are load-balanced, from the configured virtual servers and the additional `services`.
     pub(super) fn set_virtual_servers(&mut self, model: &Model, services: &[Service]) {
         self.balanced.clear();
         self.has_fwmark_server = false;

@@ -18,9 +18,8 @@ use crate::packet::Datagram;
 use crate::track::Interfaces;
 use crate::vrrp::{Instance, InstanceId, Path};
 
-/// Maximum number of adverts sent in one wake-up by masters that started together. In a single batch of
-/// thousands, the last advert would accumulate the jitter of all others, and no packet would be read
-/// meanwhile. Without batches, each advert would cost a wake-up.
+/// Maximum number of adverts sent in one wake-up by instances that became MASTER together. Batching saves wake-ups. But
+/// a batch of thousands would delay its last advert, and no packet would be read meanwhile.
 const ADVERT_BATCH: usize = 64;
 
 /// Delay before another attempt to open a receive socket.
@@ -60,7 +59,7 @@ pub(super) enum PendingChange {
 /// The instance that a received packet is for.
 pub(super) enum Recipient {
     Slot(usize),
-    /// The packet belongs to an instance on another socket, which has received its own copy.
+    /// The packet is ignored, because its instance listens on another socket and receives a copy there.
     OtherSocket,
     None,
 }
@@ -68,9 +67,9 @@ pub(super) enum Recipient {
 /// How well a unicast packet matches an instance, in ascending order. The best match receives the packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Match {
-    /// The packet came from an on-link router that is not a configured peer, and is not addressed to the
-    /// instance's source address. The sender may be a peer with an unexpected source address. Accepting the
-    /// packet adds no risk, because any on-link host could also send to the instance's source address.
+    /// The weakest match between a unicast packet and an instance: it is neither from a configured peer nor to the
+    /// instance's source address, but its sender is on-link. The sender may be a peer that uses another address.
+    /// Accepting the packet adds no risk, because any on-link host could also send to the instance's source address.
     Neighbour,
     /// The packet came from a configured peer, but is not addressed to the instance's source address.
     Peer,
@@ -259,7 +258,7 @@ impl Instances {
         self.list[slot].listen
     }
 
-    /// Returns the receive socket that the instance needs for `path`.
+    /// Identifies the receive socket that an instance needs on the interface in `path`.
     pub(super) fn socket_for(&self, slot: usize, path: &Path) -> Listen {
         let settings = self[slot].settings();
         let to = match settings.transport {
@@ -294,7 +293,8 @@ impl Instances {
         self.listeners.remove(&listen);
     }
 
-    /// Moves the instance to the receive socket for `path`. A socket stays open while any instance uses it.
+    /// Moves an instance to the receive socket for the interface in `path`. A socket stays open while any instance uses
+    /// it.
     pub(super) fn update_socket(&mut self, slot: usize, path: Option<&Path>, out: &mut Vec<Action>) {
         let wanted =
             path.filter(|_| self.socket_retry_at(slot).is_none()).map(|path| self.socket_for(slot, path));
@@ -350,7 +350,7 @@ impl ops::Index<usize> for Instances {
     }
 }
 
-/// After modifying an instance, the caller must [`Instances::reschedule`] it if its deadline may have changed.
+/// Mutable access to an instance by index. Call [`Instances::reschedule`] afterwards if its deadline may have changed.
 impl ops::IndexMut<usize> for Instances {
     #[inline]
     fn index_mut(&mut self, slot: usize) -> &mut Instance {

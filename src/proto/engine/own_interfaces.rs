@@ -22,7 +22,7 @@ const RETRY: Duration = Duration::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct OwnInterfaces {
     wanted: Vec<Wanted>,
-    /// Maps the name of an interface or of a parent to indexes into `wanted`.
+    /// Indexes into the list of configured VMAC and ipvlan interfaces (`wanted`), by their own name and their parent's.
     by_name: HashMap<IfName, Vec<usize>>,
     retry: Option<Instant>,
 }
@@ -68,7 +68,7 @@ impl OwnInterfaces {
         self.wanted.iter().any(|wanted| wanted.interface.name == *name && !wanted.was_up)
     }
 
-    /// Returns when [`Self::ensure_all`] must be called again.
+    /// Returns when [`Self::ensure_all`] must next retry creating or correcting VMAC and ipvlan interfaces.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.retry
     }
@@ -92,8 +92,8 @@ impl OwnInterfaces {
         }
     }
 
-    /// Requests the creation of the next configuration's VMAC and ipvlan interfaces, except those whose name
-    /// is still in use.
+    /// Requests the creation of the VMAC and ipvlan interfaces that a reload will need. Skips names that the running
+    /// configuration uses.
     pub(super) fn prepare(&self, later: &[OwnInterface], interfaces: &Interfaces, out: &mut Vec<Action>) {
         let is_ours = |name: &IfName| self.wanted.iter().any(|wanted| wanted.interface.name == *name);
         let new = later.iter().filter(|own| !is_ours(&own.name)).map(|own| Arc::new(own.clone()));
@@ -166,7 +166,7 @@ pub(super) fn parent_announcement(
     Some(Announcement { interface: parent.index, mac: parent.mac?, address })
 }
 
-/// Whether `link` has the kind, parent and MAC address that `own` requires.
+/// Whether the existing interface `link` has the kind, parent and MAC address of the configured VMAC or ipvlan `own`.
 fn is_expected_link(own: &OwnInterface, link: &Link, parent: &Link) -> bool {
     let (kind, mac_fits) = match &own.kind {
         OwnKind::Vmac(mac) => (StackingKind::PrivateMacvlan, link.mac == Some(*mac)),

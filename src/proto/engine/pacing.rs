@@ -74,7 +74,7 @@ impl Pacing {
         }
     }
 
-    /// Returns when to call [`Self::due`]; `None` means never.
+    /// Returns when the next queued VIP announcement may be sent; `None` if none is queued.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.queues.values().filter(|queue| !queue.fifo.is_empty()).map(|queue| queue.free_at).min()
     }
@@ -195,7 +195,7 @@ impl Queue {
         *waiting = Waiting { mac, rounds: waiting.rounds.max(rounds) };
     }
 
-    /// Takes the first queued address, and moves it to the back if it must be announced again.
+    /// Takes the next address to announce from the queue. It is queued again if it has announcements left.
     fn next(&mut self) -> Option<(Address, Waiting)> {
         let address = self.fifo.pop_front()?;
         let waiting = self.waiting.get_mut(&address)?;

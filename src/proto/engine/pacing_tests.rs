@@ -17,7 +17,7 @@ fn index(n: u32) -> IfIndex {
     IfIndex::new(n).unwrap()
 }
 
-/// Returns eth1, eth2, and eth3, which is a VMAC over eth1.
+/// Returns three test interfaces: the plain links eth1 and eth2, and eth3, a VMAC on eth1.
 fn interfaces() -> Interfaces {
     let mut interfaces = Interfaces::default();
     for n in 1..=3 {
@@ -101,7 +101,8 @@ fn grouped(arp: u64, na: u64, members: &[u32]) -> AnnounceLimits {
     AnnounceLimits { groups: vec![GarpGroup { gaps, interfaces }], ..global(100, 100) }
 }
 
-/// The expected times were observed with keepalived.
+/// Checks that the addresses of all instances on an interface take turns in sending rate-limited announcements. The
+/// expected times were observed with keepalived.
 #[test]
 fn addresses_take_turns_on_an_interface_over_all_its_instances() {
     let mut recorder = Recorder::new(&global(200, 0));

@@ -70,7 +70,7 @@ impl ReloadPlan {
         self.steps.is_empty()
     }
 
-    /// Removes and returns the next batch of steps.
+    /// Removes and returns the next batch of steps of a configuration reload.
     pub(super) fn next_batch(&mut self) -> Vec<ReloadStep> {
         let mut has_change = false;
         let batch = self.steps.iter().take(Self::BATCH).take_while(|step| {

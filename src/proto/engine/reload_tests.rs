@@ -13,7 +13,7 @@ use crate::engine::Event;
 use crate::track::Link;
 use crate::vrrp;
 
-/// Returns a time relative to a moment before any instance of [`started`] advertises again.
+/// Returns the time `milliseconds` after the start of a test, at which no advert is due yet.
 fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(100 + milliseconds)
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use vrrpd_model::units::{IfIndex, Instant};
 
-/// The number of VIP removals on one interface after which the likely cause is logged.
+/// After another program has removed VIPs from an interface this many times, the likely cause is logged.
 const THRESHOLD: u32 = 3;
-/// The count of VIP removals restarts after this long without a removal.
+/// The count of VIP removals by other programs restarts after this long without a removal.
 const RESET_AFTER: Duration = Duration::from_secs(3600);
 /// VIP removals within this time count as a single removal, as when an interface is flushed.
 const MERGE_WINDOW: Duration = Duration::from_millis(50);
@@ -24,7 +24,7 @@ struct Removed {
 }
 
 impl Removals {
-    /// Records the removal of a VIP. Returns whether the count has just reached the threshold.
+    /// Counts a VIP removal by another program. Returns whether the count for `interface` has just reached `THRESHOLD`.
     pub(super) fn record(&mut self, now: Instant, interface: IfIndex) -> bool {
         let removed = self.0.entry(interface).or_insert(Removed { times: 0, last: Instant::ZERO });
         let quiet = now.since(removed.last);
@@ -36,7 +36,7 @@ impl Removals {
         removed.times == THRESHOLD
     }
 
-    /// Drops the record of a deleted interface.
+    /// Forgets how often VIPs were removed from an interface that has been deleted.
     pub(super) fn forget(&mut self, interface: IfIndex) {
         self.0.remove(&interface);
     }

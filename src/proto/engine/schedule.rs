@@ -55,8 +55,8 @@ impl Schedule {
         self.queue.front().map(|&(at, slot)| (slot, at))
     }
 
-    /// Counts the other timers that have exactly the same deadline as the earliest timer, in whole batches of
-    /// `size`.
+    /// Returns how many full batches of `size` timers are queued behind the earliest timer with exactly the same
+    /// deadline.
     #[inline]
     pub(super) fn batches_behind_first(&self, size: usize) -> usize {
         match (self.queue.get(size), self.queue.front()) {

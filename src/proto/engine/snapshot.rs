@@ -74,7 +74,7 @@ pub struct InstanceStatus {
     pub admin_override: Option<AdminOverride>,
     /// The conflicts with other hosts, each with its start time.
     pub conflicts: Vec<(Instant, Conflict)>,
-    /// The service whose start or stop the instance's `vrrp_takeover` block is waiting for.
+    /// The service that the instance is waiting for, because it is still starting or stopping.
     pub pending: Option<Pending>,
     /// The status of the services in the instance's `vrrp_takeover` block.
     pub takeover: Option<Box<TakeoverStatus>>,

@@ -75,8 +75,8 @@ impl StaticResources {
         }
     }
 
-    /// Restores the static address `lost`, and the static routes, because the kernel removes a route with its
-    /// source address. Returns whether `lost` is a static address.
+    /// Adds the deleted address `lost` again if it is a static address, and returns whether it is one. Static routes
+    /// are restored too, because the kernel removes a route along with its source address.
     pub(super) fn restore_address(&self, lost: &LinkAddress, out: &mut Vec<Action>) -> bool {
         let Some(held) = self.static_address(lost) else { return false };
         let routing = self.held.routing.iter().filter(|routing| routing.is_tracked()).cloned().collect();
@@ -111,7 +111,7 @@ fn resolve(statics: &Statics, interfaces: &Interfaces) -> HeldResources {
     HeldResources { addresses: addresses.collect(), routing }
 }
 
-/// Emits `action` for `resources`, unless they are empty.
+/// Appends an action that adds or removes static addresses, routes and rules, unless `resources` is empty.
 fn push(action: fn(HeldResources) -> Action, resources: HeldResources, out: &mut Vec<Action>) {
     if !resources.is_empty() {
         out.push(action(resources));

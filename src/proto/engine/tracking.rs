@@ -46,13 +46,12 @@ pub(super) struct Tracking {
     check_indexes: FxHashMap<ScriptId, usize>,
     check_queue: CheckQueue,
     next_script: u32,
-    /// The track scripts that have just succeeded for the first time. Until then they did not affect their
-    /// instances.
+    /// The track scripts that have just succeeded for the first time, and whose earlier failures were ignored.
     first_successes: Vec<Test>,
     /// The `vrrp_track_process` blocks in configuration order.
     quorums: Vec<Quorum>,
     quorum_timers: Schedule,
-    /// Process counts for `vrrp_track_process` blocks that only the next configuration has.
+    /// Process counts that arrived ahead of a reload, for `vrrp_track_process` blocks that the reload will add.
     early_counts: Vec<(Arc<TrackProcess>, u32)>,
     /// The value of each tracked file that has been read, by path.
     file_values: FxHashMap<Box<str>, i32>,
@@ -60,7 +59,7 @@ pub(super) struct Tracking {
     sessions: FxHashMap<String, bool>,
 }
 
-/// The indexes of the instances that track each object.
+/// For each tracked script, process, file and BFD session, the indexes of the instances that track it.
 #[derive(Debug, Default)]
 struct Trackers {
     by_check: Vec<Vec<usize>>,
@@ -165,8 +164,8 @@ impl Tracking {
         Instant::earliest(&[self.quorum_timers.first().map(|(_, at)| at), self.check_queue.deadline()])
     }
 
-    /// Assumes that an instance's track scripts cause no fault until they have run again, because the
-    /// instance was MASTER in the previous VRRP process.
+    /// Treats an instance's track scripts as healthy until they have run again. Used for an instance that was MASTER
+    /// before the VRRP process restarted.
     pub(super) fn assume_no_faults(&mut self, slot: usize) {
         for script in &self.tracks[slot].scripts {
             let is_fault_when_up = script.weight.is_fault() && script.reverse;
@@ -175,7 +174,7 @@ impl Tracking {
         }
     }
 
-    /// Starts or times out the next check that is due. Returns `None` if there is none.
+    /// Starts or times out the next track script that is due. Returns `None` if none is due.
     pub(super) fn run_next_check(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Vec<usize>> {
         let (index, was_delayed) = self.check_queue.next(now)?;
         let (id, check) = &mut self.checks[index];
@@ -226,7 +225,7 @@ impl Tracking {
         if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() }
     }
 
-    /// Terminates the scripts that are running.
+    /// Terminates all running track scripts.
     pub(super) fn stop(&mut self, out: &mut Vec<Action>) {
         for (id, check) in &mut self.checks {
             end_check(*id, check, out);
@@ -283,7 +282,7 @@ impl Tracking {
     }
 }
 
-/// Terminates the script of a check, if it is running.
+/// Terminates a track script, if it is running.
 fn end_check(id: ScriptId, check: &mut ScriptMonitor, out: &mut Vec<Action>) {
     let mut actions = Vec::new();
     check.end(&mut actions);
@@ -335,7 +334,7 @@ fn resolve_tracks(model: &Model) -> Vec<Tracks> {
     tracks.collect()
 }
 
-/// Looks up each (name, weight, reverse) entry in `keys`, and skips the names that are not found.
+/// Resolves the names in an instance's list of tracked objects through `keys`. Unknown names are skipped.
 fn resolve<'a, T: Clone>(
     keys: &HashMap<&str, T>,
     entries: impl Iterator<Item = (&'a String, Weight, bool)>,

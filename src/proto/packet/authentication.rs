@@ -32,9 +32,9 @@ pub enum Proof<'d> {
     /// The advert must have authentication type 2 and a valid IP authentication header with a new sequence
     /// number.
     Header {
-        /// The HMAC key, padded with zeros.
+        /// The password, padded with zeros, which is the HMAC key of the IP authentication header.
         password: [u8; AUTH_DATA_LEN],
-        /// The highest sequence number accepted so far.
+        /// The highest sequence number accepted so far in an IP authentication header.
         after: u32,
     },
     /// The advert must have a valid `auth_hmac` trailer.
@@ -44,7 +44,7 @@ pub enum Proof<'d> {
 /// The verified sequence number or timestamp of a received advert, for replay protection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Freshness {
-    /// The advert has no replay protection.
+    /// The advert has neither a sequence number nor a timestamp, so a replay cannot be detected.
     None,
     /// The sequence number of the IP authentication header.
     Sequence(u32),

@@ -15,7 +15,7 @@ use super::password::{AUTH_DATA_LEN, Password, constant_time_eq};
 pub const PROTOCOL: u8 = 51;
 /// Length of an authentication header with a 96-bit integrity check value.
 pub const LEN: usize = 24;
-/// The authentication header's Next Header value.
+/// VRRP's IP protocol number, which is the Next Header value in the authentication header.
 const VRRP: u8 = super::checksum::VRRP;
 /// The authentication header's Payload Len: its length in 32-bit words, minus 2 (RFC 2402 §2.2).
 const PAYLOAD_LEN: u8 = 4;
@@ -30,9 +30,9 @@ const SOURCE_AT: usize = 12;
 /// The key and sequence number from which an authentication header is computed.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct HeaderSeal {
-    /// The HMAC key, padded with zeros.
+    /// The password, padded with zeros, which is the HMAC key of the IP authentication header.
     pub password: [u8; AUTH_DATA_LEN],
-    /// The anti-replay sequence number.
+    /// The sequence number to send in the IP authentication header, which protects against replay.
     pub sequence: u32,
 }
 
@@ -65,9 +65,9 @@ impl HeaderSeal {
 pub struct SealedPacket<'a> {
     /// The IP header without its options.
     pub ip_header: &'a [u8; IP_HEADER],
-    /// The IP options.
+    /// The options of the packet's IPv4 header.
     pub ip_options: &'a [u8],
-    /// The authentication header.
+    /// The bytes of the packet's IP authentication header.
     pub header: &'a [u8; LEN],
     /// The VRRP message, with the length that the IP header gives.
     pub message: &'a [u8],
@@ -83,7 +83,7 @@ pub enum HeaderError {
     /// check value.
     #[error("is malformed")]
     Malformed,
-    /// The integrity check value is wrong.
+    /// The integrity check value in the IP authentication header is wrong.
     #[error("has a wrong check value")]
     CheckValue,
     /// The authentication header's Security Parameters Index differs from the packet's source address.
@@ -92,9 +92,9 @@ pub enum HeaderError {
     /// The packet may be a replay: its sequence number is not above the highest accepted so far.
     #[error("repeats sequence number {got}, last was {last}")]
     Replayed {
-        /// The packet's sequence number.
+        /// The sequence number in the rejected packet's authentication header.
         got: u32,
-        /// The highest sequence number accepted so far.
+        /// The highest sequence number accepted so far in an IP authentication header.
         last: u32,
     },
 }

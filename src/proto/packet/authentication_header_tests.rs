@@ -24,8 +24,8 @@ fn multicast() -> Vec<u8> {
     )
 }
 
-/// Builds one of three consecutive captured unicast adverts, whose IP identification equals their sequence
-/// number.
+/// Rebuilds one of three captured unicast adverts. `number` is both its IP identification and the sequence number of
+/// its authentication header.
 fn unicast(number: u8, checksum: &str, check: &str) -> Vec<u8> {
     bytes(&format!(
         "45c00040{number:04x}0000ff33{checksum}0a0000010a000002 700400000a000001{number:08x}{check} \

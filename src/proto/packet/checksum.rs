@@ -53,7 +53,7 @@ impl Sum {
         u16::try_from(sum).unwrap_or(u16::MAX)
     }
 
-    /// Returns the value for the checksum field.
+    /// Returns the Internet checksum of the summed data: the complement of the sum folded to 16 bits.
     pub(super) fn checksum(self) -> u16 {
         !self.folded()
     }

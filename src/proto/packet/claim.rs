@@ -23,7 +23,7 @@ pub enum ClaimKind {
     /// A gratuitous ARP reply, or an unsolicited neighbour advertisement without the Override flag. A vrrpd
     /// master sends these once all services of its VIP have started.
     Ready,
-    /// An ordinary ARP or neighbor discovery exchange, which a proxy may have answered.
+    /// An ordinary, non-gratuitous ARP or neighbor discovery message. It may come from a proxy.
     Other,
 }
 
@@ -37,7 +37,7 @@ pub struct ReceivedClaim {
 }
 
 impl ReceivedClaim {
-    /// Parses an ARP message; `None` where [`claim_by_arp`] returns `None`.
+    /// Parses an ARP request or reply. Returns `None` unless it is complete and for IPv4 over Ethernet.
     pub fn from_arp(message: &[u8]) -> Option<Self> {
         let claim = claim_by_arp(message)?;
         let is_gratuitous = message.get(14..18) == message.get(24..28);
@@ -49,7 +49,7 @@ impl ReceivedClaim {
         Some(Self { claim, kind })
     }
 
-    /// Parses a neighbour advertisement; `None` where [`claim_by_na`] returns `None`.
+    /// Parses an IPv6 neighbour advertisement. Returns `None` for other messages, or if it has no link-layer address.
     pub fn from_na(message: &[u8]) -> Option<Self> {
         let claim = claim_by_na(message)?;
         let kind = match message.get(4)? & (NeighborAdvertFlags::Solicited | NeighborAdvertFlags::Override) {
@@ -65,7 +65,7 @@ impl ReceivedClaim {
 ///
 /// Returns `None` unless the message is complete and for IPv4 over Ethernet.
 pub fn claim_by_arp(message: &[u8]) -> Option<Claim> {
-    /// Hardware type Ethernet and protocol type IPv4, with address lengths 6 and 4.
+    /// The first six bytes of an ARP message for IPv4 over Ethernet: hardware type, protocol type and address lengths.
     const KINDS: [u8; 6] = [0, 1, 8, 0, 6, 4];
     let (kinds, rest) = message.split_first_chunk()?;
     let (_operation, rest) = rest.split_first_chunk::<2>()?;

@@ -9,9 +9,9 @@ pub enum DecodeError {
     /// The packet is shorter than its headers.
     #[error("packet too short: {got} bytes, need {need}")]
     Truncated {
-        /// Bytes received.
+        /// The length of the received packet in bytes.
         got: usize,
-        /// Bytes that the headers require.
+        /// The packet length in bytes that its headers require.
         need: usize,
     },
     /// The IPv4 header contradicts itself.
@@ -23,9 +23,9 @@ pub enum DecodeError {
     /// The message length does not match its address count.
     #[error("length {got}, expected {want}")]
     Length {
-        /// The length of the message.
+        /// The length of the received VRRP message in bytes.
         got: usize,
-        /// The length that follows from the version and address count.
+        /// The VRRP message length that its version and address count require.
         want: usize,
     },
     /// A multicast advert has a TTL or hop limit below 255, so a router forwarded it (RFC 9568 §5.1.1.3).
@@ -76,7 +76,7 @@ pub enum DecodeError {
     Claimed {
         /// The payload length according to the IP header.
         claimed: usize,
-        /// Payload bytes received.
+        /// The number of bytes actually received after the IP header.
         got: usize,
     },
     /// The checksum is wrong under every accepted checksum method.
@@ -84,7 +84,7 @@ pub enum DecodeError {
     Checksum {
         /// The checksum in the packet.
         got: u16,
-        /// The correct checksum.
+        /// The checksum that the VRRP packet should have had.
         want: u16,
     },
     /// A unicast instance received a multicast packet, or the reverse.

@@ -17,7 +17,7 @@ use sha2::Sha256;
 pub const LEN: usize = 28;
 /// The type field of the `auth_hmac` trailer. Only this value is defined.
 const KIND: u8 = 1;
-/// Length of the trailer fields that precede the HMAC.
+/// Length in bytes of the `auth_hmac` trailer's fields that precede the HMAC.
 const HEAD: usize = 12;
 /// Length of the truncated HMAC.
 const HASH: usize = 16;
@@ -79,7 +79,7 @@ impl TrailerKey {
         self.id
     }
 
-    /// Appends the trailer for the VRRP message that begins at offset `start` of `out`.
+    /// Appends the `auth_hmac` trailer for the VRRP message that begins at offset `start` of `out`.
     pub(super) fn append(&self, stamp: Stamp, source: IpAddr, out: &mut Vec<u8>, start: usize) {
         let mut head = [0; HEAD];
         head[0] = KIND;
@@ -142,26 +142,27 @@ pub struct TrailerProof<'d> {
     pub window: Option<Duration>,
     /// The last timestamp accepted from this sender, if any.
     pub after: Option<Stamp>,
-    /// Whether a packet without a trailer is accepted (`mode permissive` or `mode receive-only`).
+    /// Whether a packet without an `auth_hmac` trailer is accepted (`mode permissive` or `mode receive-only`).
     pub may_be_missing: bool,
 }
 
 /// Why an `auth_hmac` trailer is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TrailerError {
-    /// The packet has no trailer.
+    /// The packet has no `auth_hmac` trailer.
     #[error("is missing")]
     Missing,
-    /// The trailer's type or reserved bytes are wrong.
+    /// The type field or the reserved bytes of the `auth_hmac` trailer are invalid.
     #[error("is malformed")]
     Malformed,
-    /// The timestamp is this many seconds behind the local clock, which is outside the window.
+    /// The `auth_hmac` timestamp is this many seconds behind the local clock, which is more than the allowed
+    /// difference.
     #[error("is {0} s away from our time")]
     Stale(i64),
     /// No configured `auth_hmac` key has this ID.
     #[error("names unknown key {0}")]
     UnknownKey(u8),
-    /// The HMAC is wrong.
+    /// The HMAC in the packet's `auth_hmac` trailer does not match the computed one.
     #[error("has a wrong hash")]
     Hash,
     /// The packet may be a replay: its timestamp is not later than the last accepted from this sender.

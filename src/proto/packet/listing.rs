@@ -13,17 +13,17 @@ pub struct Listing<'a> {
 }
 
 impl<'a> Listing<'a> {
-    /// Wraps consecutive addresses. An incomplete last address is ignored.
+    /// Creates a view of the IP addresses packed in `bytes`. An incomplete last address is ignored.
     pub(super) fn new(family: Family, bytes: &'a [u8]) -> Self {
         Self { family, bytes }
     }
 
-    /// Returns the number of addresses.
+    /// Returns the number of virtual addresses that the advert lists.
     pub fn count(&self) -> usize {
         self.bytes.len() / self.family.address_len()
     }
 
-    /// Iterates over the addresses.
+    /// Iterates over the virtual addresses that the advert lists.
     pub fn iter(&self) -> impl Iterator<Item = IpAddr> + use<'a> {
         let Self { family, bytes } = *self;
         bytes.chunks_exact(family.address_len()).filter_map(move |bytes| match family {

@@ -65,7 +65,7 @@ impl Addresses {
         Self { family, list: Arc::new([]) }
     }
 
-    /// Returns the address family of the list.
+    /// Returns whether these addresses are IPv4 or IPv6.
     pub fn family(&self) -> Family {
         self.family
     }

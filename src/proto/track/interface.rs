@@ -137,8 +137,8 @@ impl Interfaces {
         Some(entry.link.name.clone())
     }
 
-    /// Removes addresses that vrrpd is about to delete, because the kernel's notifications of those deletions
-    /// are filtered out.
+    /// Drops addresses from the interface cache before vrrpd deletes them. The cache would otherwise keep them, because
+    /// the kernel's notifications of vrrpd's own deletions are filtered out.
     pub fn forget(&mut self, addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) {
         for (interface, address) in addresses {
             if let Some(entry) = self.links.get_mut(&interface) {

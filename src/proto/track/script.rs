@@ -12,8 +12,8 @@ use vrrpd_model::units::Instant;
 const GRACE: Duration = Duration::from_secs(2);
 /// Time between further `SIGKILL`s for a track script that is stuck in the kernel.
 const KILL_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
-/// If a script timeout is noticed this late, this process was stalled, and the script's exit may be waiting
-/// to be read.
+/// How late a script's timeout must be handled for the daemon to count as stalled. After a stall, the script may have
+/// exited in time without the daemon having noticed.
 const STALL_THRESHOLD: Duration = Duration::from_millis(50);
 /// Maximum delay before retrying a track script that could not be started for lack of resources.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,7 +48,7 @@ impl fmt::Display for Outcome {
 pub enum ScriptAction {
     /// Start the script, and report its [`Outcome`].
     Run {
-        /// Whether no run has finished yet, in which case the script's error output is logged if it fails.
+        /// Whether this is the track script's first run, whose standard error is logged if it fails.
         first: bool,
     },
     /// Send a signal to the process group of the running script.
@@ -65,7 +65,7 @@ pub enum Signal {
 /// The state of a track script, which combines the results of its runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ScriptState {
-    /// No run has finished yet.
+    /// The track script has not completed its first run yet.
     Unknown,
     Up,
     Down,
@@ -95,8 +95,8 @@ struct Run {
     kill_at: Instant,
     /// The number of signals sent to the script so far. The run counts as failed once the first is sent.
     kills: u32,
-    /// The timeout has been extended because this process was stalled. That happens only once, so an
-    /// overloaded host still kills the script.
+    /// Whether the script's timeout has been extended because the daemon was stalled. It is extended only once, so that
+    /// the script is still killed on an overloaded host.
     is_extended: bool,
 }
 

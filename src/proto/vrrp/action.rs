@@ -17,7 +17,7 @@ pub enum Action {
     Send(Transmission),
     /// Drop packets to and from the given addresses, except ARP and neighbour discovery.
     BlockPackets(Arc<[InterfaceAddress]>),
-    /// Remove the packet block for these addresses. An address that is not blocked is not an error.
+    /// Stop dropping packets to these addresses. An address that is not blocked is not an error.
     UnblockPackets(Arc<[InterfaceAddress]>),
     /// Add the given addresses to their interfaces. An address that already exists is adopted.
     AddAddresses(Arc<[InterfaceAddress]>),
@@ -29,9 +29,9 @@ pub enum Action {
     RemoveRouting(Arc<[Routing]>),
     /// Announce addresses by gratuitous ARP or unsolicited neighbour advertisement.
     Announce {
-        /// The addresses to announce, in order.
+        /// The addresses to announce by gratuitous ARP or neighbour advertisement, in order.
         addresses: Arc<[Announcement]>,
-        /// How many times to announce the whole list; at least 1.
+        /// How many times each address is announced; at least 1.
         repeat: u32,
     },
     /// Run the notify scripts and write to the notify FIFOs.
@@ -51,13 +51,13 @@ pub struct Transmission {
     pub authentication: Authentication,
     /// What an IPv4 VRRPv3 checksum covers.
     pub checksum: ChecksumForm,
-    /// The source address, which need not be local.
+    /// The advert's source address, which need not be configured on this host.
     pub source: IpAddr,
-    /// The multicast group or unicast peer.
+    /// The advert's destination: the multicast group or a unicast peer.
     pub destination: IpAddr,
     /// The outgoing interface; `None` lets the routing table choose (unicast without `interface`).
     pub interface: Option<IfIndex>,
-    /// TTL or hop limit; `None` is the system's default (IPv6 unicast).
+    /// The advert's TTL or hop limit. `None`, which is used for IPv6 unicast, selects the system's default.
     pub hop_limit: Option<u8>,
     /// The IPv4 identification field. It counts adverts from 1 and skips 0; the copies for several peers
     /// share it.
@@ -69,7 +69,7 @@ pub struct Transmission {
 pub struct Announcement {
     pub interface: IfIndex,
     pub mac: MacAddr,
-    /// The IP address to map to `mac`.
+    /// The IP address that the gratuitous ARP or neighbour advertisement maps to `mac`.
     pub address: IpAddr,
 }
 
@@ -87,10 +87,10 @@ pub struct Notice {
     pub reason: Reason,
 }
 
-/// What a [`Notice`] is about.
+/// Whether a notification ([`Notice`]) is about a VRRP instance or a sync group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Subject {
-    /// An instance, with its effective priority.
+    /// The notification is about a VRRP instance, which has this effective priority.
     Instance(Priority),
     Group,
 }
@@ -116,7 +116,7 @@ pub enum NoticeKind {
         /// The other host and the kind of conflict.
         what: Conflict,
         state: State,
-        /// True when the conflict ends, false when it begins.
+        /// True when the conflict with the other host ends, false when it begins.
         is_over: bool,
     },
     /// A lasting lease, fencing or service failure in the instance's `vrrp_takeover` block has begun or ended
@@ -124,7 +124,7 @@ pub enum NoticeKind {
     Alert {
         what: TakeoverAlert,
         state: State,
-        /// True when the failure ends, false when it begins.
+        /// True when the lease, fencing or service failure ends, false when it begins.
         is_over: bool,
     },
 }

@@ -15,7 +15,7 @@ pub(super) struct AdvertCache(Option<Box<CachedAdvert>>);
 #[derive(Debug, Default)]
 struct CachedAdvert {
     key: Option<CacheKey>,
-    /// The bytes of the advert; the buffer is reused.
+    /// The payload of the cached advert. Its allocation is reused for the next one.
     payload: Vec<u8>,
 }
 
@@ -32,7 +32,7 @@ struct CacheKey {
 }
 
 impl AdvertCache {
-    /// Invalidates the cache, because the same advert may have another effect from now on.
+    /// Forgets the cached advert, because the same advert may have a different effect on the instance from now on.
     pub(super) fn invalidate(&mut self) {
         if let Some(cached) = &mut self.0 {
             cached.key = None;

@@ -16,7 +16,7 @@ use crate::vrrp::{Action, AdminState, Fault, InstanceConditions};
 #[derive(Clone, Debug)]
 enum Step {
     Receive(Packet),
-    /// The timer expires.
+    /// The VRRP instance's timer expires.
     Due,
     Conditions(u8, AdminState, bool),
 }
@@ -57,7 +57,7 @@ fn step() -> impl Strategy<Value = Step> {
     ]
 }
 
-/// Applies one step, and returns whether the cache handled it.
+/// Applies one test input to a VRRP instance. Returns whether the advert cache (the fast path) handled it.
 fn apply(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, out: &mut Vec<Action>) -> bool {
     let settings = instance.settings().clone();
     match step {

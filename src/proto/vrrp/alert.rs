@@ -12,7 +12,7 @@ pub enum TakeoverAlert {
     Etcd,
     /// Another node holds the etcd lease, but its adverts do not reach this node.
     Path,
-    /// Another node is MASTER although no node holds the lease.
+    /// Another node is MASTER without an etcd lease: no node holds it.
     Unguarded,
     /// A node that may still run the services cannot be fenced, or this node's own fence agent fails its
     /// test.

@@ -38,8 +38,7 @@ impl Bursts {
         }
     }
 
-    /// Applies a changed announcement schedule from `now` on. The delayed repeats of earlier bursts stay
-    /// pending.
+    /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
         let Self { second, after_lower, defence, claims, .. } = self;
         Self { second, after_lower, defence, claims, ..Self::after_first(now, schedule) }
@@ -84,7 +83,7 @@ impl Bursts {
     }
 }
 
-/// Returns one period after `at`, or one period after `now` if that time has already passed.
+/// Returns when a periodic announcement is next due: `at + period`, or `now + period` if that has passed.
 fn next(at: Instant, period: Duration, now: Instant) -> Instant {
     let next = at + period;
     if next > now { next } else { now + period }

@@ -38,7 +38,7 @@ impl InstanceConditions {
         self.admin_state != AdminState::Maintenance && !self.abstains
     }
 
-    /// Whether adverts can still be exchanged, whatever else has failed.
+    /// Whether the instance can still send and receive adverts, even if it has other faults.
     pub fn can_advertise(&self) -> bool {
         let is_link_up = |(path, release): (&Path, ReleasePath)| path.interface == release.interface;
         let prevents_adverts = |fault: &Fault| {
@@ -56,7 +56,7 @@ impl InstanceConditions {
 /// address, so that peers recognize the sender.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReleasePath {
-    /// The outgoing interface; `None` lets the routing table choose.
+    /// The interface on which the priority 0 advert is sent; `None` lets the routing table choose.
     pub interface: Option<IfIndex>,
 }
 

@@ -12,14 +12,13 @@ use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
 
 use crate::packet::DecodeError;
 
-/// Minimum time that a conflict must last before it is reported, even between nodes that advertise every 10
-/// ms.
+/// Minimum time that a conflict with another host must last to be reported, however short the advert interval.
 pub(super) const MIN_DURATION: Duration = Duration::from_secs(1);
-/// A conflict with a router ends after this long without a conflicting packet, so that a lost packet causes
-/// no alert.
+/// Time without conflicting adverts after which a conflict with another VRRP router ends. It is long enough that a lost
+/// packet raises no alert.
 const ROUTER_TIMEOUT: Duration = Duration::from_secs(10);
-/// A conflict with a host ends after this long without a conflicting packet. Hosts send ARP only when they
-/// need to.
+/// Time without conflicting packets after which a duplicate address conflict ends. It is long, because hosts send ARP
+/// only when they need to.
 const HOST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A lasting conflict between an instance and another host.
@@ -43,9 +42,9 @@ pub enum Difference {
     Version,
     /// The authentication type, password or key.
     Authentication,
-    /// The advert interval. Only in VRRPv2; a VRRPv3 backup adopts the master's interval.
+    /// The two routers have different advert intervals. Only in VRRPv2: a VRRPv3 backup adopts the master's.
     Interval,
-    /// The list of VIPs.
+    /// The two routers advertise different lists of VIPs.
     Addresses,
 }
 
@@ -86,7 +85,7 @@ impl Conflict {
         }
     }
 
-    /// Whether the conflict ends when the instance leaves MASTER.
+    /// Whether this conflict with another host ends when the instance leaves MASTER.
     pub(super) fn needs_master(self) -> bool {
         matches!(self, Self::SecondMaster(..) | Self::Claimed(..))
     }
@@ -125,7 +124,7 @@ struct Entry {
     what: Conflict,
     since: Instant,
     last: Instant,
-    /// The time without conflicting packets after which the conflict ends.
+    /// How long a conflict with another host stays open after the last packet that showed it.
     timeout: Duration,
     is_confirmed: bool,
 }
@@ -185,7 +184,7 @@ impl Conflicts {
         self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| entry.last + entry.timeout).min()
     }
 
-    /// Removes and returns one confirmed conflict for which `is_over` holds, given the conflict and its expiry time.
+    /// Removes and returns one confirmed conflict that has ended. `is_over` decides that from its expiry time.
     pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
         let has_ended = |entry: &Entry| entry.is_confirmed && is_over(entry.what, entry.last + entry.timeout);
         let index = self.entries.iter().position(has_ended)?;

@@ -79,8 +79,8 @@ impl Counters {
     }
 }
 
-/// A compact form of [`Counters`]. There may be thousands of instances, and most never receive an invalid
-/// packet.
+/// A memory-saving form of an instance's [`Counters`], which allocates the rarely used ones on demand. There may be
+/// thousands of instances, and most never receive an invalid packet.
 #[derive(Debug, Default)]
 pub(super) struct CompactCounters {
     pub(super) received: u64,
@@ -90,7 +90,7 @@ pub(super) struct CompactCounters {
 }
 
 impl CompactCounters {
-    /// Returns the rarely used counters, allocating them on first use.
+    /// Returns the instance's rarely used counters, such as those for invalid packets, allocating them on first use.
     pub(super) fn rare(&mut self) -> &mut Counters {
         self.rare.get_or_insert_default()
     }

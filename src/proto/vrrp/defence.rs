@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 
-/// The time between the first and the second announcement in defence of a VIP.
+/// The initial backoff between a master's announcements of a VIP that another host claims.
 const MIN_GAP: Duration = Duration::from_millis(100);
 /// The maximum time between two announcements in defence of a VIP: `DEFEND_INTERVAL` of RFC 5227 §1.1.
 const MAX_GAP: Duration = Duration::from_secs(10);
@@ -17,16 +17,18 @@ const MAX_GAP: Duration = Duration::from_secs(10);
 /// The backoff for the announcements with which a master defends its VIPs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Defence {
-    /// The earliest time for the next defensive announcement; `None` before the first.
+    /// The earliest time to announce the VIPs again in response to another host's claim; `None` before the first
+    /// response.
     free_at: Option<Instant>,
-    /// The current time between two defensive announcements; zero before the first.
+    /// The current backoff between two announcements of a VIP that another host claims; zero before the first.
     gap: Duration,
-    /// The number of announcements of each VIP that are postponed until `free_at`.
+    /// How many gratuitous ARPs or neighbour advertisements per VIP the rate limit has postponed until `free_at`.
     waiting: u32,
 }
 
 impl Defence {
-    /// Requests `rounds` announcements of each VIP. Returns how many may be sent now; the rest are postponed.
+    /// Requests `rounds` gratuitous ARPs or neighbour advertisements per VIP. Returns how many the rate limit allows
+    /// now; the rest are postponed.
     pub(super) fn request(&mut self, now: Instant, rounds: u32) -> u32 {
         if rounds == 0 {
             return 0;
@@ -43,7 +45,7 @@ impl Defence {
         self.back_off(now, rounds)
     }
 
-    /// Returns when the postponed announcements are due.
+    /// Returns when the VIP announcements that the rate limit has postponed are due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         self.free_at.filter(|_| self.waiting > 0)
     }
@@ -57,7 +59,8 @@ impl Defence {
         self.back_off(now, rounds)
     }
 
-    /// Whether the conflict has lasted long enough for the backoff to reach its maximum.
+    /// Whether another host has kept announcing our VIPs for so long that the backoff of our responses is at its
+    /// maximum.
     pub(super) fn is_persistent(&self) -> bool {
         self.gap == MAX_GAP
     }
@@ -77,8 +80,8 @@ mod tests {
         Instant::ZERO + Duration::from_millis(milliseconds)
     }
 
-    /// Returns when the VIPs are defended, in milliseconds, given conflicting announcements at the given
-    /// times.
+    /// Returns the times at which a master announces its VIPs again, given the times at which another host announces
+    /// them. All times are in milliseconds.
     fn defended(provocations: impl IntoIterator<Item = u64>) -> Vec<u64> {
         let (mut defence, mut times) = (Defence::default(), Vec::new());
         let mut until = |defence: &mut Defence, now: u64| {

@@ -31,19 +31,19 @@ use crate::packet::{Addresses, Advert, ChecksumForm, Claim, Datagram, Demands, F
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 
-/// Minimum time that a peer gets to take over released VIPs. With short intervals, a busy host needs longer
-/// than the protocol allows, and this node would already be MASTER again.
+/// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
+/// the protocol's own delay is too short for a busy peer to take over.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
 
-/// The priority that sets a node's skew time after a switchover whose new master has failed. With this value,
-/// healthy backups take over before this node, and backups with failed services (priority 1) after it.
+/// The priority from which a node computes its skew time when the peer that it switched over to has failed. Healthy
+/// backups then take over before this node, and backups with failed services (priority 1) after it.
 const DEFERRED_PRIORITY: i64 = 5;
 
 /// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
 /// assumed not to use etcd, and the ordinary election decides.
 const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The time that a peer may need to acquire the lease, in addition to the time for the election.
+/// Extra time that a peer gets to acquire the etcd lease after it has won the VRRP election.
 const LEASE_ACQUIRE_TIME: Duration = Duration::from_secs(1);
 
 /// The source address and priority of another VRRP router.
@@ -84,21 +84,21 @@ pub struct Instance {
     grouped: bool,
     /// Whether the VIPs are withheld even in MASTER, because services must start first.
     is_withheld: bool,
-    /// Whether the instance needs an etcd lease to be MASTER, and has one.
+    /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StepDown {
-    /// A higher-priority router is MASTER already, so no priority 0 advert is sent.
+    /// Leave MASTER without a priority 0 advert, because a higher-priority router is MASTER already.
     Silent,
-    /// The group resigns: each member sends priority 0, and becomes MASTER again after its skew time unless a
-    /// peer does.
+    /// The whole sync group resigns. Each member sends a priority 0 advert, and becomes MASTER again after its skew
+    /// time unless a peer takes over.
     Resign,
 }
 
-/// Construction, queries and state transitions.
+/// Methods that create a VRRP instance, query it and change its state.
 impl Instance {
     /// Creates an instance in INIT.
     ///
@@ -320,9 +320,9 @@ impl Instance {
         }
     }
 
-    /// Applies new settings for the same virtual router, and keeps the state.
+    /// Applies reloaded settings to a VRRP instance, and keeps its state.
     ///
-    /// [`Self::retire`] must already have removed what is no longer configured.
+    /// Call [`Self::retire`] first, which removes the VIPs, routes and rules that are no longer configured.
     pub fn reconfigure(
         &mut self,
         now: Instant,
@@ -479,8 +479,8 @@ impl Instance {
         });
     }
 
-    /// Removes the VIPs, routes and rules listed in `before`. First sends a priority 0 advert if any
-    /// interface can still carry it, whatever the fault.
+    /// Removes the VIPs, routes and rules that the instance held before its conditions changed. First sends a priority
+    /// 0 advert, if any interface can still carry it.
     fn release_under(&mut self, now: Instant, before: InstanceConditions, out: &mut Vec<Action>) {
         let conditions = std::mem::replace(&mut self.conditions, before);
         self.send_release(now, conditions.release_path, out);
@@ -512,12 +512,12 @@ impl Instance {
 
 /// Starting, and resuming after a restart of the VRRP process.
 impl Instance {
-    /// Starts the instance. If `saved` is its state in a VRRP process that has just died, a master resumes
-    /// without interruption. Otherwise the VIPs, routes and rules of an earlier run are removed.
+    /// Starts the instance. A master resumes without interruption if `saved` holds its state from a VRRP process that
+    /// has just died. Otherwise the VIPs, routes and rules in `resources` are removed, in case an earlier run left
+    /// them.
     ///
-    /// `resources` lists those VIPs, routes and rules, even if the instance cannot advertise. `was_elected`
-    /// is set if the instance was advertising while its VIPs waited for services; `saved` does not show
-    /// MASTER then.
+    /// `was_elected` means that the instance had won the election but was still withholding its VIPs until its services
+    /// started. `saved` does not show MASTER in that case.
     pub fn start(
         &mut self,
         now: Instant,
@@ -572,7 +572,7 @@ impl Instance {
     }
 }
 
-/// Receiving adverts.
+/// Methods that handle received adverts.
 impl Instance {
     /// Handles a packet for this virtual router (RFC 9568 §6.4.2, §6.4.3, §7.1). A rejected packet changes no
     /// timer and no state.
@@ -966,11 +966,11 @@ impl Instance {
 
 /// Sending adverts and notifications.
 impl Instance {
-    /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`,
-    /// and does nothing, if anything besides the advert is due.
+    /// The fast path of a master: sends the periodic advert and returns the next deadline. Returns `None`, and does
+    /// nothing, if anything besides the advert is due.
     ///
-    /// `ahead` is the number of batches of other instances that are due at the same time. The following
-    /// advert is scheduled slightly early to get ahead of those batches, so that no advert is late.
+    /// `ahead` counts the batches of adverts that other instances must send at the same time. If there are any, this
+    /// instance's next advert is scheduled slightly early, so that they do not delay each other.
     #[inline]
     pub fn advertise_fast(&mut self, now: Instant, ahead: usize, out: impl FnMut(Action)) -> Option<Instant> {
         let Phase::Master(master) = &self.phase else { return None };
@@ -1027,8 +1027,8 @@ impl Instance {
         }
     }
 
-    /// Sends a priority 0 advert over the interface in `release_path`, if there is one, even during
-    /// `vrrp_startup_delay`.
+    /// Sends a priority 0 advert on the given interface, if any, to tell peers that this master resigns. It is sent
+    /// even during `vrrp_startup_delay`.
     fn send_release(&mut self, now: Instant, release_path: Option<ReleasePath>, out: &mut Vec<Action>) {
         if let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) {
             path.interface = release_path.interface;
@@ -1100,7 +1100,7 @@ impl Instance {
         }
     }
 
-    /// Reports the unchanged state for `fifo_write_vrrp_states_on_reload`.
+    /// Repeats the instance's current state on the notify FIFO after a reload (`fifo_write_vrrp_states_on_reload`).
     pub fn notify_kept_state(&mut self, out: &mut Vec<Action>) {
         if self.state() != State::Init {
             self.notify(NoticeKind::Kept(self.reported_state()), out);
@@ -1171,8 +1171,8 @@ impl Instance {
         }
     }
 
-    /// Restores a VIP that the kernel removed together with another address. Returns whether the instance
-    /// holds it.
+    /// Adds a VIP again after the kernel removed it along with another address. Returns `false` if the instance does
+    /// not hold that VIP.
     pub fn restore_address(&self, interface: IfIndex, address: IpAddr, out: &mut Vec<Action>) -> bool {
         let lost = |held: &&InterfaceAddress| held.key() == (interface, address);
         let lost: Arc<[_]> = self.held().iter().filter(lost).cloned().collect();
@@ -1318,7 +1318,7 @@ impl Instance {
     }
 }
 
-/// Announcing and defending the VIPs.
+/// Methods that announce the VIPs by ARP or neighbour advertisement, and defend them against other hosts.
 impl Instance {
     /// Announces all VIPs `repeat` times, unless they are withheld.
     fn announce(&self, repeat: u32, out: &mut Vec<Action>) {
@@ -1458,7 +1458,7 @@ impl Instance {
     }
 }
 
-/// Stalls: this process or machine did not run for a while.
+/// Methods that handle stalls: periods in which this process or the whole machine did not run.
 impl Instance {
     /// Accounts for a system suspend of length `time`, which the monotonic clock left out. The next advert is
     /// due that much earlier, unless a peer may have taken over.
@@ -1545,9 +1545,8 @@ impl Instance {
         master.listening || master.since_last_advert(now) > self.stall_threshold()
     }
 
-    /// Returns how long a master may go without advertising before it counts as stalled. Short advert
-    /// intervals get two extra intervals, because peers that woke up late wait that much longer. An immediate
-    /// advert then still prevents a failover.
+    /// Returns how long a master may go without advertising before it assumes that a peer has taken over. With a short
+    /// advert interval this is two intervals longer, because peers that were paused too wait that much longer.
     fn stall_threshold(&self) -> Duration {
         let interval = self.settings.advert_interval.duration();
         self.min_peer_timeout() + if is_short(interval) { interval * 2 } else { Duration::ZERO }
@@ -1559,9 +1558,8 @@ impl Instance {
         self.settings.advert_interval.duration() * u32::from(self.settings.down_timer_adverts.max(2))
     }
 
-    /// Implements `timer_expired_backup`: after a stall longer than the master-down interval of the
-    /// highest-priority peer, that peer is certainly MASTER. The VIPs are removed at once, without a priority
-    /// 0 advert.
+    /// Implements `timer_expired_backup`: a master that was stalled for longer than its best peer's master-down
+    /// interval has certainly been replaced. It removes its VIPs at once, without a priority 0 advert.
     fn give_up_if_stalled(&mut self, now: Instant, out: &mut Vec<Action>) {
         let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
             return;
@@ -1653,7 +1651,7 @@ impl Instance {
     }
 }
 
-/// Switchover and maintenance.
+/// Methods that move the MASTER role to a peer on an operator's command (switchover and maintenance).
 impl Instance {
     /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
     /// [`AdminState::Hold`].
@@ -1711,8 +1709,8 @@ impl Instance {
             || !self.may_be_master()
     }
 
-    /// Whether the master has just lowered its priority to 1 in a switchover, to hand the VIPs back to this
-    /// instance. Applies only in [`AdminState::Hold`], and not to a master that has always had priority 1.
+    /// Whether an advert shows the master handing the VIPs back after a switchover, by dropping its priority to 1.
+    /// Always false outside [`AdminState::Hold`], and for a master whose priority was already 1.
     fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
         let lowest = Priority::clamped(1);
         self.conditions.admin_state == AdminState::Hold
@@ -1721,7 +1719,7 @@ impl Instance {
             && self.master.is_some_and(|(master, before)| master == from && before > lowest)
     }
 
-    /// Clears the record of a master that has timed out, in a backup that may not become MASTER itself.
+    /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
     fn expire_master(&mut self, now: Instant) {
         if let Phase::Backup(backup) = self.phase
             && !self.may_be_master()
@@ -1732,7 +1730,7 @@ impl Instance {
     }
 }
 
-/// The etcd lease. Without a valid lease, an instance that needs one stays BACKUP.
+/// Methods for the etcd lease. An instance that needs a lease stays BACKUP until it has a valid one.
 impl Instance {
     /// Sets whether the instance's etcd lease is valid. A master without a valid lease must then call
     /// [`Self::leave_without_lease`].
@@ -1766,8 +1764,7 @@ impl Instance {
         self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
     }
 
-    /// Records that the master-down timer has expired, so that the lease is requested until a master
-    /// advertises.
+    /// Records that the master-down timer has expired. The etcd lease is then requested until a master advertises.
     pub fn wait_for_lease(&mut self, now: Instant) {
         self.expire_lower_master(now);
         if let Phase::Backup(backup) = &mut self.phase {
@@ -1837,8 +1834,7 @@ impl Instance {
         true
     }
 
-    /// Leaves MASTER and removes the VIPs at once, because the etcd lease has ended. The node that acquires
-    /// it next will advertise shortly.
+    /// Leaves MASTER and removes the VIPs at once, because this node's etcd lease has ended.
     pub fn leave_without_lease(&mut self, now: Instant, out: &mut Vec<Action>) {
         if !self.is_master() {
             return;
@@ -1851,8 +1847,8 @@ impl Instance {
     }
 }
 
-/// Returns the arrival time of a packet that was read at `now`. A packet that was queued for a whole interval
-/// counts from `now`, because later adverts may have been dropped from the full socket buffer.
+/// Returns when an advert arrived, given that it was read at `now` after `waited` in the socket buffer. After a whole
+/// interval or more it returns `now`, because the buffer may have overflowed and dropped later adverts.
 fn arrival_time(now: Instant, waited: Duration, interval: AdvertInterval) -> Instant {
     if waited < interval.duration() { now - waited } else { now }
 }
@@ -1862,10 +1858,10 @@ fn is_short(interval: Duration) -> bool {
     interval <= Duration::from_millis(100)
 }
 
-/// Returns how much earlier an instance sends its next advert in order to precede `groups` batches of other
-/// instances' adverts. The result is less than half of the advert interval.
+/// Returns how early an instance sends its next advert, so that it does not queue behind the `groups` batches of
+/// adverts that are due at the same time. The result is less than half of the advert interval.
 fn lead(groups: usize, interval: Duration) -> Duration {
-    /// The time between two batches of adverts, if the advert interval is long enough.
+    /// Delay between the adverts of one batch of instances and the next. Short advert intervals reduce it.
     const BATCH_GAP: Duration = Duration::from_millis(2);
     const POSITIONS: u32 = 64;
     let (position, round) = (groups as u32 % POSITIONS, groups as u32 / POSITIONS);

@@ -71,7 +71,7 @@ fn at(milliseconds: u64) -> Instant {
     Instant::from_nanos(1_000_000_000_000) + Duration::from_millis(milliseconds)
 }
 
-/// The times, in milliseconds, at which the instance enters its state and at which the event happens.
+/// Time in milliseconds at which the instance under test enters its state. The tested event follows at [`NOW`].
 const BEFORE: u64 = 0;
 const NOW: u64 = 500;
 
@@ -165,14 +165,15 @@ fn describe(action: &Action) -> String {
     }
 }
 
-/// Nanoseconds from the event, or from an expired timer, to the next deadline.
+/// The master down interval of the instance under test, in nanoseconds.
 const DOWN: u64 = 3_609_375_000;
 const SKEW: u64 = 609_375_000;
 const SECOND: u64 = 1_000_000_000;
-/// The remainder of a one-second wait that began at [`BEFORE`].
+/// Nanoseconds from the tested event until a one-second timer that started at [`BEFORE`] expires.
 const HALF_SECOND: u64 = 500_000_000;
 
-/// A late wake-up often means that the whole physical machine was paused, and the master with it.
+/// Checks that a backup that wakes up late extends its timeout for a lower-priority master, but only once. A late
+/// wake-up often means that the physical machine was paused, including a master that runs on it.
 #[test]
 fn late_wakeup_extends_the_timeout_of_a_lower_priority_master_once() {
     let mut instance = instance(settings(), State::Backup);

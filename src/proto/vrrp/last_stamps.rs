@@ -38,7 +38,7 @@ impl LastStamps {
         self.entries.insert(0, (sender, stamp));
     }
 
-    /// Returns all entries, least recent first, so that setting them in this order restores the table.
+    /// Iterates over each sender's last HMAC timestamp, oldest first. Inserting them in this order restores the table.
     pub(super) fn iter(&self) -> impl Iterator<Item = (IpAddr, Stamp)> {
         self.entries.iter().rev().copied()
     }

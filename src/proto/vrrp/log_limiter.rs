@@ -47,7 +47,7 @@ pub(super) enum PacketMessage {
     SecondMaster,
 }
 
-/// The rate-limit key of a message: its variant, without the values from the packet.
+/// The kind of a log message about a packet, without the packet's values. Each kind is rate-limited separately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 struct Kind(
     Discriminant<PacketMessage>,
@@ -67,8 +67,7 @@ impl Kind {
 /// hour, or again after the state or the master has changed.
 #[derive(Debug, Default)]
 pub(super) struct PacketLogLimiter {
-    /// The limiter's state. Allocated on first use, because most instances never log a message about a
-    /// packet.
+    /// The recently logged messages about packets. Allocated on first use, because most instances never log one.
     limit: Option<Box<LogLimit<Kind>>>,
 }
 

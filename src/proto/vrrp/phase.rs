@@ -30,9 +30,9 @@ pub(super) struct Backup {
     pub(super) is_ready: bool,
     /// Whether the master-down timer has already been extended once, because this process woke up late.
     pub(super) is_extended: bool,
-    /// The lower-priority master whose adverts have been discarded since the timer started.
+    /// The address and priority of a lower-priority master whose adverts this backup discards in order to preempt it.
     pub(super) lower_master: Option<(IpAddr, Priority)>,
-    /// When the lower-priority master times out unless it advertises again.
+    /// When this backup considers a lower-priority master dead, unless another advert arrives from it.
     pub(super) lower_master_until: Option<Instant>,
 }
 
@@ -50,31 +50,31 @@ impl Backup {
     }
 }
 
-/// What a backup waits for before it becomes MASTER. The length of the wait is always computed from the
-/// current priority and advert interval.
+/// The kind of timeout after which a backup becomes MASTER. Its duration is not stored, but computed from the current
+/// priority and advert interval.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Wait {
     /// Active_Down_Interval (RFC 9568 §6.1).
     MasterDown,
-    /// Skew_Time: the master sent priority 0, or this instance resigned.
+    /// Wait for Skew_Time, because the master sent priority 0 or this instance resigned.
     Skew,
-    /// This node has released the VIPs for a peer, and waits as long as the lowest-priority peer may take.
+    /// After releasing the VIPs for a peer, wait as long as the lowest-priority peer may need to become MASTER.
     Handover,
-    /// The peer that took over from this node has failed. This node waits until all other backups, except
-    /// those with the lowest priorities, have had time to become MASTER.
+    /// After a switchover whose new master has failed, wait until the other backups have had time to become MASTER.
+    /// Only those with the lowest priorities wait longer.
     Deferred,
-    /// This node has released the VIPs for a peer that requested the lease. The peer may have missed the
-    /// priority 0 advert, so the wait covers its master-down interval and its etcd request.
+    /// After releasing the VIPs for a peer that requested the etcd lease, wait for that peer to take over. It may have
+    /// missed the priority 0 advert, so this covers its master-down interval and its etcd request.
     Challenger,
-    /// Wait one advert interval. Used by an address owner that `vrrp_startup_delay` or its sync group keeps
-    /// from becoming MASTER at once.
+    /// Wait one advert interval. Applies to an address owner (priority 255) whose start as MASTER is delayed by
+    /// `vrrp_startup_delay` or by its sync group.
     OwnInterval,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Master {
     pub(super) last_advert: Instant,
-    /// How long the machine has been suspended since `last_advert`.
+    /// How long the machine has been suspended since this master sent its last advert.
     pub(super) asleep: Duration,
     /// When to send the next advert or, after a stall, when to stop listening for another master.
     pub(super) next_advert: Instant,
@@ -105,7 +105,7 @@ pub(super) enum LeaseStatus {
     /// confirms the lease.
     Valid {
         is_doubted: bool,
-        /// etcd is unreachable, and `on_store_loss` lets the election decide.
+        /// Whether the instance may be MASTER without a lease, as `on_store_loss` allows while etcd is unreachable.
         is_without_etcd: bool,
     },
 }

@@ -24,13 +24,13 @@ pub enum Reason {
     HigherPriority(IpAddr, Priority),
     /// An interface or a tracked object failed.
     Fault,
-    /// The last fault has cleared.
+    /// The instance left FAULT, because all causes of that state have cleared.
     Recovered,
     /// Another member of the sync group changed its state.
     Group,
     /// Another program removed a VIP, route or rule of the instance.
     AddressRemoved,
-    /// This host was stalled for so long that a peer has taken over.
+    /// The instance returned to BACKUP because this host was stalled for so long that a peer took over.
     Stalled,
     /// An operator moved the VIPs to a peer. The field is the peer's address and priority, if it has
     /// advertised.

@@ -61,7 +61,7 @@ impl RejectReason {
 /// Formats the log message for a dropped packet.
 pub(super) struct Rejected {
     pub(super) from: IpAddr,
-    /// The first error that was found.
+    /// The first error found in the dropped packet.
     pub(super) error: DecodeError,
     pub(super) ours: Version,
 }
@@ -105,7 +105,7 @@ impl fmt::Display for Rejected {
 mod tests {
     use super::*;
 
-    /// The expected messages are those that keepalived 2.4.3 logged for such packets.
+    /// Checks that the log messages for dropped packets equal those of keepalived 2.4.3.
     #[test]
     fn messages_match_keepalived() {
         let cases = [

@@ -68,8 +68,8 @@ impl Routing {
         }
     }
 
-    /// Whether the kernel may have dropped this route while `interface` was down: it uses that interface, or
-    /// names none. Always false for a rule.
+    /// Whether this route may have been deleted by the kernel when `interface` went down. That applies to routes that
+    /// use `interface` or name no interface, and never to routing rules.
     pub fn may_depend_on(&self, interface: IfIndex) -> bool {
         match self {
             Self::Route(resolved) => {

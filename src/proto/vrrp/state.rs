@@ -73,9 +73,9 @@ pub struct ResumeState {
     pub key: InstanceKey,
     /// The state that was last reported to the notify scripts.
     pub state: State,
-    /// A lower bound for the time of the last advert.
+    /// The instance sent its last advert at or after this time.
     pub last_advert: Instant,
-    /// Whether the notify scripts for `state` had not been started yet.
+    /// Whether the VRRP process had yet to start the notify scripts for `state` when it saved this record.
     pub is_notify_pending: bool,
     pub replay: ReplayState,
 }

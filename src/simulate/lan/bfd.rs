@@ -11,7 +11,7 @@ use vrrpd_proto::bfd::{LENGTH, Scope};
 /// unless a fault is injected.
 pub(super) type BfdPeers = BTreeMap<String, Option<(usize, String)>>;
 
-/// A BFD packet in transit, with the receiver's name for the session.
+/// A simulated BFD packet in transit, with the name that its session has on the receiving host.
 #[derive(Debug)]
 pub(super) struct BfdPacket {
     pub(super) session: String,
@@ -46,8 +46,8 @@ pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPee
     all
 }
 
-/// Whether BFD session `one` can lead to the session `other` on the host with configuration `model`. It
-/// cannot if that host lists the same neighbor address, which is then not the host's own.
+/// Whether BFD session `other`, on the host with configuration `model`, can be the remote end of session `one`. A host
+/// that monitors the neighbor address of `one` cannot own that address, so it is ruled out.
 fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
     let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
     !watches && other.source.is_none_or(|source| source == one.neighbor)

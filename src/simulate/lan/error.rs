@@ -25,7 +25,7 @@ pub enum Error {
     /// The host's configuration has no `bfd_instance` of this name.
     #[error("host {0} has no BFD session `{1}`")]
     NoSession(usize, String),
-    /// The operation is not possible in the host's current state.
+    /// The operation is not possible in the simulated host's current state.
     #[error("host {0} cannot do that while it is {1:?}")]
     WrongState(usize, HostState),
 }

@@ -10,7 +10,7 @@ use vrrpd_proto::vrrp::{self, InterfaceAddress, NoticeKind};
 
 use super::{Cause, Observer, Step};
 
-/// Maximum number of entries. Older ones are dropped. One master sends about this many adverts per day.
+/// Maximum number of events in the simulation history, about one day of a master's adverts. Older ones are dropped.
 const MAX_ENTRIES: usize = 100_000;
 
 /// A bounded log of what the hosts have done.

@@ -84,7 +84,7 @@ pub(super) enum Input {
 pub(super) struct HeldAddress {
     pub(super) since: Instant,
     pub(super) prefix_len: u8,
-    /// The instance that added the address, if that instance uses an etcd lease.
+    /// The instance that added this VIP, if that instance uses an etcd lease.
     pub(super) instance: Option<InstanceId>,
     /// When the address's lifetime ends and the kernel removes it.
     pub(super) until: Option<Instant>,
@@ -147,7 +147,7 @@ pub struct Host {
     pub(super) session_packets: Vec<BfdPacket>,
     /// Names of the BFD sessions whose path is down.
     pub(super) broken_sessions: BTreeSet<String>,
-    /// Generation number of the VRRP process. Results for an earlier generation are discarded.
+    /// Counts the starts of this host's VRRP process. Script and agent results for an earlier process are discarded.
     pub(super) worker: u32,
     /// Total time spent suspended, by which the host's monotonic clock lags the simulation clock.
     pub(super) clock_lag: Duration,
@@ -207,8 +207,8 @@ impl Host {
         self.held.keys().map(|(address, _)| *address)
     }
 
-    /// Returns since when the host has `address`. For a permanent interface address that is
-    /// [`Instant::ZERO`], unless the host is powered off.
+    /// Returns when the simulated host acquired `address`, or `None` if it does not have it. The permanent addresses of
+    /// a powered-on host give [`Instant::ZERO`].
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
         let held = self.held.iter().filter(|((held, _), _)| *held == address).map(|(_, held)| held.since);
         let is_own = self.state != HostState::Off && self.ports.iter().any(|port| port.has(address));

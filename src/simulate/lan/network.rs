@@ -14,7 +14,7 @@ pub struct Network {
     pub duplication: u64,
     /// Minimum transit time of a packet.
     pub delay: Duration,
-    /// Maximum random addition to the delay, which can reorder packets.
+    /// Maximum random time added to a packet's transit time. It can reorder packets.
     pub jitter: Duration,
     /// Whether gratuitous ARP and neighbour advertisements are dropped, as in a cloud network.
     pub drops_announcements: bool,

@@ -19,16 +19,16 @@ pub trait Observer {
 pub struct Step<'a> {
     /// Simulation time of the event.
     pub at: Instant,
-    /// Number of the host that handled the event.
+    /// Index of the simulated host that handled the event.
     pub host: usize,
     pub cause: Cause<'a>,
-    /// The actions that the host's engine returned.
+    /// The actions that the simulated host's VRRP engine returned for the event.
     pub actions: &'a [Action],
-    /// Addresses that this step added to the host.
+    /// Addresses that were added to the simulated host while it handled the event.
     pub added: &'a [IpAddr],
-    /// Addresses that this step removed from the host.
+    /// Addresses that were removed from the simulated host while it handled the event.
     pub removed: &'a [IpAddr],
-    /// All hosts, in their state after the step.
+    /// The state of every simulated host after this simulation step.
     pub hosts: &'a [Host],
     pub network: &'a Network,
 }
@@ -36,13 +36,13 @@ pub struct Step<'a> {
 /// The event that caused a [`Step`].
 #[derive(Clone, Copy, Debug)]
 pub enum Cause<'a> {
-    /// The VRRP process reads kernel state or saved state, before it starts its instances or applies a new
+    /// A simulated host reads its kernel state or saved state, before it starts its VRRP instances or applies a new
     /// configuration.
     Setup,
     Start,
     /// A restarted VRRP process resumes from the state of its predecessor.
     Resume,
-    /// The engine's deadline has passed.
+    /// A timer of the simulated host's VRRP engine has expired.
     Due,
     Packet {
         /// The socket that received the packet.
@@ -74,7 +74,7 @@ pub enum Cause<'a> {
     },
     /// A resource agent or fence agent exited.
     Service,
-    /// A peer announced a VIP that a switchover is moving.
+    /// During a switchover, the simulated host received a peer's announcement of a VIP that is being moved.
     Announcement,
     /// A response from etcd arrived.
     Etcd,

@@ -61,7 +61,7 @@ impl Packet {
         Some((*ip, *rest.first_chunk()?))
     }
 
-    /// Returns the packet as a daemon reads it from a socket in which it was queued for `waited`.
+    /// Converts this simulated packet to the datagram that a daemon receives. `waited` is its time in the socket queue.
     pub(super) fn datagram(&self, waited: Duration) -> Datagram<'_> {
         Datagram {
             hop_limit: self.hop_limit,

@@ -18,12 +18,12 @@ pub(super) enum Scheduled {
     Packet(IfIndex, Rc<Packet>),
     Session(BfdPacket),
     Input(Input),
-    /// A request reaches etcd. Holds the generation of the VRRP process that sent it, and the send time on that
-    /// host's clock.
+    /// A query reaches the simulated etcd. The `u32` tells successive VRRP processes of the sending host apart, and the
+    /// `Instant` is the send time on that host's clock.
     EtcdRequest(Box<EtcdQuery>, u32, Instant),
-    /// An address may have reached the end of its lifetime, in which case the kernel removes it.
+    /// An address of a simulated host is due to expire. It is removed unless its lifetime has been extended.
     Expiry(IpAddr, IfIndex),
-    /// A fence agent call ends. Holds the generation of the calling VRRP process and the call ID.
+    /// A simulated fence agent call ends. The `u32` tells successive VRRP processes of the calling host apart.
     Fence(u32, CallId),
     /// The resource agent call with this job number ends.
     Agent(u64),
@@ -34,7 +34,7 @@ pub(super) enum Scheduled {
 /// Future events, ordered by time. Events with equal times keep the order in which they were added.
 #[derive(Default)]
 pub(super) struct Queue {
-    /// Each event with the number of its host, by time and sequence number.
+    /// The future events, each with the index of its host. The key is the due time and a counter that breaks ties.
     events: BTreeMap<(Instant, u64), (usize, Scheduled)>,
     last_sequence: u64,
 }

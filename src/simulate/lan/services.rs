@@ -22,7 +22,7 @@ pub enum AgentBehavior {
     /// The agent performs the action in 200 ms.
     #[default]
     Works,
-    /// The agent exits with status 1. A failed start leaves the service partly started.
+    /// The simulated agent exits with status 1. If the action is `start`, the service is left partly started.
     Fails,
     /// The agent ignores `SIGTERM` and never exits by itself.
     Hangs,
@@ -55,7 +55,7 @@ impl AgentBehavior {
 /// State of a service that is not stopped.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Activity {
-    /// A start has begun and has not succeeded. The service may already use its resources.
+    /// The service is partly started: its `start` action has begun but not succeeded. It may already use its resources.
     Partial,
     Running,
 }
@@ -66,8 +66,8 @@ struct Job {
     service: String,
     task: Task,
     behavior: AgentBehavior,
-    /// The generation of the VRRP process that waits for the agent, and the call ID. `None` once the agent
-    /// has been killed.
+    /// Identifies the caller of this agent: the restart generation of the VRRP process, and its ID for the call. `None`
+    /// once the agent has been killed.
     caller: Option<(u32, CallId)>,
     /// Whether the agent's exit status is unavailable: a restarted VRRP process adopted the agent, and Linux
     /// before 6.15 reports the status only to the parent.
@@ -170,7 +170,7 @@ impl Services {
         self.behaviors.insert((service.to_owned(), task), behavior);
     }
 
-    /// Stops a service without its agent.
+    /// Marks a simulated service as stopped without calling its resource agent, as if it had crashed.
     pub(super) fn end(&mut self, service: &str) {
         self.active.remove(service);
     }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use vrrpd_model::config::{BfdInstance, Model, Preemption, VrrpInstance, VrrpScript};
 use vrrpd_model::units::{Priority, master_down};
 
-/// Returns a time longer than any chain of waits in `model`: startup delay, master down interval, preempt
-/// delay, track scripts, link and process delays, BFD detection and lease TTL.
+/// Returns an upper bound for the time that a simulated node needs to settle. It adds up the startup delay, master down
+/// interval, preempt delay, track script, link and process delays, BFD detection time and lease TTL.
 pub(super) fn longest_wait(model: &Model) -> Duration {
     let instances = model.instances.iter().map(|instance| of_instance(instance)).max();
     let checks = model.scripts.iter().map(of_check).max();

@@ -38,7 +38,7 @@ pub struct Lan<W = History> {
     pub random: Random,
     /// Maximum random delay with which a daemon wakes for a timer.
     pub lateness: Duration,
-    /// The observer, which is called after every event of every host.
+    /// The observer that records the simulation. It is called after every event of every host.
     pub observer: W,
     pub etcd: Etcd,
     /// How all fence agents behave.
@@ -49,9 +49,9 @@ pub struct Lan<W = History> {
     now: Instant,
     /// When a VRRP state or an address last changed, or a fault was last injected.
     changed: Instant,
-    /// The addresses that the event being simulated has added to its host.
+    /// The IP addresses that a simulated host has gained during the current event.
     added: Vec<IpAddr>,
-    /// The addresses that the event being simulated has removed from its host.
+    /// The IP addresses that a simulated host has lost during the current event.
     removed: Vec<IpAddr>,
     /// For each host, the other ends of its BFD sessions.
     bfd_peers: Vec<BfdPeers>,
@@ -64,11 +64,11 @@ pub struct Lan<W = History> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AddressHolder {
     pub host: usize,
-    /// When the host added the address.
+    /// When the simulated host added the IP address to its interface.
     pub since: Instant,
 }
 
-/// The VRRP or BFD timer of the simulated host with this number.
+/// A timer of the VRRP engine or of the BFD sessions. The number identifies the simulated host.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     Engine(usize),
@@ -346,7 +346,7 @@ impl<W: Observer> Lan<W> {
         }
     }
 
-    /// Pairs the BFD sessions again after a reload.
+    /// Recomputes which BFD sessions of the simulated hosts are peers of each other, after a reload.
     fn match_sessions(&mut self) {
         let models: Vec<_> = self.hosts.iter().map(Host::model).collect();
         self.bfd_peers = pair_sessions(&models, &self.bfd_peers);

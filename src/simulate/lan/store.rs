@@ -22,11 +22,11 @@ pub struct Etcd {
     pub is_down: bool,
     /// Whether etcd's NOSPACE alarm is active: leases are renewed and revoked, but none is granted.
     pub is_full: bool,
-    /// Extra time that every query takes.
+    /// Latency that the simulated etcd adds to every query.
     pub latency: Duration,
     /// End of the leader election in progress.
     electing_until: Option<Instant>,
-    /// The leases, with their expiry times and TTLs.
+    /// The leases that the simulated etcd has granted, as (ID, expiry time, TTL).
     leases: Vec<(LeaseId, Instant, Duration)>,
     /// The etcd keys that record which node holds each lease, as (`vrrp_takeover` name, lease ID, node).
     holders: Vec<(String, LeaseId, String)>,

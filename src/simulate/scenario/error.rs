@@ -30,7 +30,7 @@ pub enum ArgumentError {
     Syntax(String),
     #[error(transparent)]
     Time(#[from] ParseTimeError),
-    /// A time lies after the end of the scenario, which has the given length.
+    /// An event or expectation is scheduled after the end of the simulation, whose duration is given.
     #[error("the trial ends after {0}")]
     AfterEnd(Time),
     #[error("`{0}` is no ADDRESS:PORT")]

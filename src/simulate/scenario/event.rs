@@ -43,7 +43,7 @@ impl Kind {
         }
     }
 
-    /// Returns the form of the option's argument, for error messages.
+    /// Returns the argument syntax of this `--simulate` event option, such as `NODE@TIME[+TIME]`, for error messages.
     fn syntax(self) -> &'static str {
         match self {
             Self::Kill | Self::Crash | Self::Stop | Self::Freeze => "NODE@TIME[+TIME]",
@@ -85,8 +85,7 @@ pub(super) enum Effect {
 pub(super) struct Event {
     pub(super) effect: Effect,
     pub(super) at: Time,
-    /// When the event is undone: the node starts again, the link is restored, or the script returns its
-    /// earlier result.
+    /// When a simulated fault ends: the node starts again, the link is restored, or the script's result reverts.
     pub(super) until: Option<Time>,
 }
 

@@ -51,7 +51,7 @@ pub(super) struct Record {
     pub(super) notify_calls: Vec<NotifyCall>,
     pub(super) owners: BTreeMap<IpAddr, Owners>,
     pub(super) sessions: Vec<SessionState>,
-    /// Number of state changes and notify scripts beyond [`MAX_ENTRIES`].
+    /// Number of state changes and notify scripts left out of the report because of [`MAX_ENTRIES`].
     pub(super) omitted: usize,
 }
 

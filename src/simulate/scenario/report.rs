@@ -19,7 +19,7 @@ pub struct Report {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(super) virtual_servers: Vec<VirtualServer>,
     pub(super) expectations: Vec<ExpectationResult>,
-    /// Number of state changes and notify scripts that were omitted because there were too many.
+    /// Number of state changes and notify scripts omitted from the simulation report because there were too many.
     #[serde(skip_serializing_if = "is_zero")]
     pub(super) left_out: usize,
     /// Always empty. Version 1 of the JSON schema lists here the features that the simulation ignores, and
@@ -122,7 +122,7 @@ impl Address {
 }
 
 impl Report {
-    /// Whether all expectations are met.
+    /// Whether the simulation has met all `--expect` options.
     pub fn is_met(&self) -> bool {
         self.expectations.iter().all(|one| one.met)
     }

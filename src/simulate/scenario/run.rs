@@ -30,14 +30,14 @@ pub struct Node {
     pub model: Model,
 }
 
-/// The events and expectations of a scenario, as unparsed command-line arguments.
+/// The events to simulate and the results to expect in a failover scenario, as unparsed command-line arguments.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Plan {
     /// Event options with their arguments, such as `--kill a@5s`.
     pub events: Vec<(Kind, String)>,
-    /// The argument of `--for`.
+    /// How long to simulate, as given with `--for`.
     pub length: Option<String>,
-    /// The arguments of `--expect`.
+    /// The conditions that the simulation must meet, as given with `--expect`.
     pub expectations: Vec<String>,
 }
 

@@ -8,7 +8,7 @@ use vrrpd_model::text::visible;
 use super::report::{Address, Report, VirtualServer};
 use super::time::Time;
 
-/// Maximum number of lines in each section. The JSON and SVG output have the rest.
+/// Maximum number of lines in each section of a simulation's text report. JSON and SVG reports are not cut.
 const MAX_LINES: usize = 1_000;
 
 /// Maximum number of real servers that are listed by address. For more, only their number is printed.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 
-/// Longest accepted time. The run time grows with it, because every advert is simulated.
+/// Longest time that a scenario may specify. It is limited because every advert in that time is simulated.
 const MAX_TIME: Duration = Duration::from_secs(30 * 86_400);
 
 /// A duration, or a point in time measured from the start of the scenario.

@@ -51,8 +51,8 @@ pub(super) async fn exchange(
     deadline.limit(attempt).await
 }
 
-/// Receives one datagram or error. After an ICMP error the socket is neither readable nor writable, hence
-/// `Interest::ERROR`.
+/// Receives one datagram or ICMP error. It also waits for `Interest::ERROR`, because an ICMP error makes the socket
+/// neither readable nor writable.
 async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
     let ready = Interest::READABLE.add(Interest::ERROR);
     let read = || {

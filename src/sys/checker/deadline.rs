@@ -10,7 +10,7 @@ use super::error::ProbeError;
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Deadline {
     at: Instant,
-    /// The configured timeout, for error messages.
+    /// The health check's configured timeout, which is quoted in the error message when it expires.
     after: Duration,
 }
 

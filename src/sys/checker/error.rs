@@ -16,8 +16,8 @@ pub(super) enum ProbeError {
     Server(String),
     /// A local error, which reveals nothing about the real server.
     Host(String),
-    /// The `bindto` address is not on this host. That is normal for a VIP on a backup node; otherwise the
-    /// check fails.
+    /// The health check's source address (`bindto`) is not on this host. This counts as a failed check unless the
+    /// address is a VIP, which a backup node normally lacks.
     NoSource(String),
 }
 

@@ -48,7 +48,7 @@ async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
     }
 }
 
-/// The verbose output: the header as a hex dump and as text, then the body as a hex dump.
+/// Formats an HTTP response for verbose `--genhash` output: the header in hex and as text, then the body in hex.
 fn verbose_dump(received: &[u8]) -> String {
     let (header, page) = http::parts(received);
     let mut out = String::new();

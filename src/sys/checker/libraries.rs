@@ -49,7 +49,7 @@ pub enum TlsError {
     Certificate(String),
     #[error("closed the connection before TLS began")]
     ClosedInHandshake,
-    /// The underlying connection failed.
+    /// The connection that carries the TLS session failed.
     #[error(transparent)]
     Transport(#[from] io::Error),
 }
@@ -181,11 +181,12 @@ impl TlsContext {
     const SET_MIN_PROTO_VERSION: c_int = 123;
     const LEGACY_SERVER_CONNECT: u64 = 1 << 2;
     const PEM: c_int = 1;
-    /// Weak ciphers are allowed: a health check must work with old servers, and sends no secrets.
+    /// OpenSSL cipher list for health checks. It allows weak ciphers, since checks must reach old servers and send no
+    /// secrets.
     const CIPHERS: &CStr = c"DEFAULT:@SECLEVEL=0";
 
-    /// A context that accepts any server certificate, as keepalived does. Reads the configured files, which
-    /// may block.
+    /// Creates a TLS client context that accepts any server certificate, as keepalived does. It may block while it
+    /// reads the configured certificate and key files.
     pub(super) fn new(client: &TlsClient) -> Result<Self, TlsError> {
         let this = Self::allocate()?;
         let Self { library, context } = this;
@@ -199,7 +200,8 @@ impl TlsContext {
         Ok(this)
     }
 
-    /// A context that verifies the server against `ca`, or else against the host's trust store.
+    /// Creates a TLS client context that verifies the server with the configured CA, or else with the host's trust
+    /// store.
     pub(super) fn verifying(client: &TlsClient) -> Result<Self, TlsError> {
         const TLS_1_2: c_long = 0x303;
         const VERIFY_PEER: c_int = 1;
@@ -294,7 +296,7 @@ unsafe impl Send for TlsSession {}
 /// The result of one TLS operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Progress {
-    /// The operation has completed; for a read or write, with this many bytes.
+    /// The TLS operation has completed. For a read or write, the value is the number of bytes transferred.
     Done(usize),
     /// The TLS operation needs more data from the server.
     Wait,
@@ -427,7 +429,7 @@ fn length(bytes: &[u8]) -> c_int {
 /// Why a regex search has no result.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum SearchError {
-    /// The pattern is invalid or PCRE2 is missing, regardless of the text.
+    /// The regex cannot be used on any text, because the pattern is invalid or the PCRE2 library is missing.
     Pattern(String),
     /// The search failed on this text, for example by exceeding a limit.
     Text(String),
@@ -440,7 +442,7 @@ struct SearchTimer {
 }
 
 impl SearchTimer {
-    /// Number of matching steps between two reads of the clock.
+    /// Number of regex matching steps between two checks of the search deadline.
     const PACE: u32 = 256;
     /// `PCRE2_ERROR_CALLOUT`: the result of an aborted search.
     const ABORTED: c_int = -37;

@@ -59,7 +59,8 @@ async fn script_that_cannot_run_has_an_unknown_result() {
     assert_eq!(run(command, LONG, false).await, unknown);
 }
 
-/// The script holds the FIFO open until it is killed.
+/// Checks that cancelling a `MISC_CHECK` kills its script. The test detects the exit through a FIFO that the script
+/// holds open.
 #[tokio::test]
 async fn script_of_a_dropped_probe_is_killed() {
     let directory = TempDir::new().unwrap();

@@ -59,9 +59,8 @@ impl Types {
         message
     }
 
-    /// Whether a message is the reply to our echo request. The echoed data is not compared, because some
-    /// hosts truncate it. A raw socket receives every ICMP message from the target, for IPv4 with its IP
-    /// header.
+    /// Whether `packet` is the ICMP reply to the echo `request`. `packet` may start with an IPv4 header, as it does on
+    /// a raw socket. The echoed data is not compared, because some hosts truncate it.
     fn is_reply(self, request: &[u8], packet: &[u8]) -> bool {
         let header = match packet.first() {
             Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,

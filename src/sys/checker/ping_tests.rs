@@ -34,7 +34,7 @@ fn only_the_echo_of_the_request_is_its_reply() {
     }
 }
 
-/// Whether this process may send pings depends on `ping_group_range` and CAP_NET_RAW.
+/// Tests that a ping to loopback passes, unless `ping_group_range` and a missing CAP_NET_RAW forbid the socket.
 #[tokio::test]
 async fn loopback_answers_if_pings_are_permitted() {
     for own in ["127.0.0.1:0", "[::1]:0"] {

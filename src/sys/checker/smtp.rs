@@ -27,7 +27,7 @@ enum Stage {
 struct Smtp<'p> {
     helo_name: &'p str,
     step: Stage,
-    /// The received part of an incomplete line.
+    /// The part of the current SMTP reply line that has been received so far.
     line: Vec<u8>,
 }
 

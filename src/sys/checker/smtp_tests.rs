@@ -6,7 +6,7 @@ use vrrpd_proto::balancer::{Outcome, ProbeKind};
 use super::*;
 use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server};
 
-/// Feeds these replies to the dialogue. Returns what it sent, and the result.
+/// Runs an `SMTP_CHECK` against these server replies. Returns the commands that it sent, and its result.
 async fn feed_replies(replies: &[&str]) -> (String, Outcome) {
     let mut smtp = Smtp::new(Some("probe.example"));
     let mut sent = smtp.begin().unwrap();

@@ -54,7 +54,7 @@ pub(super) fn peer(target: &Target) -> SocketAddr {
     SocketAddr::new(target.address, target.port)
 }
 
-/// Opens and binds a socket, without connecting it.
+/// Opens and binds a socket for a health check of `target`, without connecting it.
 pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> Result<Socket, ProbeError> {
     let step = |context: &str, done: io::Result<()>| done.map_err(|error| ProbeError::host(context, &error));
     let domain = Domain::for_address(peer(target));

@@ -9,7 +9,7 @@ use super::deadline::Deadline;
 use super::error::{ProbeError, describe};
 use super::socket::connect;
 
-/// The outcome of a connect from [`super::begin_connection`]. `Err(None)` means that `timeout` has passed.
+/// Converts the result of a TCP connect to a health check result. `Err(None)` means that `timeout` has passed.
 pub fn connection_outcome(timeout: Duration, connected: Result<(), Option<io::Error>>) -> Outcome {
     match connected {
         Ok(()) => Outcome::Passed { weight: None },

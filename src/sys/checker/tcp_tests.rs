@@ -63,7 +63,7 @@ async fn a_missing_source_address_or_interface_fails_the_check() {
     }
 }
 
-/// Whether this process may set a firewall mark depends on its capabilities.
+/// Tests that a `TCP_CHECK` with `fwmark` passes, or reports an error if this process may not set firewall marks.
 #[tokio::test]
 async fn fwmark_is_set_or_the_error_is_reported() {
     let (mut endpoint, _server) = server(|_| async {}).await;

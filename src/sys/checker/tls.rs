@@ -82,7 +82,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
         self.read().await
     }
 
-    /// Many servers close without `close_notify`, so that is not an error.
+    /// Handles the server closing the connection. A missing TLS `close_notify` is accepted, since many servers omit it.
     async fn closed(&mut self) -> Result<(), ProbeError> {
         if self.is_established {
             return self.inner.closed().await;
@@ -90,8 +90,8 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
         Err(TlsError::ClosedInHandshake.into())
     }
 
-    /// As in keepalived, a reset or a TLS error ends the data like a close. Servers that close without reading the
-    /// client's last TLS record cause a reset.
+    /// Treats a connection reset or a TLS error as the end of the response, as keepalived does. A server causes a reset
+    /// if it closes without reading the client's last TLS record.
     async fn aborted(&mut self, cause: ProbeError) -> Result<(), ProbeError> {
         match self.closed().await {
             Err(ProbeError::Server(_)) => Err(cause),

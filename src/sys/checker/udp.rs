@@ -13,7 +13,7 @@ const PAYLOAD: &[u8] = b"keepalived check - keepalived ch";
 /// The requirements for a `UDP_CHECK` reply.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Expected<'p> {
-    /// The expected leading bytes, each with a mask of the bits to compare.
+    /// The bytes that a `UDP_CHECK` reply must start with, each with a mask of the bits to compare.
     pub(super) prefix: &'p [(u8, u8)],
     pub(super) min_len: u16,
     pub(super) max_len: u16,

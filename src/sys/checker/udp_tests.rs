@@ -10,7 +10,7 @@ fn kind(reply: Option<&[(u8, u8)]>) -> ProbeKind {
     ProbeKind::Udp { payload: b"ping".to_vec(), reply: reply.map(<[_]>::to_vec), min_reply: 2, max_reply: 5 }
 }
 
-/// The outcome for a server that sends this reply.
+/// Runs a `UDP_CHECK` against a local server that responds with `reply`, and returns the check's outcome.
 async fn answered(reply: &[u8], expected: Option<&[(u8, u8)]>) -> Outcome {
     let server = UdpSocket::bind("127.0.0.1:0").await.unwrap();
     let endpoint = target(server.local_addr().unwrap());

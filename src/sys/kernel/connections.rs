@@ -23,11 +23,11 @@ const FIRST_POLL_DELAY: Duration = Duration::from_millis(10);
 
 /// TCP connections in progress, each with an ID and caller data of type `T`.
 pub struct Connections<T> {
-    /// Connections that have not been polled yet; their first poll is at `poll_at`.
+    /// TCP connects in progress that have not been polled for completion yet; their first poll is at `poll_at`.
     unpolled: Vec<(u32, Connecting<T>)>,
     poll_at: Option<Instant>,
     epoll: Watched<Epoll>,
-    /// Connections that were still in progress at the first poll, and are registered with epoll.
+    /// TCP connects that had not completed when they were first polled, and are now watched with epoll.
     slow: FxHashMap<u32, Connecting<T>>,
     timeouts: BTreeSet<(Instant, u32)>,
 }

@@ -45,13 +45,13 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 pub struct FileUpdate {
     /// The path of the tracked file, as configured.
     pub path: String,
-    /// The number in the file; 0 if the file does not exist.
+    /// The number that the tracked file contains; 0 if the file does not exist.
     pub value: i32,
 }
 
 /// Watches tracked files and reports changes of their values.
 pub struct FileWatch {
-    /// `None` if inotify is unavailable; then every file is polled.
+    /// The inotify instance that watches tracked files. `None` if inotify is unavailable; then every file is polled.
     inotify: Option<Watched<Inotify>>,
     directories: Vec<Directory>,
     files: Vec<WatchedFile>,
@@ -140,7 +140,7 @@ impl FileWatch {
         }
     }
 
-    /// Whether this file is being watched.
+    /// Whether `path` is one of the watched `track_file` files.
     pub fn is_watching(&self, path: &str) -> bool {
         self.files.iter().any(|tracked| tracked.path == path)
     }
@@ -315,7 +315,7 @@ impl FileWatch {
     }
 }
 
-/// Writes the `init_file` contents to missing files, and to existing ones with `overwrite`. A write that
+/// Writes the initial value (`init_file`) to each tracked file that is missing or has `overwrite` set. A write that
 /// takes too long continues in the background.
 pub fn write_initial_contents(files: &[TrackFile]) {
     let (sender, finished) = mpsc::channel::<()>();

@@ -16,7 +16,7 @@ fn block(path: &Path, initial: Option<InitialContent>) -> TrackFile {
     TrackFile { name: "f".into(), weight, reverse, path: path.to_str().unwrap().into(), initial }
 }
 
-/// Starts watching. Tries again if a loaded machine has not read every file within [`RESPONSE_TIMEOUT`].
+/// Starts watching the tracked `files`. Retries if a busy machine has not read them all within [`RESPONSE_TIMEOUT`].
 fn start(files: &[TrackFile]) -> (FileWatch, Vec<FileUpdate>) {
     let mut attempts = (0..10).map(|_| FileWatch::start(files));
     attempts.find(|(_, values)| values.len() == files.len()).expect("an initial value for each file")

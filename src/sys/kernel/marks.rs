@@ -14,7 +14,7 @@ use super::nftables::{
     DataType, Expressions, Header, Hook, Member, Message, Meta, RemovalWatch, Table, Transactions, Verdict,
 };
 
-/// Key and value types of the maps, with the type IDs that `nft` uses to print them.
+/// The nftables data type of a port in a map. `nft` uses the type ID to print the values.
 const PORT: DataType = DataType { bytes: 2, type_id: 13, native: false };
 const MARK: DataType = DataType { bytes: 4, type_id: 19, native: true };
 
@@ -93,8 +93,8 @@ impl Marks {
         Ok(())
     }
 
-    /// Waits until another process removes part of the table, as `nft flush ruleset` does. [`Self::apply`]
-    /// restores it. Cancel-safe.
+    /// Waits until another process removes any part of the firewall mark table, as `nft flush ruleset` does.
+    /// [`Self::apply`] restores it. Cancel-safe.
     pub async fn removed(&mut self) -> io::Result<()> {
         let Some((name, _)) = &self.installed else { return std::future::pending().await };
         self.removals.removal(name, Some(self.kernel.port())).await?;
@@ -121,7 +121,7 @@ impl Marks {
     }
 }
 
-/// The messages that fill the table of one family; empty if no table is needed.
+/// Returns the nftables messages that fill the firewall mark table of one address family; none if it is not needed.
 fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
     const CHAIN: &str = "in";
     let (address, offset) = match table.family {

@@ -25,13 +25,13 @@ enum Culprit {
     Networkd,
     NetworkManager,
     Dhcpcd,
-    /// Another process, by name and PID.
+    /// The address was removed by the process with this name and PID.
     Process(String, u32),
-    /// A process that has exited since, such as `ip`.
+    /// The address was removed by an unknown process that has since exited, such as `ip`.
     Unknown,
 }
 
-/// Names the process, and how the operator can stop it from removing addresses.
+/// Describes which process removed an address, and how the operator can prevent that.
 impl fmt::Display for Remover {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let interface = &self.interface;

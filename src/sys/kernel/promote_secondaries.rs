@@ -9,7 +9,7 @@ use vrrpd_model::units::{IfIndex, IfName};
 
 use super::sysctl::{self, SettingError, Settings};
 
-/// Enables `promote_secondaries` on the interface, if it exists, until [`demote`].
+/// Enables the `promote_secondaries` sysctl of an interface, if the interface exists. [`demote`] restores it.
 pub(super) fn promote(of: &IfName, settings: &mut Settings) {
     match settings.require(&path(of.as_str()), "1", &user(of)) {
         Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}

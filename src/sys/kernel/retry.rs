@@ -28,7 +28,7 @@ impl Retry {
         is_first
     }
 
-    /// Schedules a retry after the kernel rejected the repair.
+    /// Schedules another attempt to restore kernel state, after the kernel rejected the last one.
     pub(super) fn refused(&mut self, now: Instant) {
         let pause = if self.backoff.is_fresh() { self.backoff.next_pause() } else { self.backoff.pause() };
         self.at = Some(now + pause);

@@ -41,8 +41,8 @@ impl<T: PartialEq> RetryQueue<T> {
         self.at.filter(|_| !self.waiting.is_empty())
     }
 
-    /// Takes the next few items to retry, without those that are no longer wanted. The caller passes any that
-    /// fail again to [`Self::requeue`]. The deadline advances only after every item has been tried.
+    /// Takes the next few rejected items to retry, dropping those that are no longer wanted. The caller passes any that
+    /// fail again to [`Self::requeue`]. The next backoff delay starts once every item has been tried.
     pub(super) fn take(&mut self, now: Instant, is_wanted: impl Fn(&T) -> bool) -> Vec<T> {
         if self.untried == 0 {
             self.untried = self.waiting.len();

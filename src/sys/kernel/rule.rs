@@ -67,7 +67,7 @@ pub(super) fn key(rule: &Rule) -> RuleKey {
     RuleKey { family: rule.family, priority: rule.priority }
 }
 
-/// The address family and priority of a rule in a message from the kernel.
+/// Returns the address family and priority of the policy routing rule in a netlink message.
 pub(super) fn key_of(message: &RuleMessage) -> Option<RuleKey> {
     let family = family_of(message.header.family)?;
     let priority = message.attributes.iter().find_map(|attribute| match attribute {
@@ -107,7 +107,7 @@ fn action(action: RuleAction) -> NetlinkAction {
     }
 }
 
-/// The attributes of a rule, except the table.
+/// Returns the netlink attributes of a policy routing rule, except its routing table.
 fn attributes(rule: &Rule) -> Vec<RuleAttribute> {
     let name = |name: &IfName| name.as_str().to_owned();
     let ports = |range: Option<(u16, u16)>| range.map(|(start, end)| RulePortRange { start, end });

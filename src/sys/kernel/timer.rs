@@ -116,8 +116,8 @@ impl AsFd for DeadlineTimer {
     }
 }
 
-/// The supervisor's hang detection timer, as seen by a worker. It wakes the supervisor unless the worker
-/// postpones it in time.
+/// A worker process's handle to a timer that wakes the supervisor to check for a hang. A healthy worker keeps
+/// postponing the timer.
 #[derive(Debug)]
 pub struct HangTimer {
     timer: TimerFd,
@@ -125,8 +125,8 @@ pub struct HangTimer {
 }
 
 impl HangTimer {
-    /// The hang detection timer is postponed only by at least this much, to save system calls. It may
-    /// therefore fire this much early.
+    /// Smallest postponement for which the hang detection timer is rearmed. Skipping smaller ones saves system calls,
+    /// but the timer may fire this much early.
     const STEP: Duration = Duration::from_secs(2);
 
     /// Wraps the descriptor of another process's [`DeadlineTimer`].

@@ -32,7 +32,7 @@ impl Sink for LogFile {
     }
 }
 
-/// Opens the file without following a symlink, and without blocking if it is a FIFO.
+/// Opens the log file for appending, without following a symlink, and without blocking if it is a FIFO.
 fn open(path: &Path) -> io::Result<(File, Identity)> {
     let mut options = OpenOptions::new();
     let options = options.append(true).create(true).mode(0o644);

@@ -86,7 +86,7 @@ impl Log {
     }
 }
 
-/// The instance name stored with a span.
+/// The name of a VRRP instance, stored in a `tracing` span so that log lines within the span can show it.
 struct SpanInstance(String);
 
 impl<S: Subscriber + for<'a> LookupSpan<'a>> Layer<S> for Log {

@@ -39,7 +39,7 @@ impl<O: Sink + ?Sized> Lossy<O> {
         self.sink.wait(timeout);
     }
 
-    /// Adds lines that were dropped before they reached this sink to the count.
+    /// Counts `lines` log lines as lost that were dropped before they reached this sink.
     pub(super) fn lose(&mut self, lines: u64) {
         self.lost += lines;
     }

@@ -11,7 +11,7 @@ use vrrpd_host::resources::blocking;
 
 use super::sink::Sink;
 
-/// Capacity of the queue in lines, at most 4 MB. Further lines are dropped.
+/// Number of lines that may wait for the log thread, at most 4 MB in total. Further lines are dropped.
 const QUEUE_CAPACITY: usize = 1000;
 /// Stack size of the log thread, which needs very little.
 const STACK: usize = 128 * 1024;
@@ -73,7 +73,7 @@ mod tests {
     use super::super::sink::Lossy;
     use super::*;
 
-    /// A sink that blocks while the mutex is locked, and rejects the line `no`.
+    /// A mock log sink that blocks while its mutex is locked, and fails to write a line whose text is `no`.
     #[derive(Debug)]
     struct Disk(Arc<Mutex<Vec<String>>>);
 

@@ -12,7 +12,7 @@ pub(super) struct Batch<H> {
     pub(super) queued_at: Instant,
 }
 
-/// Why a batch of notify scripts may start.
+/// The reason why the notify scripts of a state change are started now.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum StartReason {
     /// The notify scripts of the previous state change have exited, or the daemon is shutting down.
@@ -34,7 +34,7 @@ pub(super) struct InstanceQueue<H> {
     state: u64,
     /// When the most recent batch of notify scripts was started.
     started: Instant,
-    /// At shutdown: the time after which scripts no longer wait for each other.
+    /// At shutdown, the time after which notify scripts start without waiting for earlier ones.
     ends_waiting: Option<Instant>,
     /// The time under which this instance is listed in the schedule of all notify script queues, so that the
     /// entry can be removed.
@@ -59,7 +59,7 @@ impl<H> Default for InstanceQueue<H> {
 impl<H> InstanceQueue<H> {
     /// How long the notify scripts of a state change wait for those of the previous state change.
     pub(super) const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
-    /// How long scripts still wait for earlier ones after the shutdown has begun.
+    /// How long notify scripts still wait for earlier ones after the shutdown has begun.
     pub(super) const STOP_WAIT_TIMEOUT: Duration = Duration::from_secs(1);
     /// Maximum number of state changes whose notify scripts are queued.
     pub(super) const MAX_WAITING: usize = 32;
@@ -79,7 +79,7 @@ impl<H> InstanceQueue<H> {
         !self.waiting.is_empty()
     }
 
-    /// Begins the shutdown, which shortens the wait for earlier scripts.
+    /// Begins the shutdown, which shortens the time that notify scripts wait for earlier ones.
     pub(super) fn stop(&mut self, now: Instant) {
         self.ends_waiting.get_or_insert(now + Self::STOP_WAIT_TIMEOUT);
     }
@@ -143,7 +143,7 @@ impl<H> InstanceQueue<H> {
         }
     }
 
-    /// Whether no script is queued or running.
+    /// Whether no notify script of this instance is queued or running.
     pub(super) fn is_empty(&self) -> bool {
         self.alive == 0 && self.waiting.is_empty()
     }

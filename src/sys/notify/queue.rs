@@ -40,7 +40,7 @@ pub(super) struct Queue<H> {
     last: u64,
     /// The running `notify_master_rx_lower_pri` script of each instance.
     lower_priority_scripts: HashMap<InstanceId, RunId>,
-    /// Running scripts that started after the shutdown began.
+    /// Running notify scripts that started after the shutdown began.
     stops: HashSet<RunId>,
     steps: Vec<Step<H>>,
 }
@@ -87,7 +87,7 @@ impl<H> Queue<H> {
         }
     }
 
-    /// Whether any script waits for an earlier one.
+    /// Whether any notify script is waiting for an earlier one to exit.
     pub(super) fn has_waiting(&self) -> bool {
         self.instances.values().any(InstanceQueue::has_waiting)
     }
@@ -158,7 +158,7 @@ impl<H> Queue<H> {
         std::mem::take(&mut self.steps)
     }
 
-    /// Whether no script is queued or running.
+    /// Whether no notify script of any instance is queued or running.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.instances.is_empty()

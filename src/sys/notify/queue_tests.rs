@@ -5,7 +5,8 @@ use super::*;
 const A: InstanceId = InstanceId(1);
 const B: InstanceId = InstanceId(2);
 
-/// A queue of script names. Its steps are rendered as `name`, `name!` (overlapping) and `-n` (dropped).
+/// Test fixture: a notify script queue that holds names. Its output is written as `name` for a start, `name!` for a
+/// start that overlaps an earlier script, and `-n` for dropped scripts.
 #[derive(Default)]
 struct Fixture {
     queue: Queue<&'static str>,

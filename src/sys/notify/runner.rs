@@ -26,13 +26,14 @@ pub struct NotifyRunner {
     queue: Queue<Call>,
     /// Notify scripts that are ready to start, each with the time at which it became ready.
     ready: VecDeque<(Instant, RunId, InstanceId, Call)>,
-    /// The number of scripts in `ready` for each instance.
+    /// For each instance, the number of its notify scripts that are ready to start.
     ready_of: HashMap<InstanceId, usize>,
     groups: HashMap<RunId, (Group, Call)>,
     starter: Starter,
     /// The notify scripts that have just been started and may still be using the CPU.
     starting: HashSet<RunId>,
-    /// One task per notify script. It reports progress once the script is assumed to no longer use the CPU.
+    /// One task per running notify script. It reports when the script has exited or has run long enough for another to
+    /// start.
     tasks: Tasks<RunId, RunId>,
 }
 
@@ -49,9 +50,9 @@ impl NotifyRunner {
     /// A notify script that runs longer than this is assumed to be blocked rather than using the CPU, so
     /// another may start.
     const BUSY_TIME: Duration = Duration::from_millis(5);
-    /// A spawn that takes longer than this, as on a dead file server, no longer delays other scripts.
+    /// How long other notify scripts wait for one whose spawn hangs, as it may on a dead file server.
     const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
-    /// Number of scripts spawned in one step, so that adverts can be sent between steps.
+    /// Maximum number of notify scripts spawned in a row, so that adverts can be sent in between.
     const BURST: usize = 2;
     /// Minimum time that a notify script gets at shutdown. keepalived allows this much even with
     /// `child_wait_time 0`.
@@ -140,7 +141,7 @@ impl NotifyRunner {
         NotifyRunEvent(self.tasks.next().await)
     }
 
-    /// Handles an event from [`Self::next`], which may make queued scripts ready.
+    /// Records that a notify script has exited or has run for a while, which may allow queued scripts to start.
     pub fn ended(&mut self, now: Instant, ended: NotifyRunEvent) {
         let (TaskEvent::Progress(id) | TaskEvent::Finished(id)) = ended.0;
         self.starting.remove(&id);
@@ -151,13 +152,13 @@ impl NotifyRunner {
         }
     }
 
-    /// The longest shutdown wait that [`Self::stop`] can return.
+    /// Returns the longest time that a shutdown may wait for notify scripts.
     pub fn longest_stop(child_wait_time: Duration) -> Duration {
         child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Call>::STOP_WAIT_TIMEOUT
     }
 
-    /// Begins the shutdown. Returns how long to wait for notify scripts, so that a script that starts late
-    /// also gets `child_wait_time`.
+    /// Begins the shutdown and returns how long to wait for notify scripts. That is longer if some are still queued, so
+    /// that they also get their full `child_wait_time`.
     pub fn stop(&mut self, now: Instant, child_wait_time: Duration) -> Duration {
         self.queue.stop_all(now);
         self.take_steps(now, "");
@@ -194,8 +195,8 @@ impl NotifyRunner {
         }
     }
 
-    /// Processes the output of the script queue: marks scripts as ready, and logs dropped state changes under
-    /// the instance name `name`.
+    /// Marks the notify scripts that the queue has released as ready to start, and logs any state changes that the
+    /// queue dropped. `name` is the instance name for that message.
     fn take_steps(&mut self, now: Instant, name: &str) {
         for step in self.queue.take_steps() {
             match step {
@@ -263,9 +264,8 @@ impl NotifyRunner {
     }
 }
 
-/// The ID under which the alert scripts of an instance are queued. A separate queue makes alert scripts wait
-/// for each other without delaying the scripts for state changes. The ID is the complement of the instance's
-/// ID; those count up from 0, so they do not collide.
+/// Returns the queue key for an instance's alert scripts: the bitwise complement of its ID, which cannot collide
+/// because IDs count up from 0. Alerts get their own queue so that they do not delay the scripts for state changes.
 fn alerts_of(instance: InstanceId) -> InstanceId {
     InstanceId(!instance.0)
 }

@@ -10,7 +10,7 @@ use std::process::Command;
 
 use nix::sys::stat::{Mode, umask};
 
-/// With the daemon's own umask, 0177, a service that is not root cannot enter the directories that it creates.
+/// The umask for resource agents. The daemon's 0177 would lock non-root services out of their own directories.
 const UMASK: Mode = Mode::from_bits_truncate(0o022);
 /// `HA_RSCTMP`, where agents keep their state files. They do not create it.
 const STATE_DIRECTORY: &str = "/run/resource-agents";
@@ -18,10 +18,10 @@ const STATE_DIRECTORY_MODE: u32 = 0o1755;
 /// Directories that agents expect in `PATH`.
 const SYSTEM_PATH: [&str; 6] =
     ["/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-/// Variables that systemd sets for vrrpd's unit. PostgreSQL, conntrackd and others would take them for their own.
+/// systemd's variables for vrrpd's unit, which are hidden from agents so that services do not take them as theirs.
 const UNIT_VARIABLES: [&str; 4] = ["NOTIFY_SOCKET", "WATCHDOG_PID", "WATCHDOG_USEC", "RUNTIME_DIRECTORY"];
 
-/// Prepares this process, which is about to execute an agent through `command`.
+/// Sets the umask, working directory and environment for a resource or fence agent that `command` will execute.
 pub(super) fn prepare(command: &mut Command) {
     umask(UMASK);
     // The directory usually exists. If it cannot be created, the agents that need it report that themselves.

@@ -74,12 +74,11 @@ impl Label {
 /// Which results of a resource agent or fence agent are logged.
 #[derive(Debug)]
 pub(super) enum Logs {
-    /// No result of the agent is logged here. Most nonzero statuses of an OCF probe are normal, and the
-    /// service state machine logs the others.
+    /// Do not log the resource agent's result. Most nonzero exit statuses of an OCF probe are normal, and the service
+    /// state machine logs real failures.
     Nothing,
     Failures,
-    /// A failure is logged only if it differs from the outcome of the fence agent's last `status` action for
-    /// this node.
+    /// Log a failure of the fence agent's `status` action only if the previous result for the named node was different.
     Changes(String),
 }
 

@@ -12,8 +12,8 @@ use vrrpd_config::{Level, Reading, Request, read};
 
 use super::{ScriptPermissions, write_executable};
 
-/// Each case: script, user, `enable_script_security`, and whether it runs. `@` is the directory from
-/// [`files`], and `~` a relative path to it.
+/// Test cases: a script, its user, `enable_script_security`, and whether the script may run. In a script, `@` stands
+/// for the test directory (see [`files`]), and `~` for a relative path to it.
 const CASES: &[(&str, &str, bool, bool)] = &[
     ("@/good", "root", true, true),
     ("@/good", "daemon", true, true),

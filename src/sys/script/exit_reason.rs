@@ -15,8 +15,7 @@ enum Rank {
     Other,
     /// The line contains `ERROR`, as those of `ocf_log err` do.
     Error,
-    /// The line has `ocf-exit-reason:` after other text, such as output without a final newline, or a shell
-    /// trace.
+    /// The standard error line has the marker `ocf-exit-reason:` after other text, as in a shell trace.
     EmbeddedReason,
     Reason,
 }

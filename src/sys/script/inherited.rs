@@ -15,7 +15,7 @@ use tracing::{debug, warn};
 
 /// The soft open file limit before it was raised.
 static FILES: OnceLock<u64> = OnceLock::new();
-/// Set if transparent huge pages were enabled originally.
+/// Set if transparent huge pages were enabled before vrrpd disabled them for itself.
 static HUGE_PAGES: OnceLock<()> = OnceLock::new();
 
 /// The argument that makes `vrrpd __script` enable transparent huge pages again.
@@ -56,13 +56,13 @@ impl Inherited {
         Self { files: FILES.get().copied(), huge_pages: HUGE_PAGES.get().is_some() }
     }
 
-    /// Encodes the settings as command-line arguments.
+    /// Encodes the original open file limit and huge page setting as command-line arguments.
     pub(super) fn to_args(self) -> impl Iterator<Item = OsString> {
         let huge = self.huge_pages.then(|| HUGE.to_owned());
         self.files.map(|files| files.to_string()).into_iter().chain(huge).map(OsString::from)
     }
 
-    /// Parses the output of [`Self::to_args`].
+    /// Parses the open file limit and huge page setting from command-line arguments built by [`Self::to_args`].
     pub(super) fn from_args(args: &[OsString]) -> Option<Self> {
         let (huge_pages, files) = match args {
             [files @ .., last] if last == HUGE => (true, files),
@@ -76,7 +76,7 @@ impl Inherited {
         Some(Self { files, huge_pages })
     }
 
-    /// Applies the settings to this process.
+    /// Restores the original open file limit and huge page setting in this process.
     pub(super) fn apply(self) -> io::Result<()> {
         if self.huge_pages {
             set_thp_disable(false)?;

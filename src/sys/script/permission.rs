@@ -65,7 +65,7 @@ impl ScriptPermissions {
         Self::with_servers(model, &model.virtual_servers)
     }
 
-    /// Like [`Self::of`], for virtual servers that are kept outside `model`.
+    /// Validates the scripts of `model` and of the separately stored virtual `servers`. See [`Self::of`].
     pub fn with_servers<'m>(model: &'m Model, servers: impl IntoIterator<Item = &'m VirtualServer>) -> Self {
         let mut permissions = Self::without_commands(&model.global);
         let notify = model.instances.iter().map(|instance| instance.notify.as_ref());
@@ -216,7 +216,7 @@ impl ScriptPermissions {
     }
 }
 
-/// Runs scripts as the current user by default, and validates each on first use.
+/// Creates permissions under which scripts without a `user` run as the current user. Each is validated on first use.
 impl Default for ScriptPermissions {
     fn default() -> Self {
         Self { default: Some(Ok(Identity::own())), ..Self::without_commands(&GlobalDefs::default()) }
@@ -235,7 +235,7 @@ pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
     }
 }
 
-/// Whether bash would treat this path as a network connection.
+/// Whether `path` is below `/dev/tcp/` or `/dev/udp/`, where a bash redirection opens a network connection.
 fn is_network_path(path: &str) -> bool {
     path.starts_with("/dev/tcp/") || path.starts_with("/dev/udp/")
 }

@@ -100,8 +100,8 @@ struct Request {
     command_line: Vec<OsString>,
 }
 
-/// The arguments that make `vrrpd __script` execute the program of `permission` with the `inherited`
-/// settings.
+/// Returns the arguments for `vrrpd __script`, the wrapper that switches to a script's user and executes it.
+/// `inherited` holds the process settings that the script must get, such as its open file limit.
 pub(super) fn arguments(permission: &ScriptPermission, inherited: Inherited) -> Vec<OsString> {
     let ScriptPermission { program, called: name, identity, .. } = permission;
     let groups: Vec<String> = identity.groups.iter().map(u32::to_string).collect();
@@ -130,7 +130,7 @@ fn number(arg: &OsStr) -> Option<u32> {
     arg.to_str()?.parse().ok()
 }
 
-/// Changes the user. The groups come first, because `setuid` drops the right to change them.
+/// Switches this process to the user and groups of `identity`. Groups are set first, while it is still privileged.
 fn become_user(identity: &Identity) -> io::Result<()> {
     let groups: Vec<Gid> = identity.groups.iter().copied().map(Gid::from_raw).collect();
     setgroups(&groups)?;

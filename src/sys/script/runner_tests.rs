@@ -40,7 +40,7 @@ impl Fixture {
         self.directory.path().join(name)
     }
 
-    /// A track script that runs `text` with the directory as its argument.
+    /// Writes an executable with the content `text`, and returns a track script that runs it on the test directory.
     fn script(&self, name: &str, text: &str) -> VrrpScript {
         let path = self.path(name);
         write_executable(&path, text);
@@ -85,7 +85,7 @@ fn check(test: Test) -> VrrpScript {
     }
 }
 
-/// Polls for the effect of another process, for which there is no event.
+/// Polls `found` until it returns a value. Panics after a timeout.
 async fn until<T>(mut found: impl FnMut() -> Option<T>) -> T {
     let started = Instant::now();
     loop {
@@ -204,7 +204,7 @@ async fn open_gate(gate: &Path) {
     io::Write::write_all(&mut writer, b"go\n").unwrap();
 }
 
-/// The result depends on the shell: only bash supports `/dev/tcp`.
+/// Checks that a test for a readable `/dev/tcp` path gives the same result as `/bin/sh`. Only bash supports these.
 #[tokio::test]
 async fn a_network_address_as_a_path_is_left_to_the_shell() {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();

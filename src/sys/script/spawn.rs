@@ -67,8 +67,8 @@ impl Launch {
         }
     }
 
-    /// Completes and spawns `command`, with only the options that `posix_spawn` supports: a fork would copy our page
-    /// tables and delay adverts.
+    /// Adds the script's arguments, streams and environment to `command` and spawns it. Uses only options that
+    /// `posix_spawn` supports, because a fork would copy the page tables and delay adverts.
     fn run(&self, command: &mut Command, stdout: Stdio) -> io::Result<Child> {
         let stream =
             |file: Option<&File>| file.map_or(Ok(Stdio::null()), |file| file.try_clone().map(Stdio::from));
@@ -102,7 +102,7 @@ struct GroupState {
     /// The last termination signal requested for the process group, or 0. If set, processes that outlive the
     /// group's leader are killed.
     end_signal: AtomicI32,
-    /// The leader has exited, so the group ID may have been reused.
+    /// Whether the process group's leader has exited, after which the group ID may have been reused.
     has_exited: AtomicBool,
 }
 
@@ -132,7 +132,7 @@ impl Group {
         }
     }
 
-    /// Signals the group. It is not an error if no process is left.
+    /// Sends `signal` to the process group. It is not an error if no process is left.
     fn send(&self, signal: Signal) {
         match self.state.id.load(Ordering::SeqCst) {
             // Group 0 would be our own.
@@ -141,7 +141,7 @@ impl Group {
         }
     }
 
-    /// Records the PID of the started leader, and delivers a pending signal.
+    /// Records the PID of the process group's leader, and sends any signal that was requested before it started.
     fn begin(&self, id: i32) {
         self.state.id.store(id, Ordering::SeqCst);
         if let Some(signal) = self.end_signal() {
@@ -198,7 +198,7 @@ impl Leader {
         self.group.clone()
     }
 
-    /// Waits for the leader to exit. The rest of the group is killed only if it was signalled before.
+    /// Waits for the process group's leader to exit. If the group has been sent a signal, then kills the rest of it.
     pub async fn ended(&mut self) -> io::Result<ExitStatus> {
         let status = self.child.wait().await;
         self.group.leader_exited();

@@ -14,8 +14,8 @@ use nix::unistd::read;
 use tokio::net::unix::pipe::Receiver;
 use tokio::time::sleep;
 
-/// File mode of the standard error pipe. Other pipes have 0600, so a later worker process can identify this
-/// pipe among the descriptors of a running agent.
+/// File mode that marks a child's standard error pipe; ordinary pipes have 0600. A restarted worker process finds the
+/// pipe by this mode among the descriptors of a running agent.
 pub const STDERR_MODE: u32 = 0o666;
 /// Maximum number of characters that are logged from a line of a child's standard error.
 const SHOWN: usize = 200;
@@ -28,7 +28,7 @@ const PAUSE: Duration = Duration::from_millis(1);
 pub(super) trait Excerpt: Default {
     /// Feeds in the next bytes of the child's output.
     fn push(&mut self, bytes: &[u8]);
-    /// The selected line of the child's output, truncated and with control characters escaped.
+    /// Returns the line of the child's output that was kept for the log, truncated and with control characters escaped.
     fn into_line(self) -> Option<String>;
 }
 
@@ -51,14 +51,13 @@ impl Excerpt for FirstLine {
 #[derive(Debug)]
 pub(super) struct StderrCapture<E> {
     reader: Receiver,
-    /// The child's end of the pipe. It is open for reading too, so the pipe has a reader for as long as it
-    /// has a writer.
+    /// The write end of the child's standard error pipe. It is also open for reading, so the child never gets SIGPIPE.
     child_end: File,
     excerpt: E,
 }
 
 impl<E: Excerpt> StderrCapture<E> {
-    /// Creates a pipe for a new child. Needs the runtime.
+    /// Creates the standard error pipe for a new child process. Must be called inside a tokio runtime.
     pub(super) fn open() -> io::Result<Self> {
         let (reader, writer) = io::pipe()?;
         fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
@@ -68,7 +67,8 @@ impl<E: Excerpt> StderrCapture<E> {
         Ok(Self { reader, child_end, excerpt: E::default() })
     }
 
-    /// Resumes reading a pipe that a previous worker created, given the child's end. Needs the runtime.
+    /// Resumes reading a child's standard error pipe after a worker process was restarted. `child_end` is the pipe's
+    /// write end. Must be called inside a tokio runtime.
     pub(super) fn adopt(child_end: File) -> io::Result<Self> {
         // A separate open file description, because the child's end must keep blocking.
         let path = format!("/proc/self/fd/{}", child_end.as_raw_fd());
@@ -76,7 +76,7 @@ impl<E: Excerpt> StderrCapture<E> {
         Ok(Self { reader: Receiver::from_file(reader)?, child_end, excerpt: E::default() })
     }
 
-    /// A copy of the child's end of the pipe.
+    /// Duplicates the write end of the standard error pipe, for a child process to use.
     pub(super) fn writer(&self) -> Option<File> {
         self.child_end.try_clone().ok()
     }
@@ -93,7 +93,7 @@ impl<E: Excerpt> StderrCapture<E> {
         (result, self.finish())
     }
 
-    /// Reads the pipe until the future is dropped. Cancel-safe.
+    /// Keeps reading the child's standard error pipe until the future is dropped. Cancel-safe.
     async fn listen(&mut self) {
         while self.reader.readable().await.is_ok() {
             if drain(&mut self.excerpt, |buffer| self.reader.try_read(buffer)) {
@@ -116,7 +116,7 @@ impl<E: Excerpt> StderrCapture<E> {
     }
 }
 
-/// Waits for the exit of a process while reading its standard error, if there is a pipe. Returns the selected line too.
+/// Waits for `exit` while reading the process's standard error, if captured. Returns the result and one line to log.
 pub(super) async fn wait_capturing<T>(
     exit: impl Future<Output = T>,
     stderr: Option<StderrCapture<impl Excerpt>>,
@@ -127,7 +127,7 @@ pub(super) async fn wait_capturing<T>(
     }
 }
 
-/// Reads at most the capacity of a pipe. Returns whether there may be more.
+/// Reads a child's output into `excerpt`, up to the capacity of a pipe. Returns whether more may be waiting.
 fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> bool {
     let mut buffer = [0; 4096];
     for _ in 0..PIPE / buffer.len() {

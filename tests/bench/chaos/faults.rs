@@ -53,35 +53,36 @@ impl Cluster<'_> {
 
 pub(super) struct Fault {
     pub(super) name: &'static str,
-    /// Injects the fault. The duration applies to faults that last.
+    /// The function that injects the fault into the cluster. A lasting fault is kept up for the given duration.
     pub(super) inject: fn(&mut Cluster<'_>, Duration) -> io::Result<()>,
-    /// Returns the limits for an instance, given how long the fault lasted.
+    /// Returns an instance's allowed split brain and outage times, given how long the fault lasted.
     pub(super) limits: fn(&Instance, Duration) -> Times,
 }
 
-/// Limits for a fault that must not affect any VIP.
+/// Returns the allowed split brain and outage times for a harmless fault: both zero.
 fn no_impact(_: &Instance, _: Duration) -> Times {
     Times::default()
 }
 
-/// Limits for a handover with a priority 0 advert, after which the peer waits for its skew time, and for the
-/// handover back.
+/// Returns the allowed split brain and outage times when a master resigns with a priority 0 advert and its peer takes
+/// over after the skew time. They also apply to the handover back.
 fn release(instance: &Instance, _: Duration) -> Times {
     Times { two: HANDOVER_SLACK, none: instance.skew() + HANDOVER_SLACK * 2 }
 }
 
-/// Limits for a failure that the peer detects through its master-down timer.
+/// Returns the allowed split brain and outage times for a failure that the peer detects by missing adverts.
 fn silence(instance: &Instance, _: Duration) -> Times {
     Times { two: HANDOVER_SLACK, none: instance.master_down() + HANDOVER_SLACK * 2 }
 }
 
-/// Limits for a node that keeps its VIPs but sends no adverts, so that the peer takes them too.
+/// Returns the allowed split brain and outage times for a master that keeps its VIPs but stops advertising.
 fn split_brain(instance: &Instance, lasted: Duration) -> Times {
     let alone = (lasted + instance.interval).saturating_sub(instance.master_down());
     Times { two: alone + instance.interval + HANDOVER_SLACK, none: HANDOVER_SLACK }
 }
 
-/// Like `split_brain`, but the node may return before the peer has taken over and too late to resume as MASTER.
+/// Returns the allowed split brain and outage times for a silent master that may come back too late to resume as
+/// MASTER, but before its peer has taken over.
 fn split_brain_then_release(instance: &Instance, lasted: Duration) -> Times {
     let none = (instance.master_down() - instance.interval * 2) + HANDOVER_SLACK * 2;
     Times { none, ..split_brain(instance, lasted) }

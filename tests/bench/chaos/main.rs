@@ -28,14 +28,14 @@ use vrrpd_test_support::lan::now;
 use vrrpd_test_support::lan::switch::hosts_on_a_switch;
 
 const SECONDS: u64 = 600;
-/// Maximum duration of a fault.
+/// Maximum duration of an injected fault.
 const MAX_FAULT_DURATION: Duration = Duration::from_millis(7_500);
 /// Timeout for the VIPs to return to their preferred hosts after a fault: startup, master-down interval and
 /// slack.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(20);
-/// How long no VIP may move for the cluster to count as recovered. Longer than every advert interval.
+/// The cluster counts as recovered once no VIP has moved for this long. Longer than every advert interval.
 const STABLE_TIME: Duration = Duration::from_millis(1_250);
-/// Allowance for the descriptors of a health check that is running.
+/// Extra file descriptors that the leak check tolerates, because a health check may be running.
 const SPARE_DESCRIPTORS: usize = 4;
 
 fn main() -> ExitCode {

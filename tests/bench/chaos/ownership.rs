@@ -12,11 +12,11 @@ use super::instance::{INSTANCES, Instance};
 
 type Addresses = BTreeSet<Ipv4Addr>;
 
-/// Tracks the VIPs of the two hosts.
+/// Tracks which of the two test hosts holds each VIP.
 pub(super) struct Ownership {
     observers: [Observer; 2],
     holds: [Addresses; 2],
-    /// The VIPs of each host at the start of the current episode.
+    /// The VIPs that each host held when the current recording of address changes began.
     initial: [Addresses; 2],
     since: Duration,
     history: Vec<(usize, Observation)>,
@@ -94,7 +94,7 @@ impl Ownership {
         true
     }
 
-    /// Ends the current episode, returns it and starts the next.
+    /// Returns the VIP history recorded since the previous call, and starts a new recording.
     pub(super) fn take_episode(&mut self) -> Episode {
         let mut story = std::mem::take(&mut self.history);
         story.sort_by_key(|(_, seen)| seen.at);
@@ -127,7 +127,7 @@ impl Ownership {
 }
 
 impl Episode {
-    /// Lists the address changes, with times in milliseconds since the start of the episode.
+    /// Lists the address changes during one injected fault and its recovery, with relative times in milliseconds.
     pub(super) fn describe(&self) -> String {
         let line = |(host, seen): &(usize, Observation)| {
             let at = seen.at.saturating_sub(self.since).as_secs_f64() * 1000.0;

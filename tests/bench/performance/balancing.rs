@@ -27,13 +27,13 @@ const ROUND: Duration = Duration::from_secs(540);
 /// Timeout for a single step.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
-/// The virtual servers for measuring startup and reload.
+/// The load balancer configuration with which startup and reload times are measured.
 const MANY: Pools = Pools { servers: 1_000, delay_loop: 60 };
-/// The virtual servers for measuring health checks.
+/// The load balancer configuration with which the cost of health checks is measured.
 const CHECKED: Pools = Pools { servers: 200, delay_loop: 5 };
 /// Number of real servers per virtual server.
 const REALS: u16 = 10;
-/// Long enough for every health check to run once.
+/// Warm-up time before a measurement, long enough for every health check to run once.
 const WARM_UP: Duration = Duration::from_secs(9);
 const WINDOW: Duration = Duration::from_secs(20);
 const ADVERT: Duration = Duration::from_millis(10);
@@ -61,7 +61,7 @@ struct Figures {
 
 type Column = fn(&Figures) -> f64;
 
-/// Name, value and target ratio of each table row.
+/// The rows of the benchmark's result table: each row's label, measured value and target ratio to keepalived.
 const ROWS: [(&str, Column, Option<f64>); 6] = [
     ("start until 1,000 x 10 are in the table, s", |it| it.start, Some(0.5)),
     ("reload until one of 10,000 has changed, s", |it| it.reload, Some(0.3)),
@@ -185,7 +185,7 @@ fn prepare_kernel() -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the times of all adverts from `host` until the deadline.
+/// Collects the times at which `host` sends adverts, from now until `until`.
 fn adverts(observer: &Observer, host: &Host, until: Instant) -> Vec<Duration> {
     let mut all = Vec::new();
     while Instant::now() < until {
@@ -231,8 +231,7 @@ impl Pools {
         f64::from(self.servers) * f64::from(REALS) / f64::from(self.delay_loop)
     }
 
-    /// Returns the configuration in which one real server in the middle has `weight` and all others have
-    /// weight 1.
+    /// Returns a load balancer configuration in which one real server has `weight` and all others have weight 1.
     fn configuration(&self, weight: u16) -> String {
         let real = |server: u16, place: u16| {
             let weight = if (server, place) == (self.servers / 2, REALS / 2) { weight } else { 1 };

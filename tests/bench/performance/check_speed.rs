@@ -22,17 +22,17 @@ use vrrpd_test_support::namespace::enter_new_network;
 
 use crate::contestant::vrrpd;
 
-/// Number of instances in each file. Every instance has five VIPs.
+/// Number of VRRP instances in each benchmark configuration. Every instance has five VIPs.
 const SIZES: [u32; 4] = [10, 1_000, COMPARED, LARGE];
-/// The number of instances at which the targets apply.
+/// Number of instances at which the benchmark's CPU time and memory targets are evaluated.
 const COMPARED: u32 = 10_000;
-/// The number of instances in the largest file, which keepalived reads only once and only on request.
+/// Number of instances in the largest benchmark configuration. keepalived reads it only once, and only with `--all`.
 const LARGE: u32 = 50_000;
-/// Number of runs per file; the fastest is reported.
+/// Number of times that the benchmark checks each configuration file; the fastest run is reported.
 const RUNS: usize = 3;
-/// Target ratios of CPU time and memory at [`COMPARED`] instances.
+/// Benchmark targets: the highest ratios of vrrpd's CPU time and memory to keepalived's, at [`COMPARED`] instances.
 const TARGET_RATIOS: (f64, f64) = (0.1, 1.0);
-/// Option that makes keepalived read the largest file too.
+/// Benchmark option that measures keepalived on the largest configuration too, which is skipped by default.
 pub(crate) const ALL: &str = "--all";
 /// Internal option that runs a command and prints its resource usage.
 pub(crate) const MEASURE: &str = "--measure";
@@ -78,7 +78,7 @@ pub(crate) fn run(all: bool) -> io::Result<()> {
     Ok(())
 }
 
-/// Prints whether the targets were reached and how the cost grows with the number of instances.
+/// Prints whether the benchmark met its CPU time and memory targets, and how both grow with the number of instances.
 fn summary(share: (f64, f64), ours: &[(u32, Cost)]) {
     let label = |good: bool| if good { "reached" } else { "MISSED" };
     let (cpu, memory) = TARGET_RATIOS;

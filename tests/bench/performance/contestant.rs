@@ -10,11 +10,11 @@ use vrrpd_test_support::command::find;
 use vrrpd_test_support::keepalived;
 use vrrpd_test_support::lan::{Daemon, Host, LIBRARIES, two_hosts};
 
-/// A program to measure, with its hosts.
+/// A daemon to benchmark (vrrpd or keepalived), with the test hosts for it and for its peer.
 pub(crate) struct Contestant {
     pub(crate) name: &'static str,
     program: PathBuf,
-    /// The host of the simulated peer, then the host of the daemon.
+    /// The two test hosts: the first runs the simulated VRRP peer, and the second the daemon under test.
     pub(crate) hosts: [Host; 2],
     pub(crate) directory: TempDir,
 }
@@ -55,7 +55,7 @@ impl Contestant {
         Ok(())
     }
 
-    /// Starts the daemon on the second host.
+    /// Starts the daemon to be benchmarked on its test host.
     pub(crate) fn start(&self, configuration: &str) -> io::Result<Daemon<'_>> {
         self.start_at(1, configuration)
     }

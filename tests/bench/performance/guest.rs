@@ -10,9 +10,9 @@ use vrrpd_test_support::{guest, keepalived};
 
 use crate::contestant::vrrpd;
 
-/// Prefix of the console lines that the host shows to the user.
+/// Prefix that marks a console line of the QEMU guest as a result, which the host prints.
 const ROW: &str = "measured: ok: ";
-/// QEMU options for counting instructions. The clock skips the time in which the guest is idle.
+/// QEMU options that derive the guest's clock from its instruction count, and skip the time in which it is idle.
 const CLOCK: &str = "-smp 1 -icount shift=0,sleep=off -rtc clock=vm";
 
 /// Returns whether this process runs in the guest, where `tests/guest/measured.sh` sets `IN_GUEST`.

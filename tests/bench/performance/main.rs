@@ -30,10 +30,10 @@ use vrrpd_test_support::keepalived;
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
     reaction [RUNS] | footprint [quick] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS]]";
 
-/// The command lines of a full run.
+/// The benchmarks, each with its arguments, that are run when none is named.
 const ALL: &[&str] =
     &["steady", "steady here", "latency", "reaction", "footprint", "check_speed", "balancing", "sessions 10"];
-/// The command lines of a `quick` run.
+/// The benchmarks, each with its arguments, that are run when `quick` is given.
 const QUICK: &[&str] = &["steady quick", "latency 5", "reaction 5", "footprint quick", "check_speed"];
 
 fn main() -> ExitCode {

@@ -24,11 +24,11 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// An event that makes a MASTER send an advert immediately.
 #[derive(Clone, Copy)]
 enum Trigger {
-    /// An advert with this priority arrives, and the MASTER replies.
+    /// The MASTER receives an advert with this priority, and responds with an advert of its own.
     Advert(u8),
-    /// The second interface goes down, and the group sends priority 0.
+    /// The daemon's second interface goes down, so all instances of its sync group send an advert with priority 0.
     LinkDown,
-    /// A file tracked by the second instance reports a failure, and the group sends priority 0.
+    /// A `track_file` of the second instance reports a failure, so its whole sync group sends adverts with priority 0.
     File,
 }
 
@@ -97,7 +97,7 @@ impl<'a> Master<'a> {
             && matches!(what, NetworkEvent::Advert { priority, .. } if *priority == wanted)
     }
 
-    /// Returns the milliseconds from the event to the advert, after restoring the MASTER state.
+    /// Causes `trigger` and returns the milliseconds until the daemon's advert. Then waits until it is MASTER again.
     fn react(&self, trigger: Trigger) -> io::Result<f64> {
         let [peer, host] = &self.contestant.hosts;
         // Start right after a periodic advert, so that the next one cannot be mistaken for the reaction.

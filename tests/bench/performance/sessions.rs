@@ -15,18 +15,18 @@ use crate::contestant::{Contestant, contestants, median};
 
 const SESSIONS: u8 = 100;
 const LOOPS: usize = 4;
-/// Timeout for all sessions to come up.
+/// Timeout for all BFD sessions to come up.
 const TIMEOUT: Duration = Duration::from_secs(30);
 /// Delay before a measurement, long enough for every BFD session to switch to its configured interval.
 const SETTLE_TIME: Duration = Duration::from_secs(3);
 
-/// The results for one daemon.
+/// The results of the BFD benchmark for one daemon, vrrpd or keepalived.
 struct Outcome {
     lost: usize,
     packets: f64,
     /// CPU microseconds per packet sent or received.
     cost: f64,
-    /// Median and maximum delay beyond the detection time, in microseconds.
+    /// Median and maximum time by which a BFD failure was noticed later than its detection time, in microseconds.
     late: (f64, f64),
 }
 
@@ -88,7 +88,7 @@ fn count_in_log(daemon: &Daemon<'_>, text: &str) -> usize {
     daemon.log().matches(text).count()
 }
 
-/// Returns the logged detection delay of the last failure of each session.
+/// Parses from a log how many microseconds late the last failure of each BFD session was detected.
 fn overdue(log: &str) -> Vec<f64> {
     let late = |line: &str| line.split_once(" ms (")?.1.split_once(" usec overdue")?.0.parse().ok();
     let all: Vec<f64> = log.lines().filter_map(late).collect();

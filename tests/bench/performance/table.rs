@@ -5,10 +5,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use crate::guest::row;
 
-/// Set when a row could not be measured. The run continues, because the other rows are still useful.
+/// Whether any benchmark could not be measured. The run continues, because the other results are still useful.
 static IS_INCOMPLETE: AtomicBool = AtomicBool::new(false);
 
-/// Prints the column headings.
+/// Prints the column headings of the table of benchmark results.
 pub(crate) fn print_header() -> io::Result<()> {
     line("", ["vrrpd", "keepalived", "ratio", "at most", "bare loop"].map(str::to_owned))
 }
@@ -18,7 +18,8 @@ pub(crate) fn compare(name: &str, both: [f64; 2], bound: Option<f64>) -> io::Res
     compare_with_baseline(name, both, bound, None)
 }
 
-/// Like [`compare`], with an extra column for the cost of a loop that makes only the essential system calls.
+/// Prints a benchmark row that compares vrrpd with keepalived, as [`compare`] does. An extra column shows `baseline`,
+/// the cost of the essential system calls alone.
 pub(crate) fn compare_with_baseline(
     name: &str,
     [ours, theirs]: [f64; 2],

@@ -10,7 +10,7 @@ use super::text::{Dump, Object};
 /// The expected values of a field, or `None` if the dump must not have the field.
 pub(super) type Expected = Option<Vec<String>>;
 
-/// One field of the dump and its expected value.
+/// One field of keepalived's configuration dump, and how to derive its expected value from vrrpd's `Model`.
 pub(super) struct Row<T> {
     /// The field's key in keepalived's dump.
     pub(super) key: &'static str,
@@ -25,7 +25,8 @@ pub(super) struct Table<T: 'static> {
     /// Returns an object's name in the dump.
     pub(super) name: fn(&T) -> &str,
     pub(super) rows: &'static [Row<T>],
-    /// Prefixes of keys that hold runtime state or that the `Model` lacks, with the reason.
+    /// The key prefixes in keepalived's dump that are not compared, each with the reason: runtime state, or not in
+    /// `Model`.
     pub(super) not_compared: &'static [(&'static str, &'static str)],
 }
 

@@ -37,7 +37,7 @@ const NOT_COMPARED: &[(&str, &str)] = &[
     ("     Force netlink update for base interface", "it is never needed"),
     (" VRRP notify fifo", "keepalived calls that of `notify_fifo` global"),
 ];
-/// Sections of the dump that are compared elsewhere or not at all, with the reason.
+/// Sections of `keepalived.data` that the line-by-line comparison with keepalived skips, each with the reason.
 const SKIPPED_SECTIONS: &[(&str, &str)] = &[
     ("VRRP Sockpool", "sockets are shared in another way"),
     ("BFD Data", "compared with the Model"),
@@ -51,13 +51,13 @@ const SKIPPED_SECTIONS: &[(&str, &str)] = &[
 const STATE_DEPENDENT: &[&str] =
     &["   State", "   Master ", "     i/f down", "     no source IP address", "   Using src_ip"];
 
-/// An object in a dump, or a section with the lines directly below its heading.
+/// A titled group of lines in `keepalived.data`: one object such as an instance, or the lines below a section heading.
 struct Block {
     title: String,
     lines: Vec<String>,
 }
 
-/// Returns the number of compared lines and the differences between the two dumps.
+/// Compares keepalived's dump with vrrpd's. Returns the number of compared lines and the differences.
 pub(super) fn compare(theirs: &str, ours: &str) -> (usize, Vec<String>) {
     let (theirs, ours) = (blocks(theirs), blocks(ours));
     let titles = |blocks: &[Block]| blocks.iter().map(|block| block.title.clone()).collect::<Vec<_>>();
@@ -126,8 +126,8 @@ fn is_compared(line: &str) -> bool {
     !none.any(|start| line.starts_with(start))
 }
 
-/// Removes the volatile parts of a line: the `set` of an address that is present, and the index of a created
-/// interface.
+/// Removes the parts of a dump line that vary between runs: the `set` suffix of an assigned address, and the index of a
+/// created interface.
 ///
 /// Also normalizes the empty `Flags:` that keepalived writes when it has only unnamed flags.
 fn normalize(line: &str) -> String {

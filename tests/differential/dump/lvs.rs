@@ -18,7 +18,7 @@ use super::text::{Dump, Object};
 use super::values::{command, enabled, flag, one};
 use crate::lab::ID;
 
-/// The part of keepalived's dump from the virtual servers to the checkers.
+/// A recorded excerpt of keepalived's dump: the sections on virtual servers and health checks.
 const RECORDED: &str = include_str!("../recorded/lvs.data");
 /// The defaults of `connect_timeout` and `delay_loop`.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -27,8 +27,8 @@ const DELAY_LOOP: Duration = Duration::from_secs(60);
 /// The expected fields of an object, by key.
 type Fields = Vec<(&'static str, Expected)>;
 
-/// Compares the recorded dump with the `Model` of its configuration. Returns the number of fields and the
-/// differences.
+/// Compares a recorded dump of keepalived with the `Model` that vrrpd parses from the same configuration. Returns the
+/// number of compared fields, and the differences.
 pub(crate) fn compare_recorded() -> (usize, Vec<String>) {
     let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/differential/recorded/lvs.conf");
     let level = Level::Offline;
@@ -58,7 +58,7 @@ pub(crate) fn compare_recorded() -> (usize, Vec<String>) {
     (ours.iter().map(|(_, fields)| fields.len()).sum(), errors)
 }
 
-/// Returns the recorded dump with each real server as an object, instead of as fields of its virtual server.
+/// Returns keepalived's recorded dump, re-indented so that each real server is parsed as a separate entry.
 fn with_real_servers_as_objects() -> String {
     let lines = RECORDED.lines().filter(|line| !line.contains("------<"));
     lines.fold(String::new(), |mut text, line| {
@@ -72,7 +72,7 @@ fn is_server(object: &Object) -> bool {
     ["VS VIP", "VS GROUP", "RIP"].contains(&object.kind.as_str())
 }
 
-/// Returns the first line of an object without the current weight.
+/// Returns the heading of an entry in keepalived's dump, without a real server's current weight.
 fn title(object: &Object) -> String {
     let name = object.name.split(", WEIGHT").next().unwrap_or(&object.name);
     format!("{} = {name}", object.kind)

@@ -80,7 +80,7 @@ const DIFFERENCES: &[(&str, &str, &str)] = &[
     ("vmac/mac-prefix", "MAC = ", "keepalived adds the origin of the last byte"),
 ];
 
-/// Selects the files whose dumps are compared.
+/// Selects the test configurations for which the state dumps of vrrpd and keepalived are compared.
 pub(crate) fn files(all: Vec<File>) -> Vec<File> {
     let theme = |file: &File| {
         DIRECTORIES.contains(&file.directory.as_str()) || EXTRA_FILES.contains(&file.id.as_str())
@@ -89,7 +89,7 @@ pub(crate) fn files(all: Vec<File>) -> Vec<File> {
     all.into_iter().filter(chosen).collect()
 }
 
-/// Runs every file in both daemons. Returns the number of compared lines and the differences.
+/// Runs each configuration in vrrpd and keepalived. Returns the number of dump lines compared, and the differences.
 pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
     let next = AtomicUsize::new(0);
     let outcome = Mutex::new((0, Vec::new()));
@@ -109,7 +109,7 @@ pub(crate) fn compare_all(lab: &Lab, files: &[File]) -> (usize, Vec<String>) {
     outcome.into_inner().unwrap()
 }
 
-/// Strips the dump of the BFD process, which starts with a second `Global definitions` heading.
+/// Returns the VRRP part of a state dump. The BFD part starts at the second `Global definitions` heading.
 fn vrrp_dump(dumps: &str) -> &str {
     const BEGINNING: &str = "------< Global definitions >------";
     dumps.match_indices(BEGINNING).nth(1).map_or(dumps, |(at, _)| &dumps[..at])

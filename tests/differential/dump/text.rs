@@ -1,7 +1,7 @@
 //! Parses `keepalived.data`, in which objects are indented by one space, fields by three and their items by
 //! five.
 
-/// A parsed dump.
+/// A parsed `keepalived.data` file, in which keepalived dumps its configuration and state.
 #[derive(Debug, Default)]
 pub(super) struct Dump {
     pub(super) objects: Vec<Object>,
@@ -21,11 +21,11 @@ pub(super) struct Object {
 #[derive(Debug)]
 pub(super) struct Field {
     pub(super) key: String,
-    /// The value after the key, if any, followed by the field's items.
+    /// The values of a field in keepalived's dump: the one after the key, if any, then those on the lines below.
     pub(super) values: Vec<String>,
 }
 
-/// Keys whose value follows a space instead of `=` or `:`.
+/// The keys in keepalived's dump that are separated from their value by a space instead of `=` or `:`.
 const SPACED: &[&str] = &["Multicast address", "Default script uid:gid"];
 
 impl Dump {
@@ -84,7 +84,7 @@ impl Field {
         Self { key, values: if value.is_empty() { Vec::new() } else { vec![value] } }
     }
 
-    /// Returns false for a source address that was chosen at run time instead of configured.
+    /// Whether a dump field can be compared between runs. Only a source address chosen at run time cannot.
     fn is_stable(&self) -> bool {
         let configured = || self.values.iter().any(|value| value.ends_with("(from configuration)"));
         self.key != "Using src_ip" || configured()

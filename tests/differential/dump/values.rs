@@ -9,7 +9,7 @@ pub(super) fn one(value: impl ToString) -> Expected {
     Some(vec![value.to_string()])
 }
 
-/// Returns the expectation that a dump field without a value is present exactly if `holds` is true.
+/// Describes the expected state of a valueless field in a `.data` dump: present if `holds` is true, otherwise absent.
 pub(super) fn flag(holds: bool) -> Expected {
     holds.then(Vec::new)
 }

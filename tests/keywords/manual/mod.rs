@@ -26,14 +26,14 @@ fn section(roff: &mut Roff, heading: &str, paragraphs: &[&str]) {
     }
 }
 
-/// Writes a term and its definition.
+/// Appends a term and its definition to a manual page.
 fn entry(roff: &mut Roff, term: &str, meaning: &str) {
     roff.control("TP", []);
     roff.text([bold(term)]);
     roff.text([roman(meaning)]);
 }
 
-/// Writes preformatted lines.
+/// Appends `text` to a manual page as a preformatted block.
 fn verbatim(roff: &mut Roff, text: &str) {
     roff.control("PP", []);
     roff.control("EX", []);

@@ -28,8 +28,8 @@ impl fmt::Display for Case {
 const V6: &str = "virtual_ipaddress {\nfe80::100\n2001:db8::100/64\n}";
 const PEERS: &str = "unicast_src_ip 10.0.0.1\nunicast_peer {\n10.0.0.254\n}";
 
-/// Test cases as lines of a `vrrp_instance`. The defaults are priority 255, VRID 51 on `eth0`, and the VIP
-/// 10.0.0.100/24.
+/// Test cases for comparison with keepalived, each given as lines of a `vrrp_instance`. The defaults are priority 255,
+/// VRID 51 on `eth0`, and the VIP 10.0.0.100/24.
 const INSTANCES: &[&str] = &[
     "",
     "priority 254",
@@ -101,7 +101,7 @@ const INSTANCES: &[&str] = &[
     "lower_prio_no_advert\nhigher_prio_send_advert",
 ];
 
-/// `global_defs` lines that are combined with the default instance.
+/// Test cases that each add these `global_defs` lines to a configuration with one VRRP instance.
 const GLOBALS: &[&str] = &[
     "vrrp_version 3",
     "vrrp_strict",
@@ -118,7 +118,7 @@ const GLOBALS: &[&str] = &[
     "dynamic_interfaces",
 ];
 
-/// Top-level blocks that are combined with the default instance.
+/// Test cases that each add these top-level blocks to a configuration with one VRRP instance.
 const BESIDE: &[&str] = &[
     "static_ipaddress {\n10.0.0.150/24 dev eth0\n2001:db8::150/64 dev eth0\n}\n\
      static_routes {\n192.168.200.0/24 via 10.0.0.254 dev eth0\n}\nstatic_rules {\nfrom 10.0.0.150 table 200\n}",
@@ -130,7 +130,7 @@ const BESIDE: &[&str] = &[
      vrrp_instance W {\ninterface eth1\nvirtual_router_id 52\npriority 255\nvirtual_ipaddress {\n10.1.0.100/24\n}\n}",
 ];
 
-/// Test cases as lines of a `vrrp_instance`, each with an event to trigger.
+/// Test cases for comparison with keepalived: lines of a `vrrp_instance`, and an event to trigger while it runs.
 const EVENTS: &[(&str, Then)] = &[
     ("priority 100", Then::Advert(50)),
     ("priority 100\ngarp_master_delay 0", Then::Advert(100)),
@@ -146,7 +146,7 @@ const EVENTS: &[(&str, Then)] = &[
     ("", Then::Ip("address add 10.0.0.150/24 dev eth0")),
 ];
 
-/// Test cases as lines of a `vrrp_instance` before and after a reload.
+/// Test cases for comparison with keepalived: the lines of a `vrrp_instance` before and after a reload.
 const RELOADS: &[(&str, &str)] = &[
     ("", "virtual_ipaddress {\n10.0.0.100/24\n10.0.0.101/24\n}"),
     ("garp_master_delay 1\nvirtual_ipaddress {\n10.0.0.100/24\n192.168.7.1/24\n}", "garp_master_delay 1"),

@@ -27,11 +27,11 @@ use crate::wire::Wire;
 
 /// Number of daemon pairs that run concurrently. They mostly wait.
 const PAIRS: usize = 16;
-/// Observation time from the first advert. It covers the second burst of announcements, which follows 5 s after
-/// the start or the event. It ends between whole seconds, so that no burst races with the end.
+/// How long each test case is observed after the first advert. This includes the second burst of announcements, 5 s
+/// after the start or the injected event. The extra half second keeps the end away from any burst.
 const OBSERVATION: Duration = Duration::from_millis(6_500);
-/// Shortest stall of the machine that can change the result. The tightest tolerance is 40 ms: announcements that
-/// are 100 ms apart must not merge into one burst.
+/// Shortest stall of the test machine that can change a test's result. A stall of 40 ms can make announcements that are
+/// 100 ms apart look like one burst.
 const HARMFUL_STALL: Duration = Duration::from_millis(25);
 const LIMIT: Duration = Duration::from_secs(10);
 
@@ -70,13 +70,13 @@ fn configurations_do_what_they_do_in_keepalived() {
 /// A test case in which vrrpd and keepalived behaved differently.
 struct Mismatch {
     case: Case,
-    /// The test case, followed by the lines that only one of the two programs produced.
+    /// A description of the test case, followed by the output lines that only vrrpd or only keepalived produced.
     report: String,
     /// When the test case ran, in Unix time.
     period: Range<Duration>,
 }
 
-/// Runs `cases`, `pairs` of them at a time.
+/// Runs each test case in vrrpd and keepalived, `pairs` cases at a time, and returns those whose results differ.
 fn mismatches(cases: &[Case], pairs: usize) -> Vec<Mismatch> {
     let (next, found) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
     thread::scope(|scope| {

@@ -21,8 +21,8 @@ pub(super) fn first_advert(tap: &Tap) -> Option<Duration> {
     tap.filter(is_advert).first().map(|advert| advert.at)
 }
 
-/// Summarizes the captured packets. Ignores the announcements between the time `end` and the last advert, because
-/// their number depends on when the daemon was stopped.
+/// Summarizes the captured packets as lines of text. Gratuitous ARPs and NAs between the time `end` and the last advert
+/// are ignored, because their number depends on when the daemon was stopped.
 pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
     let adverts = tap.filter(is_advert);
     let started_at = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
@@ -48,7 +48,7 @@ pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
     lines
 }
 
-/// Describes the median interval between adverts equal to the first. Returns `None` if there are too few.
+/// Formats the median interval between the repetitions of the first captured advert; `None` if there are too few.
 fn pace(adverts: &[Frame]) -> Option<String> {
     let first = without_counters(&adverts.first()?.bytes);
     let alike: Vec<&Frame> =
@@ -60,11 +60,11 @@ fn pace(adverts: &[Frame]) -> Option<String> {
 }
 
 struct Burst {
-    /// Start of the burst in seconds since the first advert, rounded to half a second.
+    /// When this burst of gratuitous ARP or NA began, in seconds since the first advert, rounded to half a second.
     after: f64,
     last: Duration,
-    /// Each distinct frame with its count, in order of first appearance, because the frames of
-    /// several instances interleave.
+    /// Each distinct frame of the burst with its count. Frames are counted because those of several instances
+    /// interleave.
     frames: Vec<(String, u32)>,
 }
 
@@ -106,7 +106,7 @@ fn protocol(frame: &[u8]) -> Option<u8> {
     }
 }
 
-/// Whether the daemon sent the frame. The bridge's MAC address ends in 0xfe.
+/// Whether a frame was sent by the daemon and not by the test's bridge, whose MAC address ends in 0xfe.
 fn is_ours(frame: &[u8]) -> bool {
     frame.get(11).is_some_and(|last| *last != 0xfe)
 }

@@ -1,4 +1,4 @@
-//! `vrrpd why` and the log explain why a BFD neighbor's packets are dropped.
+//! Tests that `vrrpd why` and the log explain why a BFD neighbor's packets are dropped.
 
 use nix::sys::signal::Signal;
 use serde_json::Value;

@@ -23,7 +23,7 @@ use crate::stall::{StallProbe, report_discarded, unix_time};
 
 type Test = fn(Protocol);
 
-/// Number, title and function of each test. The function panics if the router violates the rule.
+/// The VRRP conformance tests, as (number, title, function). A function panics if the router fails its test.
 const TESTS: &[(&str, &str, Test)] = &[
     ("1.1", "basic interoperation", operation::two_routers),
     ("1.2", "with three routers", operation::three_routers),
@@ -52,14 +52,14 @@ const TESTS: &[(&str, &str, Test)] = &[
 const COLUMNS: &[(&str, Protocol)] =
     &[("v2 IPv4", Protocol::V2), ("v3 IPv4", Protocol::V3), ("v3 IPv6", Protocol::V3Ipv6)];
 
-/// Combinations that do not apply: VRRPv3 has no authentication type.
+/// Conformance tests to skip, as (test number, protocol). VRRPv3 has no authentication type to test.
 const NOT_APPLICABLE: &[(&str, Protocol)] = &[("4.6", Protocol::V3), ("4.6", Protocol::V3Ipv6)];
 
 /// A known violation of a conformance rule, and the test failure that it causes.
 struct Violation {
     number: &'static str,
     protocols: &'static [Protocol],
-    /// Part of the expected panic message. Any other message counts as a new failure.
+    /// Text that the conformance test's panic message must contain. Any other message counts as a new failure.
     fails_with: &'static str,
     why: &'static str,
 }
@@ -146,7 +146,7 @@ fn the_published_conformance_tests_pass() {
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-/// Describes how a result differs from the tables of known violations, or returns `None` if it matches.
+/// Compares a conformance test's result with the list of known violations, and describes a mismatch, if any.
 fn unexpected_result(number: &str, column: &str, result: &TestResult) -> Option<String> {
     match (known_violations().find(|violation| violation.applies_to(number, column)), result) {
         (None, Ok(())) => None,

@@ -1,4 +1,4 @@
-//! Parts 1 and 2 of the VRRP conformance tests: interoperation, and the behaviour of each state.
+//! VRRP conformance tests for interoperation (part 1) and for the behaviour in each state (part 2).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,7 +18,7 @@ pub(super) const FORWARDS: &str = "a backup forwards what is sent to the virtual
 /// Failure message of a master that publishes the VIP with the MAC address of the parent interface.
 pub(super) const PUBLISHES_PARENT_MAC: &str = "the virtual address goes with the virtual MAC address alone";
 
-/// An advert interval that keeps the routers' timers far enough apart for a busy machine.
+/// A one-second advert interval, so that scheduling delays on a busy test machine cannot reorder the routers' timeouts.
 const LONG_INTERVAL: &[&str] = &["advert_int 1"];
 
 /// Waits until only the node `serving` holds the VIP, and asserts that only one router advertises.
@@ -93,7 +93,7 @@ fn between_two_links(protocol: Protocol) -> (Bench, Tap) {
     (bench, behind)
 }
 
-/// Returns the number of packets that were forwarded to the second link.
+/// Returns how many test packets the node under test has forwarded, as captured by `behind` on the outgoing link.
 fn forwarded(bench: &Bench, behind: &Tap) -> usize {
     let [_, destination] = bench.other_hosts().map(octets);
     let addressed = if bench.is_ipv6() { 38..54 } else { 30..34 };

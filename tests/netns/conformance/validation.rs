@@ -7,10 +7,10 @@ use crate::bench::{Bench, HIGHEST, START};
 use crate::forged::{Forged, octets};
 use crate::protocol::{LOW, Protocol};
 
-/// Asserts that higher-priority adverts with these defects neither delay a backup nor preempt a master.
+/// Asserts that invalid higher-priority adverts neither delay a backup's takeover nor preempt a master.
 ///
-/// They are sent less than once per interval, because keepalived restarts its advert timer at every packet
-/// and would fall silent. The flood tests cover that.
+/// They are sent less than once per advert interval, because keepalived restarts its advert timer at every packet and
+/// would stop advertising. Higher rates are covered by the flood tests.
 fn assert_discarded(protocol: Protocol, faults: &[fn(&mut Forged)]) {
     let bench = Bench::new(protocol);
     let node = bench.start_backup(LOW, &[]);

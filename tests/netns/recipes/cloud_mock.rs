@@ -9,7 +9,7 @@ use std::{io, thread};
 use crate::lab::Lab;
 use crate::script::executable;
 
-/// The only floating IP.
+/// The floating IP address that the EC2 mock assigns to one node at a time.
 const FLOATING_IP: &str = "10.0.0.100";
 
 #[derive(Default)]
@@ -18,7 +18,7 @@ struct State {
     /// ID.
     owner: Option<String>,
     is_down: bool,
-    /// Requests to assign the floating IP that failed because of an outage.
+    /// Number of requests to assign the floating IP that failed during a simulated EC2 API outage.
     failed_assignments: usize,
 }
 
@@ -84,7 +84,7 @@ fn serve(mut stream: &TcpStream, state: &Mutex<State>) -> io::Result<()> {
 }
 
 impl State {
-    /// Returns the output of an API call, or `None` if it fails.
+    /// Simulates the EC2 API call `action`. Returns its output, or `None` if it fails.
     fn call(&mut self, action: &str, id: &str) -> Option<&'static str> {
         let is_owner = self.owner.as_deref() == Some(id);
         if self.is_down {

@@ -16,8 +16,8 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const IPV4_VIP: &str = "10.0.0.100/24";
 const IPV6_VIP: &str = "fe80::100/64";
 
-/// A resource agent whose start is so slow that a switchover command would find the service stopped if it
-/// returned at the peer's first advert.
+/// The script of a resource agent that starts slowly. It exposes a `vrrpd switchover` that returns at the new master's
+/// first advert, before the service runs.
 const AGENT: &str = r#"state=$OCF_RESKEY_state
 if [ -e "$state.fail-$1" ]; then
     echo "ocf-exit-reason:device is busy" >&2

@@ -1,4 +1,4 @@
-//! Valid and invalid uses of keywords that no other test configuration covers.
+//! Test configurations with valid and invalid uses of the keywords that no other test covers.
 
 use super::table::inside;
 use super::{Probe, file};

@@ -1,4 +1,4 @@
-//! Lines for an otherwise valid `bfd_instance`, and whole files with BFD instances.
+//! Test input for BFD: single lines to insert into a valid `bfd_instance`, and complete configurations.
 
 /// Configuration lines to test in `bfd_instance`.
 #[rustfmt::skip]

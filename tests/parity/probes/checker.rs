@@ -1,4 +1,4 @@
-//! Lines for otherwise valid health checks.
+//! Configuration lines to test, each inside an otherwise valid health check block.
 
 /// Configuration lines to test in every checker that uses the network.
 #[rustfmt::skip]

@@ -5,8 +5,8 @@ use super::{Probe, file};
 
 const AFTER_2_4_3: &str = "keepalived sets supplementary groups only after 2.4.3";
 
-/// Returns the test configurations that need more than one extra line in a valid file. `@V@` stands for a
-/// valid instance.
+/// Returns the test configurations that are written as complete files. `@V@` in them stands for a valid `vrrp_instance`
+/// block.
 #[rustfmt::skip]
 pub(crate) fn probes() -> Vec<Probe> {
     vec![

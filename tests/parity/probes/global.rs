@@ -1,4 +1,4 @@
-//! Global settings, placed before a valid instance.
+//! Global configuration settings to test. Each is placed before a valid `vrrp_instance`.
 
 /// Configuration lines to test in `global_defs`.
 #[rustfmt::skip]

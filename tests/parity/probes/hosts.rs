@@ -1,5 +1,5 @@
-//! References to the host: accounts, programs, host names, iproute2's name tables, interface types and
-//! namespaces.
+//! Test configurations whose validity depends on the host: its accounts, programs, host names, iproute2 name tables,
+//! interface types and namespaces.
 
 use super::{Probe, file, valid};
 
@@ -66,7 +66,7 @@ const GLOBAL: &[&str] = &[
     "notify_fifo @D@/f\nvrrp_notify_fifo @D@/f",
 ];
 
-/// Files with scripts and no instance, an instance on a missing interface, or a virtual server.
+/// Test configurations with scripts in unusual settings, such as without any instance or with a missing interface.
 #[rustfmt::skip]
 const SCRIPTS: &[&str] = &[
     "global_defs {\nstartup_script /usr/bin/true\n}",
@@ -114,7 +114,7 @@ const KINDS: &[&str] = &[
     "use_ipvlan mv0 192.0.2.5",
 ];
 
-/// Complete test configurations that refer to the host.
+/// Complete test configurations whose validity depends on the host, for example on its interfaces.
 #[rustfmt::skip]
 const WHOLE: &[&str] = &[
     "@V@vrrp_instance W {\ninterface mv0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.11\n}\n}",

@@ -1,4 +1,4 @@
-//! Lines for an otherwise valid instance, its `virtual_ipaddress` block and its script.
+//! Configuration lines to test inside a `vrrp_instance`, its `virtual_ipaddress` block or its `vrrp_script`.
 
 /// Configuration lines to test in `vrrp_instance`.
 #[rustfmt::skip]

@@ -3,8 +3,8 @@
 //!
 //! An entry that no longer differs or that names no test configuration fails the test and must be removed.
 
-/// The reason for a difference, and the test configurations or samples that it affects, each with the exit
-/// status of keepalived 2.2.7.
+/// One known difference from keepalived 2.2.7: its reason, and the affected configurations with keepalived's exit
+/// status for each.
 type Group = (&'static str, &'static [(&'static str, i32)]);
 
 #[rustfmt::skip]
@@ -234,7 +234,7 @@ pub(crate) fn in_2_2_7(name: &str) -> Option<i32> {
     listed().find(|(known, _)| *known == name).map(|(_, status)| status)
 }
 
-/// Returns the name and exit status of every known difference.
+/// Returns the test configurations on which keepalived 2.2.7 is known to differ, each with keepalived's exit status.
 pub(crate) fn listed() -> impl Iterator<Item = (&'static str, i32)> {
     IN_2_2_7.iter().flat_map(|(_, entries)| entries.iter().copied())
 }

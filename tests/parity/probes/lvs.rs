@@ -1,4 +1,4 @@
-//! Lines for otherwise valid virtual servers, and whole files with virtual servers.
+//! Test input for virtual servers: single lines to insert into a valid block, and complete configurations.
 
 /// Arguments of `virtual_server`.
 #[rustfmt::skip]

@@ -85,7 +85,7 @@ impl Probe {
         self
     }
 
-    /// Removes the first file and uses `main` as the main configuration file.
+    /// Makes the path `main` the test's main configuration file, and drops the default main file.
     pub(crate) fn main(mut self, main: &'static str) -> Self {
         self.files.remove(0);
         self.main = main;
@@ -110,7 +110,7 @@ fn valid(inner: &str, addresses: &str) -> String {
     )
 }
 
-/// Returns `count` lines with consecutive addresses that begin with `start`.
+/// Returns `count` lines of IP addresses, each made of the prefix `start` and a consecutive number.
 fn list(start: &str, count: u32) -> String {
     let mut text = String::new();
     for number in 1..=count {

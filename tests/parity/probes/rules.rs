@@ -1,4 +1,4 @@
-//! Lines of `virtual_rules` and `static_rules`.
+//! Configuration lines to test in `virtual_rules` and `static_rules`.
 
 use super::{Probe, file, valid};
 

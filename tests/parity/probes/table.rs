@@ -7,12 +7,12 @@ const KEYWORDS: &str = include_str!("../../keywords/keywords.tsv");
 /// A row of `keywords.tsv`.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Row {
-    /// Path of the block, `/` for the root level.
+    /// Path of the configuration block in which the keyword is valid; `/` for the top level.
     pub(crate) block: &'static str,
     pub(crate) keyword: &'static str,
     kind: &'static str,
     range: &'static str,
-    /// What keepalived does when the keyword has no argument.
+    /// What keepalived does when this row's configuration keyword is given without an argument.
     bare: &'static str,
 }
 

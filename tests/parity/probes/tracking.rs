@@ -104,7 +104,7 @@ const PROCESS: &[&str] = &[
     "bogus",
 ];
 
-/// Top-level blocks to test, each followed by a valid instance.
+/// Top-level configuration blocks to test. A valid `vrrp_instance` is appended to each.
 #[rustfmt::skip]
 const ROOT: &[&str] = &[
     "track_file {\nfile /tmp/x\n}",

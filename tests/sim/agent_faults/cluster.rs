@@ -21,8 +21,7 @@ pub(super) const TASKS: [Task; 4] = [Task::Probe, Task::Start, Task::Stop, Task:
 pub(super) const AGENT_TIMEOUT: Duration = secs(10);
 const SERVICES: [&str; 3] = ["fs", "db", "app"];
 const TRACKED_FILE: &str = "/run/standby";
-/// Minimum time between two crashes of the etcd client process. More frequent crashes lose the lease, as an
-/// unreachable etcd does.
+/// Minimum time between two simulated crashes of the etcd client process. More frequent ones would lose the lease.
 const STORE_CRASH_INTERVAL: Duration = secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,14 +31,14 @@ pub(super) enum Protection {
     Fence,
 }
 
-/// The configuration that a reload installs.
+/// The variant of the test configuration that a simulated reload switches to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Revision {
     Original,
     Timeouts,
-    /// The service with this name gets different `params`.
+    /// The reload changes the `params` of the service with this name.
     Params(&'static str),
-    /// The service with this name is removed, unless it is the only service.
+    /// The reload removes the service with this name, unless it is the only service.
     Without(&'static str),
 }
 
@@ -54,7 +53,7 @@ pub(super) struct Layout {
     before_vip: usize,
     /// The resource agent actions whose normal behaviour differs from [`AgentBehavior::Works`], by service.
     behaviors: Vec<(&'static str, Task, AgentBehavior)>,
-    /// The service with `on_fail retry`.
+    /// The name of the service that is configured with `on_fail retry`, if any.
     retried: Option<&'static str>,
     network_seed: u64,
 }

@@ -1,4 +1,4 @@
-//! The faults and commands of a run, and their random selection.
+//! Generates the random faults and operator commands of a simulation run.
 
 use std::time::Duration;
 
@@ -11,7 +11,7 @@ use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
 use crate::harness::conf::{ms, pick, secs};
 
 const EVENTS_PER_RUN: usize = 30;
-/// The number of match arms in [`Change::random`].
+/// Number of kinds of random fault and command; it must equal the number of match arms in [`Change::random`].
 const KINDS: usize = 21;
 
 /// A fault or command, and the node to which it applies.
@@ -44,7 +44,7 @@ pub(super) enum Change {
     Command(Command),
     Reload(Revision),
     Upgrade,
-    /// Kills the VRRP process. The supervisor replaces it after this time.
+    /// Kills the simulated VRRP process, which the supervisor restarts after the given delay.
     KillWorker(Duration),
     KillSupervisor,
     KillStoreProcess,
@@ -113,7 +113,7 @@ impl Change {
     }
 }
 
-/// Each run uses a random subset of the kinds of event, so that rare combinations are repeated within it.
+/// Generates a simulation's random events. It draws from only a few kinds, so that rare combinations recur in one run.
 pub(super) fn schedule(random: &mut Random, layout: &Layout) -> Schedule {
     let kinds: Vec<usize> = (0..3 + random.below(10)).map(|_| random.below(KINDS)).collect();
     let mut reversals: Vec<Change> = Vec::new();

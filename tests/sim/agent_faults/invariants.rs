@@ -26,28 +26,27 @@ const TRACE_LINES: usize = 150;
 /// The invariants that a simulated cluster with services must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rule {
-    /// A service runs on at most one node, except after a failed stop without fencing.
+    /// Invariant: a service runs on at most one node, except after a failed stop without fencing.
     RunsOnce,
-    /// A service that runs twice after a failed stop raises an alert.
+    /// Invariant: if a failed stop leaves a service running on two nodes, an alert is raised.
     FailedStopIsReported,
-    /// A service is never started or stopped while another start or stop of it is in progress on that node.
+    /// Invariant: a node never starts or stops a service while another start or stop of it is in progress there.
     OneActionAtATime,
-    /// A command that moves the VIP, or reports that a node holds it, succeeds only if some node holds the
-    /// VIP.
+    /// Invariant: a command that moves the VIP, or reports its holder, succeeds only if some node holds the VIP.
     SuccessMeansVip,
-    /// Without fencing or `--force`, a command that moves the VIP succeeds only if the services have stopped
+    /// Invariant: without fencing or `--force`, a command that moves the VIP succeeds only if the services have stopped
     /// on the old node.
     SuccessMeansStopped,
-    /// Every operator command gets a response, unless the VRRP process exits first.
+    /// Invariant: every operator command gets a response, unless the VRRP process exits first.
     CommandsAreAnswered,
-    /// No node is fenced without a power loss or a faulty agent.
+    /// Invariant: a node is fenced only if the run includes a power loss or a faulty agent.
     NoNeedlessFencing,
-    /// An engine does not wake up again and again for a deadline that has passed.
+    /// Invariant: the VRRP engine does not busy-loop on a deadline that has passed.
     NoBusyLoop,
     NoPanic,
-    /// Commands, reloads and process crashes never make a service fail its monitor.
+    /// Invariant: operator commands, reloads and vrrpd crashes never make a service fail its health check.
     NoNeedlessFailure,
-    /// After the faults have ended, exactly one node has the VIPs and all services.
+    /// Invariant: after the injected faults have ended, exactly one node has the VIPs and all services.
     Recovers,
 }
 
@@ -152,7 +151,7 @@ impl Invariants {
         hosts.iter().position(has_all).filter(|_| hosts.iter().filter(|host| has_any(host)).count() == 1)
     }
 
-    /// Ends the run by unwinding with a [`Violation`], which is the only way out of an engine that never sleeps.
+    /// Aborts the simulation by unwinding with a [`Violation`]. Unwinding also ends a busy loop in the engine.
     pub(super) fn fail(&self, rule: Rule, detail: String) -> ! {
         let mut trace = self.trace.clone().unwrap_or_default();
         let recent = trace.split_off(trace.len().saturating_sub(TRACE_LINES));

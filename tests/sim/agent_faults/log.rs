@@ -31,7 +31,7 @@ pub(super) fn capture<T>(work: impl FnOnce() -> T) -> T {
     tracing::subscriber::with_default(Registry::default().with(Collector), work)
 }
 
-/// The messages logged since the last call.
+/// Returns the log messages that have been captured since the previous call.
 pub(super) fn take() -> Vec<String> {
     MESSAGES.take()
 }

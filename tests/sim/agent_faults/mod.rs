@@ -24,8 +24,8 @@ use crate::harness::conf::secs;
 use crate::harness::seeds::seeds;
 
 const DEFAULT_SEEDS: u64 = 300;
-/// Time limit from the end of all faults until one node runs all services: the longest backoff (60 s), plus
-/// the time to stop and start three slow services twice.
+/// How long the cluster may take, once all faults have ended, to run all services on one node. It covers the longest
+/// backoff (60 s), and stopping and starting three slow services twice.
 const RECOVERY_LIMIT: Duration = secs(180);
 /// How long the active node must keep all services running after the recovery. Longer than any backoff.
 const STABLE_FOR: Duration = secs(70);
@@ -70,7 +70,7 @@ fn scenario(seed: u64) -> (Layout, Schedule) {
     (layout, schedule)
 }
 
-/// Returns the trace of the shortest run in which this seed violates the invariant `rule`.
+/// Shrinks the random scenario `seed` to the fewest events that still violate `rule`, and returns its trace.
 fn explain(seed: u64, rule: Rule) -> String {
     let (layout, schedule) = scenario(seed);
     let schedule = minimize(&layout, schedule, rule);

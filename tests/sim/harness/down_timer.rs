@@ -18,7 +18,7 @@ pub(crate) struct ReceivedAdvert {
     /// The priority field of the advert.
     pub(crate) priority: u8,
     pub(crate) interval: AdvertInterval,
-    /// The packet is invalid and must have no effect.
+    /// Whether the advert is invalid, so that its receiver must ignore it.
     pub(crate) is_invalid: bool,
     /// How long the packet was queued while the daemon was paused.
     pub(crate) waited: Duration,
@@ -37,23 +37,23 @@ pub(crate) struct DownTimer {
 pub(crate) enum Wait {
     Down,
     Skew,
-    /// The node waits for one advert interval, as an address owner does after `vrrp_startup_delay`.
+    /// The master down timer runs for one advert interval, as an address owner's does after `vrrp_startup_delay`.
     OwnInterval,
 }
 
 impl DownTimer {
-    /// Starts the timer on entering BACKUP. `interval` is the new master's advert interval, or else the
+    /// Starts the master down timer on entering BACKUP. `interval` is the new master's advert interval, or else the
     /// node's own.
     pub(crate) fn from(since: Instant, wait: Wait, interval: AdvertInterval) -> Self {
         Self { since, wait, interval, preempt_delay_ends: None, has_received: false }
     }
 
-    /// Starts the timer after a preemption, with the new master's interval.
+    /// Starts the master down timer after this node was preempted, using the new master's advert interval.
     pub(crate) fn after_preemption(now: Instant, advert: ReceivedAdvert) -> Self {
         Self { has_received: true, ..Self::from(now, Wait::Down, advert.interval) }
     }
 
-    /// Updates the timer for a valid advert.
+    /// Updates the master down timer on receiving a valid advert.
     pub(crate) fn receive(&mut self, now: Instant, advert: ReceivedAdvert, conf: &Conf, own: u8) {
         // An old queued advert counts from now, because later ones may have been dropped from the full
         // socket.
@@ -76,7 +76,7 @@ impl DownTimer {
         self.has_received = true;
     }
 
-    /// Shifts the timer by the time for which the machine and its clock were suspended.
+    /// Postpones the master down timer by the time for which the machine and its clock were suspended.
     pub(crate) fn postpone(&mut self, time: Duration) {
         self.since = self.since + time;
         self.preempt_delay_ends = self.preempt_delay_ends.map(|ends| ends + time);
@@ -90,7 +90,7 @@ impl DownTimer {
         }
     }
 
-    /// Returns when a node with the effective priority `own` must become MASTER.
+    /// Returns when the master down timer expires for a node with the effective priority `own`.
     pub(crate) fn at(&self, conf: &Conf, own: u8) -> Instant {
         let interval = self.interval.duration();
         let whole = if self.interval.version() == Version::V2 { Duration::from_secs(1) } else { interval };

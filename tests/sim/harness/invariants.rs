@@ -15,7 +15,7 @@ use crate::harness::trace::ActionKind;
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Cause {
     Start,
-    /// A new worker replaces a dead one.
+    /// A new VRRP process resumes the state of one that has died.
     Resume,
     Due,
     Received(ReceivedAdvert),
@@ -53,14 +53,15 @@ pub(crate) struct Record {
     /// In BACKUP: when the node may become MASTER.
     pub(crate) down_timer: Option<DownTimer>,
     pub(crate) quiet_until: Instant,
-    /// The daemon has just resumed from a pause, so its timers may be arbitrarily late.
+    /// Whether the simulated daemon has just resumed from a pause, so that its timers may be arbitrarily late.
     pub(crate) woke: bool,
     pub(crate) deadline: Option<Instant>,
     /// When a reload or a script last changed the priority.
     changed: Instant,
     /// In MASTER: the time of the last or the next scheduled response to another router's advert.
     answered: Instant,
-    /// The advert interval before the current event. `stall_limit` is also the value from before the event.
+    /// The advert interval that applied before the event being checked. `stall_limit` also dates from before that
+    /// event.
     interval: Duration,
     stall_limit: Duration,
 }
@@ -74,7 +75,7 @@ pub(crate) struct Step<'a> {
     pub(crate) after: Option<State>,
     pub(crate) priority: u8,
     pub(crate) actions: &'a [ActionKind],
-    /// The host in its state after the event.
+    /// The simulated host, after it has handled the event that is being checked.
     pub(crate) host: &'a Host,
     pub(crate) deadline: Option<Instant>,
     /// Maximum allowed delay of a timer.
@@ -83,8 +84,7 @@ pub(crate) struct Step<'a> {
 
 /// Minimum time between two responses to other routers' adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
-/// For this long after a master has responded to another router's advert, its next response may omit the
-/// gratuitous ARP.
+/// How long after a master has answered a competing advert it may answer further ones without gratuitous ARP.
 const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
 
 type CheckResult = Result<(), String>;
@@ -242,8 +242,8 @@ impl Record {
         }
     }
 
-    /// Checks the response to a lower-priority or priority 0 advert. Adverts that arrive just after a
-    /// response share the next one.
+    /// Checks how a master responds to a lower-priority or priority 0 advert. Responses are rate-limited, so several
+    /// adverts in quick succession may get a single response.
     fn check_answer(
         &mut self,
         step: &Step<'_>,
@@ -494,7 +494,7 @@ impl Record {
     }
 }
 
-/// Returns the step's actions without those for sockets and scripts.
+/// Returns the engine actions of a simulation step, except those that manage sockets and scripts.
 fn vrrp_actions(step: &Step<'_>) -> Vec<ActionKind> {
     let is_relevant = |action: &&ActionKind| {
         !matches!(

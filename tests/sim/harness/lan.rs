@@ -47,7 +47,7 @@ pub(crate) struct Node {
 /// Observes the simulation: records what the nodes did, and checks each event against the invariants.
 pub(crate) struct Monitor {
     pub(crate) nodes: Vec<Node>,
-    /// Whether [`Self::sent`] and [`Self::announced`] are recorded.
+    /// Whether adverts and VIP announcements are recorded in [`Self::sent`] and [`Self::announced`].
     pub(crate) records: bool,
     pub(crate) sent: Vec<Sent>,
     pub(crate) claims: Vec<Claim>,
@@ -56,7 +56,7 @@ pub(crate) struct Monitor {
     /// Number of events that the engines have handled.
     pub(crate) events: u64,
     seed: u64,
-    /// Maximum allowed delay of a timer.
+    /// How late a simulated daemon may handle a timer without violating the invariants.
     pub(crate) lateness: Duration,
     /// Whether the packet being injected is invalid and must have no effect.
     is_injecting_invalid: bool,
@@ -200,7 +200,7 @@ impl Lan {
         self.connectivity_changed();
     }
 
-    /// Resumes a machine that has been suspended for `time`.
+    /// Resumes a simulated node after a system suspend that lasted for `time`.
     pub(crate) fn resume(&mut self, node: usize, time: Duration) {
         self.trace_note(node, "wakes up");
         let record = &mut self.nodes[node].record;
@@ -270,7 +270,7 @@ impl Lan {
         }
     }
 
-    /// Like [`Self::inject`], for an invalid packet that must have no effect.
+    /// Delivers an invalid packet to one node immediately, and checks that it has no effect.
     pub(crate) fn inject_invalid(&mut self, to: usize, packet: Packet) {
         self.is_injecting_invalid = true;
         self.inject(to, packet);
@@ -321,7 +321,7 @@ impl Lan {
         priority(self.host(node))
     }
 
-    /// Panics with the seed, the states and the trace.
+    /// Fails the test, printing the random seed, the state of each node and the trace of the simulation.
     pub(crate) fn fail(&self, why: &str) -> ! {
         self.abort(self.now(), self.sim.hosts(), why)
     }

@@ -10,7 +10,7 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State};
 
 use crate::harness::invariants::Cause;
 
-/// Number of steps that the trace keeps.
+/// Number of recent simulation steps that are kept to be printed after a failure.
 const MAX_STEPS: usize = 60;
 
 #[derive(Default)]

@@ -47,7 +47,7 @@ impl<'a> Daemon<'a> {
         Self::spawn(host, Command::new(program), directory, configuration)
     }
 
-    /// Like [`Self::start`], but runs the current executable, whose `main` must handle [`daemon_arguments`].
+    /// Starts a vrrpd on `host` by running the current executable, whose `main` must handle [`daemon_arguments`].
     pub fn start_embedded(host: &'a Host, directory: &Path, configuration: &str) -> io::Result<Self> {
         let mut command = Command::new(std::env::current_exe()?);
         command.arg(DAEMON);

@@ -19,7 +19,7 @@ pub(super) static BFD_CHECK: Table<BfdDraft> = Table::new(
 #[derive(Default)]
 pub(super) struct BfdDraft {
     name: Option<String>,
-    /// The `name` keyword is present. If its value is invalid, the error has already been reported.
+    /// Whether the `BFD_CHECK` has a `name` keyword, even one whose value was reported as invalid.
     given: bool,
     alpha: Option<bool>,
 }

@@ -38,7 +38,7 @@ pub(super) struct MiscDraft {
     unknown_user: bool,
     timeout: Option<Duration>,
     dynamic: bool,
-    /// keepalived cannot read a `misc_path` line of this length, and drops the check.
+    /// Whether the `misc_path` line is too long for keepalived, which then drops the health check.
     is_too_long: bool,
 }
 

@@ -13,7 +13,7 @@ use crate::keyword::table::Keyword;
 use crate::text::Word;
 use crate::tree::Statement;
 
-/// Maximum delay in microseconds, about 30,000 years.
+/// Longest delay or timeout accepted in a `virtual_server` block, in microseconds (about 30,000 years).
 const MAX_MICROS: i64 = 999_999_999_999_000_000;
 
 /// Namespace for the keyword rows that several block types share. `D` is the block's settings type.

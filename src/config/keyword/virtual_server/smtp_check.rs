@@ -27,7 +27,7 @@ pub(super) static HOST: Table<Draft<()>> = Table::new("virtual_server/real_serve
 #[derive(Default)]
 pub(super) struct SmtpDraft {
     helo_name: Option<String>,
-    /// The `host` blocks. Each becomes a separate health check.
+    /// One health check for each `host` block in the `SMTP_CHECK`.
     hosts: Vec<SmtpCheck>,
 }
 
@@ -42,7 +42,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     }
 }
 
-/// Parses a `host` block, which inherits the settings that precede it.
+/// Parses a `host` block in `SMTP_CHECK`. It inherits the settings that precede it in the enclosing block.
 fn host(draft: &mut Draft<SmtpDraft>, statement: &Statement, context: &mut Context<'_>) {
     context.warn(statement.position(), "host", "is deprecated: write one `SMTP_CHECK` for each host");
     let (schedule, connection) = (draft.schedule.clone(), draft.connection.clone());

@@ -7,8 +7,8 @@ use vrrpd_model::config::AnnounceSchedule;
 
 use crate::draft::{GarpDefaults, GarpDraft};
 
-/// Builds an instance's announcement schedule. Strict mode disables announcements after a lower-priority
-/// advert.
+/// Builds an instance's gratuitous ARP schedule. In strict mode, receiving a lower-priority advert triggers no
+/// gratuitous ARP.
 pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) -> AnnounceSchedule {
     let seconds = |value: u32| Duration::from_secs(u64::from(value));
     let lower_repeat = global.lower_prio_repeat.unwrap_or(global.repeat);

@@ -6,7 +6,7 @@ use vrrpd_model::units::{Family, Priority, Version};
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft};
 
-/// The instance settings on which most other checks depend.
+/// An instance's address family, version, priority, initial state and strict mode, needed to validate the rest of it.
 #[derive(Clone, Copy)]
 pub(super) struct Basics {
     pub(super) family: Family,
@@ -18,7 +18,8 @@ pub(super) struct Basics {
 }
 
 impl Basics {
-    /// Applies the defaults, and reports settings that strict mode overrides.
+    /// Resolves an instance's family, version, priority and initial state, and reports values that strict mode
+    /// overrides.
     pub(super) fn resolve(draft: &InstanceDraft, global: &GlobalDraft, context: &mut Context<'_>) -> Self {
         let strict = draft.strict.as_ref().map_or(global.strict, |strict| strict.value);
         let family = draft.family.unwrap_or(Family::V4);

@@ -1,5 +1,5 @@
-//! Validates one `vrrp_instance`. `validator` runs the steps in the same order as keepalived, and the other files are the larger
-//! steps.
+//! Validates one `vrrp_instance` block. The `validator` module runs the checks in the same order as keepalived, and the
+//! other modules implement the larger checks.
 
 mod addresses;
 mod announce;

@@ -34,8 +34,8 @@ pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, conte
     }
 }
 
-/// Validates `track_interface`. As in keepalived, a sync group member's weights are reported but stay in
-/// effect.
+/// Validates an instance's `track_interface` entries. In a sync group member, a weight that is not allowed is reported
+/// but still applies, as in keepalived.
 fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, context: &mut Context<'_>) {
     let own = draft.interface.as_ref().map(|interface| interface.value.clone());
     for tracked in std::mem::take(&mut draft.tracks.interfaces) {

@@ -208,7 +208,7 @@ impl InstanceValidator<'_, '_> {
         adverts
     }
 
-    /// Resolves `lower_prio_no_advert` and `higher_prio_send_advert`, in that order.
+    /// Returns the effective `(lower_prio_no_advert, higher_prio_send_advert)`, after global defaults and strict mode.
     fn advert_responses(&mut self) -> (bool, bool) {
         if !self.basics.strict {
             return (
@@ -281,7 +281,7 @@ impl InstanceValidator<'_, '_> {
         interval
     }
 
-    /// Reports and drops keywords that depend on or conflict with another keyword.
+    /// Warns about instance keywords that have no effect, such as `vrf` without unicast peers, and ignores them.
     fn check_dependent_keywords(&mut self) {
         if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
             self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is left out");
@@ -294,7 +294,7 @@ impl InstanceValidator<'_, '_> {
         }
     }
 
-    /// Resolves `old_unicast_checksum`, which applies only to VRRPv3 over IPv4.
+    /// Returns whether the old VRRPv3 IPv4 checksum is sent, only accepted or rejected (`old_unicast_checksum`).
     fn old_checksum(&self) -> OldChecksum {
         match self.draft.old_unicast_checksum {
             None => OldChecksum::Accepted(self.global.vrrp.group4),

@@ -18,7 +18,7 @@ pub(super) fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
     groups
 }
 
-/// Creates the table with this number in the `vrrp` group of KEEPALIVED-MIB.
+/// Creates an empty SNMP table whose OID is `number` under the `vrrp` group of KEEPALIVED-MIB.
 pub(super) fn vrrp(number: u32) -> Table {
     Table::new(&keepalived_oid(&[2, number, 1]))
 }

@@ -34,7 +34,8 @@ enum Endpoint<'a> {
     },
 }
 
-/// Connects to `address`. The control process only reads and writes, so every kind of socket is returned as a `UnixStream`.
+/// Connects to the AgentX master agent at `address`. IP sockets are also returned as a `UnixStream`, because the
+/// control process only reads and writes them.
 pub(super) async fn connect(address: &str) -> io::Result<UnixStream> {
     let mut errors = Vec::new();
     for endpoint in endpoints(address) {

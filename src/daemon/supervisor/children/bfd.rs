@@ -36,7 +36,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// The log settings and file descriptors with which the supervisor starts each BFD process.
 struct Kind {
     log: LogSettings,
-    /// The three descriptors of the session store, then the sockets to the VRRP process and the checker process.
+    /// The descriptors that each BFD process receives: three for the saved sessions, then the sockets to the VRRP
+    /// process and the checker process.
     descriptors: [OwnedFd; DESCRIPTOR_COUNT],
 }
 
@@ -58,7 +59,7 @@ pub(crate) struct BfdProcess {
     process: Supervised<Kind>,
     /// BFD is disabled by `-B`.
     is_disabled: bool,
-    /// `None` while no BFD process is needed.
+    /// The configuration for the BFD process; `None` while no such process is needed.
     config: Option<Config>,
     /// Pid and socket of the previous binary's BFD process, which runs until the new one is ready after an upgrade.
     previous: Option<(Pid, OwnedFd)>,

@@ -79,19 +79,19 @@ pub(crate) struct CheckerProcess {
     /// A checker process has filled the IPVS table and has not emptied it, so its replacement must not apply
     /// `lvs_flush`.
     has_filled_table: bool,
-    /// The initial quorum state of some virtual servers has not been reported, so a restarted checker process
-    /// must report it.
+    /// Whether some virtual server's initial quorum state is still unreported. A restarted checker process reports it.
     quorum_pending: bool,
     /// The checker process has crashed or hung, and [`CheckerEvent::Failed`] has not been returned yet.
     has_failed: bool,
-    /// Pid of a checker process whose supervisor was killed. The first new process waits for its exit.
+    /// Pid of a checker process that a killed daemon left running. This daemon's first checker process waits for its
+    /// exit.
     orphan: Option<i32>,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
     undo: UndoLog,
     undo_log: UndoLogFile,
     /// The VRRP instance that `lvs_sync_daemon` follows.
     sync_instance: Option<InstanceKey>,
-    /// Whether `sync_instance` is MASTER.
+    /// Whether the VRRP instance that `lvs_sync_daemon` follows is MASTER.
     is_master: bool,
     /// Why the checker process cannot use IPVS.
     error: Option<String>,
@@ -103,16 +103,16 @@ pub(crate) struct CheckerProcess {
     pending_commands: Vec<u32>,
     /// IDs of the `vrrpd server` commands that were unanswered when the checker process exited.
     lost_commands: Vec<u32>,
-    /// The most recent [`FromChecker::LastStatus`].
+    /// The status of the virtual servers just before the shutdown removed them ([`FromChecker::LastStatus`]).
     last_status: Option<StatusPage>,
 }
 
 /// An event of the checker process that the supervisor must handle or forward.
 pub(super) enum CheckerEvent {
     Mail(Alert),
-    /// Which virtual servers are in the IPVS table. Instances must not attract traffic for the others.
+    /// Reports which virtual servers are in the IPVS table. VRRP instances must not attract traffic for a missing one.
     Balanced(IpvsStatus),
-    /// The checker process has crashed, hung or failed to start. This matters only if the IPVS table has
+    /// The checker process has crashed, hung or failed to start. VRRP instances are affected only if the IPVS table has
     /// never been filled.
     Failed(FailedVirtualServers),
     /// A message to forward to the control process.
@@ -202,7 +202,7 @@ impl CheckerProcess {
         self.undo_log.write(&self.undo);
     }
 
-    /// Unpacks the checker's configuration with all real servers. The model is empty if there is none.
+    /// Unpacks the checker process's configuration, including all real servers. Returns an empty model if it has none.
     fn model(&self) -> Model {
         self.config.as_ref().map(|config| config.unpack().into_model()).unwrap_or_default()
     }

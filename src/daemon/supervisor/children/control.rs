@@ -87,8 +87,8 @@ pub(super) enum ControlEvent {
 }
 
 impl ControlProcess {
-    /// Prepares to listen at `path`; [`Self::configure`] opens the sockets. `sockets` and `changes` are the listening sockets
-    /// and the history that an upgrade has handed over.
+    /// Creates the supervisor's state for a control process that will listen at `path`. [`Self::configure`] opens the
+    /// sockets. After an upgrade, `sockets` and `changes` are the inherited listeners and state change history.
     pub(crate) fn new(
         log: LogSettings,
         path: PathBuf,
@@ -204,7 +204,7 @@ impl ControlProcess {
         }
     }
 
-    /// Waits until a client or the control process needs something from the supervisor. Cancel-safe.
+    /// Returns the next event that the supervisor must handle for the control process, such as a request. Cancel-safe.
     pub(super) async fn next(&mut self) -> ControlEvent {
         while let Some(embedded) = &mut self.embedded {
             match embedded.next().await {

@@ -25,7 +25,7 @@ pub(crate) struct Listeners {
     remote: Vec<(SocketAddr, OwnedFd)>,
     /// Detects a new client while no control process is accepting connections.
     watcher: Option<ListenerWatch>,
-    /// The addresses whose failure to open has been logged, so that each is logged only once.
+    /// The listen addresses that could not be opened, remembered so that each failure is logged only once.
     failed: HashSet<String>,
 }
 
@@ -43,8 +43,8 @@ impl Listeners {
         listeners
     }
 
-    /// Opens the local socket and the TCP sockets at `addresses`, and closes all others. Returns whether
-    /// anything has changed.
+    /// Opens the Unix status socket and the TCP metrics listeners at `addresses`, and closes listeners at other
+    /// addresses. Returns whether any socket was opened or closed.
     pub(crate) fn open(&mut self, addresses: &[SocketAddr]) -> bool {
         // No client can connect to a socket whose file has been removed.
         let mut changed = self.local.take_if(|_| matches!(self.path.try_exists(), Ok(false))).is_some();

@@ -31,7 +31,7 @@ pub(crate) struct Children {
 
 /// An event of a child process that concerns the rest of the supervisor.
 pub(crate) enum ChildrenEvent {
-    /// A message from the VRRP process that is not meant for another child.
+    /// A message from the VRRP process that the supervisor handles itself instead of forwarding it.
     VrrpMessage(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
@@ -213,7 +213,8 @@ impl Children {
         None
     }
 
-    /// Whether a start or a command is in progress that an upgrade would interrupt.
+    /// Whether an upgrade must wait, because the VRRP process is starting or the checker process is executing a
+    /// command.
     pub(crate) fn is_busy(&self) -> bool {
         !self.vrrp.is_settled() || self.checker.has_pending_commands()
     }
@@ -239,7 +240,7 @@ impl Children {
             self.control.changes().filter_map(|change| serde_json::to_value(change).ok()).collect();
     }
 
-    /// Keeps the children's descriptors open for the next binary, and records their numbers in `open`.
+    /// Keeps the child processes' sockets and files open across an upgrade, and records their descriptors in `open`.
     pub(crate) fn hand_over(&mut self, open: &mut OpenFiles, fds: &mut InheritableFds) -> io::Result<()> {
         open.checker_pid_file = self.checker.pid_file().map(|file| fds.add(file)).transpose()?;
         let listeners = self.control.sockets().into_iter().map(|socket| fds.add(socket));

@@ -30,7 +30,7 @@ pub(crate) struct ServerOverrides {
 /// Why a `vrrpd server` command has not been accepted.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum OverrideError {
-    /// No server has this name. Holds the error message and a similar name, if any.
+    /// No virtual or real server has the given name. Holds the error message and a similar name, if any.
     Unknown(String, Option<String>),
     /// The override file could not be written.
     WriteFailed(String),
@@ -101,7 +101,7 @@ impl ServerOverrides {
         Ok(())
     }
 
-    /// Drops the overrides of servers that are not in `model`, and returns whether there were any.
+    /// Drops the operator's overrides for real servers that are not in `model`. Returns whether any were dropped.
     pub(crate) fn retain_configured(&mut self, model: &Model) -> bool {
         let mut configured = std::collections::HashMap::<String, Vec<String>>::new();
         for (title, reals) in titles(model) {

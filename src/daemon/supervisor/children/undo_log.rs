@@ -13,7 +13,7 @@ use crate::daemon::process::run_files::RunFile;
 /// The JSON format of the undo log, which other versions also read.
 #[derive(Debug, Serialize, Deserialize)]
 struct StoredUndoLog {
-    /// Identifies the boot and the network namespace in which the file was written.
+    /// Identifies the boot and the network namespace of the daemon that wrote this undo log.
     #[serde(rename = "here")]
     host_id: u64,
     #[serde(rename = "traces")]

@@ -77,10 +77,10 @@ pub(crate) struct VrrpProcess {
 pub(crate) enum AfterExit {
     /// Start a new process that resumes the states of the old one. The VIPs stay, and peers notice nothing.
     Resume,
-    /// Start a new process with all instances in INIT, because the old one has released everything.
+    /// Start a new VRRP process with all instances in INIT, because the old one has released its VIPs.
     StartClean,
-    /// Remove the VIPs, because peers receive no adverts and will take over. With `Ok` a delayed restart has been scheduled;
-    /// an error is the exit status with which the daemon gives up.
+    /// The supervisor must remove the VIPs, because adverts have stopped and peers will take over. `Ok` means that the
+    /// VRRP process will be restarted after a delay; `Err` holds the status with which the daemon must exit.
     Release(Result<(), Exit>),
 }
 
@@ -145,8 +145,8 @@ impl VrrpProcess {
         }
     }
 
-    /// Schedules another start after a resource shortage. That is not a crash loop, so the start is retried
-    /// without limit.
+    /// Schedules another start of the VRRP process after a resource shortage. Unlike crashes, shortages have no retry
+    /// limit.
     fn wait_for_resources(&mut self) -> AfterExit {
         self.process.retry_later();
         AfterExit::Release(Ok(()))

@@ -35,7 +35,7 @@ const BYTES_PER_INSTANCE: usize = 1024;
 struct AdminFile {
     #[serde(rename = "form")]
     format: u32,
-    /// The boot id at the time of writing.
+    /// The kernel's boot ID when the maintenance file was written, used to detect a reboot.
     boot: String,
     instances: Vec<InstanceEntry>,
     /// The services that an operator has set to unmanaged. Versions without `vrrpd service` ignore this
@@ -56,7 +56,7 @@ struct InstanceEntry {
 pub(crate) enum AfterWrite {
     /// Execute this operator command: the disk has space to save its result.
     Begin(OperatorCommand),
-    /// Send this reply, since the state that the command changed has been saved.
+    /// Send this reply to an operator command, whose effect is now saved on disk.
     Reply(CommandId, Outcome),
     Nothing,
 }
@@ -66,9 +66,9 @@ pub(crate) struct AdminStore {
     file: PathBuf,
     instances: Vec<(InstanceKey, AdminOverride)>,
     unmanaged: Unmanaged,
-    /// Incremented with each change, so that an older state never overwrites a newer one.
+    /// Version number of the administrative state, which keeps an older write from overwriting a newer one.
     version: u64,
-    /// The change counter of the administrative state that is on disk. The lock also serializes the writes.
+    /// The version number of the administrative state that was last written to disk. The mutex also serializes writes.
     saved_version: Arc<Mutex<u64>>,
     writes: JoinSet<(AfterWrite, io::Result<()>)>,
 }
@@ -211,7 +211,7 @@ fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)
     Ok((entries.map(|entry| (entry.instance, entry.admin)).collect(), unmanaged_services))
 }
 
-/// Replaces the file atomically, or removes it if `bytes` is empty, and syncs the change to disk.
+/// Atomically replaces `file` with `bytes`, or removes it if `bytes` is empty, and syncs the change to disk.
 fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
     if bytes.is_empty() {
         match fs::remove_file(file) {

@@ -34,7 +34,7 @@ pub(crate) enum Request {
     Upgrade { id: CommandId, by: Requester, connection: Option<OwnedFd> },
     /// `vrrpd reload`, which is answered when the reload has ended.
     Reload { id: CommandId, by: Requester },
-    /// `vrrpd server`, for the checker process.
+    /// A `vrrpd server` command, which the supervisor forwards to the checker process.
     Server { id: CommandId, by: Requester, command: RealServerCommand },
     /// An operator command for the VRRP process.
     Vrrp(OperatorCommand),
@@ -205,8 +205,8 @@ impl Commands {
         &mut self.admin_state
     }
 
-    /// Defers the reply to a `vrrpd reload` command. `is_covered` means that the current reload has yet to
-    /// read the file, and so answers the command. Otherwise the next reload does.
+    /// Defers the reply to a `vrrpd reload` command until a reload has ended. With `is_covered`, that is the current
+    /// reload, which has not read the configuration yet. Otherwise it is the next one.
     pub(crate) fn await_reload(&mut self, id: CommandId, is_covered: bool) {
         if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
     }
@@ -246,7 +246,7 @@ fn command_info(by: &Requester, duration: Option<u64>) -> CommandInfo {
     CommandInfo { at, by: by.name_or_uid(), until, ..CommandInfo::default() }
 }
 
-/// Formats the instance names of a command for the log.
+/// Formats the VRRP instance names given in an operator command for the log, shortening a long list.
 fn describe(names: &[String]) -> String {
     const MAX_SHOWN: usize = 8;
     let more = names.len().saturating_sub(MAX_SHOWN);

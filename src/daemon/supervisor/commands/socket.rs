@@ -27,7 +27,7 @@ use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{ControlGroup, GlobalDefs};
 use vrrpd_sys::os;
 
-/// Maximum number of concurrent connections. Further clients wait in the listen backlog.
+/// Maximum number of concurrent connections to the command socket. Further clients wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 16;
 /// Timeout for the lookup of a client's user name, since a name service may not respond.
 const NAME_LOOKUP_TIMEOUT: Duration = Duration::from_millis(200);
@@ -39,7 +39,7 @@ pub(crate) type CommandId = u32;
 #[derive(Clone, Debug)]
 pub(crate) struct Requester {
     uid: u32,
-    /// The user name; `None` if the lookup has failed.
+    /// The name of the user who sent the command; `None` if the lookup has failed.
     name: Option<String>,
 }
 
@@ -79,9 +79,10 @@ type Submission = (Received, oneshot::Sender<Outcome>);
 /// The command socket, and the clients that wait for a reply.
 pub(crate) struct CommandSocket {
     path: PathBuf,
-    /// Aborts the task that accepts connections; `None` while the socket is closed.
+    /// Aborts the task that accepts connections on the command socket; `None` while that socket is closed.
     listening: Option<AbortHandle>,
-    /// A duplicate of the listening socket for the next upgrade, or the inherited socket until it is used.
+    /// A duplicate of the listening command socket, kept so that an upgrade can pass it to the new binary. Right after
+    /// an upgrade, it is the socket inherited from the old binary.
     socket: Option<OwnedFd>,
     group: Option<ControlGroup>,
     receiver: mpsc::Receiver<Submission>,

@@ -85,8 +85,8 @@ impl KernelEntries {
     }
 }
 
-/// Removes the interfaces that were created for `model` and that `successor` does not need, and restores the
-/// sysctls that were `changed` for them. Returns the sysctls that remain changed.
+/// Removes the VMAC and ipvlan interfaces of the configuration `model`, except those that the next configuration,
+/// `successor`, needs. Restores their sysctls, and returns the entries of `changed` that were not restored.
 pub(crate) fn remove_interfaces(
     model: &Model,
     successor: Option<&Model>,

@@ -13,13 +13,13 @@ use crate::daemon::ipc::state_file::host_id;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::supervisor::kernel_model::{self, kernel_part};
 
-/// What a daemon may have added to the kernel. The file is a sequence of these as JSON.
+/// What a daemon may have added to the kernel. It is saved as a sequence of JSON values, for cleanup after a crash.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Inventory {
-    /// Identifies the boot and the network namespace in which the file was written.
+    /// Identifies the boot and the network namespace of the daemon that wrote this record.
     #[serde(rename = "here")]
     host_id: u64,
-    /// The configurations that the daemon ran: two during a reload.
+    /// The daemon's configuration. During a reload, both the old and the new one are listed.
     #[serde(deserialize_with = "kernel_model::deserialize_all")]
     pub(crate) models: Vec<Model>,
     /// The sysctls that the daemon changed.
@@ -27,8 +27,8 @@ pub(crate) struct Inventory {
 }
 
 impl Inventory {
-    /// Reads the inventory of a dead daemon. It is empty unless it was written in this boot and network
-    /// namespace.
+    /// Reads the list of kernel entries that a dead daemon may have added. Returns an empty list unless it was written
+    /// in this boot and network namespace.
     pub(crate) fn load(file: Option<&RunFile>) -> Self {
         let Some(file) = file else { return Self::default() };
         let mut inventory = Self::default();

@@ -60,8 +60,8 @@ impl Predecessor {
         (resumed, records)
     }
 
-    /// Removes from the kernel what belongs neither to `resumed` nor to the static entries of `model`.
-    /// Returns the sysctls that remain changed.
+    /// Removes the kernel entries that a killed daemon left, except those of the masters in `resumed` and the static
+    /// entries of `model`. Returns the sysctls that remain changed.
     pub(crate) fn clean_up(&self, model: &Model, resumed: &[ResumeState]) -> Vec<ChangedSetting> {
         let stays = |instance: &&Arc<VrrpInstance>| {
             resumed.iter().any(|state| state.key == instance.key() && state.state == State::Master)

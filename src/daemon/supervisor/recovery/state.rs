@@ -34,18 +34,19 @@ pub(crate) struct Recovery {
     proven: Vec<Test>,
     /// The original value of the sysctl that `disable_local_igmp` changes.
     local_igmp: LocalIgmp,
-    /// The states and the inventory that a killed daemon has left, until [`Self::clean_up_predecessor`] takes
-    /// them.
+    /// The instance states and the list of kernel objects that a killed earlier daemon has left on disk.
+    /// [`Self::clean_up_predecessor`] consumes them.
     predecessor: Option<Predecessor>,
     /// The instances that a killed daemon left in MASTER recently enough to be resumed.
     resumed: Vec<ResumeState>,
 }
 
 impl Recovery {
-    /// Creates the state file next to the VRRP pid file. Without a `handover` from an upgrade, first waits for the VRRP
-    /// process of a killed daemon to exit and reads what it has left.
+    /// Creates the crash recovery state file next to the VRRP pid file. Except in an upgrade (`handover`), first waits
+    /// for the VRRP process of a killed daemon to exit and reads its state.
     ///
-    /// `has_vrrp` is false with `-C`. Such a daemon keeps no inventory, since that names a firewall table it does not own.
+    /// `has_vrrp` is false with `-C`. Such a daemon keeps no list of kernel objects to clean up, since that would name
+    /// a firewall table it does not own.
     pub(crate) fn new(
         pid_file: &Path,
         has_vrrp: bool,
@@ -70,7 +71,7 @@ impl Recovery {
         })
     }
 
-    /// Removes from the kernel what a killed daemon has left and this one does not resume.
+    /// Removes the kernel state that a killed earlier daemon has left, except that of the instances being resumed.
     pub(crate) fn clean_up_predecessor(&mut self, model: &Model) {
         if let Some(predecessor) = self.predecessor.take() {
             self.settings = predecessor.clean_up(model, &self.resumed);
@@ -83,8 +84,8 @@ impl Recovery {
         std::mem::take(&mut self.resumed)
     }
 
-    /// Takes over from the previous binary's VRRP process, which has exited and left `records`, and returns the states to
-    /// resume. If the configuration `is_changed`, removes from the kernel what `model` no longer has.
+    /// Returns the instance states to resume after an upgrade, from the `records` that the old VRRP process left at
+    /// exit. If the configuration `is_changed`, also removes from the kernel what `model` no longer has.
     pub(crate) fn inherit(
         &mut self,
         model: &Model,
@@ -133,8 +134,8 @@ impl Recovery {
         self.proven.clone()
     }
 
-    /// Stores a message from the VRRP process if a replacement process will need it. Returns any other
-    /// message.
+    /// Stores a message from the VRRP process if it carries state that must survive a restart of that process. Any
+    /// other message is returned to the caller.
     pub(crate) fn record(&mut self, message: FromVrrp) -> Option<FromVrrp> {
         match message {
             FromVrrp::ReplayStates(replay_states) => self.replay_states.extend(replay_states),
@@ -153,7 +154,7 @@ impl Recovery {
         model.trust(&self.proven);
     }
 
-    /// Forgets the instances that are not in `model`.
+    /// Drops the saved replay protection state of the VRRP instances that are not in `model`.
     pub(crate) fn retain_instances(&mut self, model: &Model) {
         let keys: FxHashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
         self.replay_states.retain(|key, _| keys.contains(key));

@@ -21,7 +21,7 @@ pub(super) struct KnownInterfaces {
 }
 
 impl KnownInterfaces {
-    /// Collects the interface names in `model`, and those in the `handover` after an upgrade.
+    /// Collects the interface names of the configuration `model`, and after an upgrade those that the old binary saw.
     pub(super) fn new(model: &Model, handover: Option<&Handover>) -> Self {
         let mut known = Self { configured: HashSet::new(), seen: VecDeque::new() };
         known.set_configuration(model);
@@ -34,7 +34,7 @@ impl KnownInterfaces {
         self.configured = interface_names(model).cloned().collect();
     }
 
-    /// Records interfaces that have appeared.
+    /// Adds `names` to the interfaces seen since the daemon started, and forgets the oldest beyond the limit.
     pub(super) fn record(&mut self, names: Vec<IfName>) {
         self.seen.extend(names);
         self.seen.drain(..self.seen.len().saturating_sub(MAX_SEEN_INTERFACES));

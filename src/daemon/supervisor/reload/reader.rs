@@ -18,10 +18,10 @@ use crate::daemon::workers::config_reader::{FromReader, ReadRequest, ReadResult,
 
 /// Time that a configuration reader process may still take once another reload is waiting for it.
 const SUPERSEDED_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for the exit of a reader that has closed its socket.
+/// How long the configuration reader process may take to exit after it has closed its socket.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Why no usable configuration has been read. The `&str` fields describe what the reader was doing.
+/// Why the configuration reader process returned no usable configuration. A `&str` field names what it was doing.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error("cannot start the process that reads the configuration: {}", shortage::describe(.0))]
@@ -37,7 +37,7 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
-    /// Returns why the configuration was not used, or `None` if its errors have already been logged.
+    /// Returns why the configuration was rejected or could not be read, or `None` if that has been logged already.
     pub(crate) fn reason(&self) -> Option<String> {
         (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())
     }
@@ -47,13 +47,14 @@ impl ReadError {
 pub(crate) struct Reader {
     child: Child,
     receiver: Receiver<FromReader>,
-    /// Holds the part of the request that did not fit into the socket buffer.
+    /// Sends the request to the configuration reader process, buffering what the socket does not accept at once.
     sender: Sender<ReadRequest>,
     time_limit: Duration,
     deadline: Instant,
-    /// Another reload is waiting for this reader.
+    /// Whether another reload is waiting for this configuration reader process to finish.
     is_superseded: bool,
-    /// The step that the reader process has reported last; `None` while it waits for the file to stop changing.
+    /// The latest progress report from the process that reads the configuration. `None` while that process still waits
+    /// for the configuration file to stop changing.
     progress: Option<ReadStep>,
 }
 
@@ -70,8 +71,7 @@ impl Reader {
         Ok(Self { child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
     }
 
-    /// Whether the reader process has begun to read the configuration, and may therefore miss an edit made
-    /// now.
+    /// Whether the child process has begun to read the configuration file, and may therefore miss an edit made now.
     pub(super) fn has_begun(&self) -> bool {
         self.progress.is_some()
     }

@@ -11,16 +11,16 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 use vrrpd_model::config::ReloadOptions;
 
-/// Interval at which the time file is polled. inotify would miss a directory that does not exist yet, and
-/// some file systems. This also bounds how late a reload can be after a step of the clock.
+/// Interval at which `reload_time_file` is polled, and so the longest delay of a reload after a clock step. inotify is
+/// not used, because it misses directories that do not exist yet and some file systems.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Maximum number of bytes read from the time file.
+/// Maximum number of bytes read from `reload_time_file`.
 const MAX_LENGTH: u64 = 64;
 
-/// The reload time that the time file currently specifies.
+/// A reload that is scheduled through `reload_time_file`, and the state for polling that file.
 pub(crate) struct ScheduledReload {
     options: ReloadOptions,
-    /// The content of the time file when it was last polled.
+    /// The content of `reload_time_file` when it was last polled.
     text: String,
     at: Option<DateTime<Local>>,
     next_poll: Instant,
@@ -39,7 +39,7 @@ impl ScheduledReload {
         Self { options: options.clone(), text: String::new(), at: None, next_poll: Instant::now() }
     }
 
-    /// Applies the settings of a new configuration. The schedule starts over if they have changed.
+    /// Applies the `reload_time_file` settings of a new configuration. If they differ, the scheduled reload is reset.
     pub(crate) fn configure(&mut self, options: &ReloadOptions) {
         if self.options != *options {
             *self = Self::new(options);
@@ -58,8 +58,8 @@ impl ScheduledReload {
         }
     }
 
-    /// Reads the time file and returns whether a reload is due at `now`. If so, removes the file unless the
-    /// reload repeats daily.
+    /// Reads `reload_time_file` and returns whether a reload is due at `now`. If so, removes the file unless the reload
+    /// repeats daily.
     fn poll(&mut self, file: &Path, now: DateTime<Local>) -> bool {
         let text = read(file);
         if text != self.text {
@@ -80,7 +80,7 @@ impl ScheduledReload {
         true
     }
 
-    /// Schedules the reload that the file's text specifies, with keepalived's log messages.
+    /// Schedules a reload at the time that was read from `reload_time_file`. Logs the same messages as keepalived.
     fn plan(&mut self, now: DateTime<Local>) {
         let shown = |at: DateTime<Local>| at.format("%Y-%m-%d %H:%M:%S");
         if let Some(at) = self.at.take() {

@@ -25,11 +25,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// The reload in progress, if any, and the requests for further ones.
 pub(crate) struct Reload {
     stage: Stage,
-    /// Exists while a reload is in progress, if `reload_file` is configured.
+    /// Guard for the `reload_file`, if one is configured. That file exists only while a reload is in progress.
     marker: Option<ReloadMarker>,
     /// Number of reloads so far, which numbers the copies in `config_save_dir`.
     count: u32,
-    /// A reload was requested when it could not start, or too late for the one in progress.
+    /// Whether another reload must follow, because one was requested while none could start or too late for the current
+    /// one.
     is_queued: bool,
     /// The last read of the configuration was aborted in favor of a newer reload. Two reads in a row are
     /// never aborted, or a large configuration would never be read while reloads are requested every few
@@ -45,17 +46,17 @@ pub(crate) struct Reload {
 enum Stage {
     #[default]
     Idle,
-    /// The reader process is reading the configuration.
+    /// A child process is reading the new configuration for the reload.
     Reading(Box<Reader>),
     /// The configuration has been read, or reading it has failed.
     Read(Box<Result<ReadResult, ReadError>>),
-    /// The configuration is valid, and waits for the exit of the scripts that read the notify FIFOs.
+    /// The new configuration is valid, and the reload is waiting for the notify FIFO scripts to exit.
     StoppingFifoScripts(Box<LoadedConfig>),
     /// The configuration has been sent to the VRRP process, which has not confirmed it yet.
     Applying(Box<StoredConfig>),
 }
 
-/// The next step of a reload.
+/// An event that tells the supervisor to start a reload or to advance the one in progress.
 pub(crate) enum ReloadEvent {
     /// A scheduled reload, or the retry of a failed one, is due.
     Due,
@@ -198,7 +199,8 @@ impl Reload {
         self.retry_at.is_some()
     }
 
-    /// Takes the reload schedule and the configured interfaces from the configuration that runs from now on.
+    /// Updates the reload schedule and the list of configured interfaces from a configuration that has just taken
+    /// effect.
     pub(crate) fn configure(&mut self, model: &Model) {
         self.schedule.configure(&model.global.reload);
         self.interfaces.set_configuration(model);
@@ -211,7 +213,7 @@ impl Reload {
 }
 
 impl Stage {
-    /// Waits until the current stage of the reload is complete, and leaves `Idle` in its place. Cancel-safe.
+    /// Waits until the current stage of a reload is complete, and resets `self` to `Idle`. Cancel-safe.
     async fn finished(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         match self {
             Self::Idle | Self::Applying(_) => return pending().await,

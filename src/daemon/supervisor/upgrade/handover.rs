@@ -74,7 +74,7 @@ pub(crate) struct OpenFiles {
     /// The open executable of the version that the upgrade switches to.
     #[serde(rename = "successor")]
     pub(super) new_binary: RawFd,
-    /// The binary that has run so far, for a rollback.
+    /// Descriptor of the executable that ran before the upgrade. It is executed again if the upgrade is rolled back.
     #[serde(rename = "program")]
     pub(super) old_binary: RawFd,
     /// The running configuration as the old binary has serialized it, for a rollback.
@@ -101,9 +101,9 @@ pub(crate) struct OpenFiles {
     /// The listening socket for operator commands.
     #[serde(default, rename = "steering")]
     pub(crate) command_socket: Option<RawFd>,
-    /// The state file that the VRRP process writes.
+    /// Descriptor of the file in which the VRRP process saves the states of its instances.
     pub(crate) states: RawFd,
-    /// The socket to the rollback process.
+    /// The socket to the process that rolls back to the old binary if the upgrade fails.
     #[serde(default, rename = "fallback")]
     pub(super) rollback: Option<RawFd>,
 }
@@ -160,17 +160,17 @@ pub(crate) struct SavedInstance {
 pub(crate) struct OpenFifo {
     pub(crate) fifo: Fifo,
     pub(crate) open: RawFd,
-    /// The daemon has created the FIFO and removes it at shutdown.
+    /// Whether the daemon created the notify FIFO, and must therefore remove it at shutdown.
     pub(crate) made: bool,
 }
 
 /// The state of the checker process, apart from the IPVS table, that an upgrade passes to the new binary.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct CheckerState {
-    /// A checker process has filled the IPVS table.
+    /// Whether any checker process has filled the IPVS table yet.
     #[serde(rename = "has_served")]
     pub(crate) has_filled_table: bool,
-    /// The initial quorum state of some virtual servers has not been reported.
+    /// Whether some virtual servers have yet to report their initial quorum state.
     #[serde(default)]
     pub(crate) quorum_pending: bool,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
@@ -219,7 +219,8 @@ impl Handover {
         }
     }
 
-    /// Whether `model` puts something else into the kernel than the previous binary's configuration did.
+    /// Whether the instances, static entries or firewall settings of `model` differ from those before the upgrade, as
+    /// far as they affect the kernel.
     pub(crate) fn differs_from(&self, model: &Model) -> bool {
         let (old, new) = (&self.model, kernel_part(model.clone()));
         new.instances != old.instances

@@ -33,9 +33,9 @@ fn handover_of(model: &Model) -> Handover {
     }
 }
 
-/// Released versions write the recorded handover. If it can no longer be read, give new fields
-/// `#[serde(default)]`, or else change the format version. `UPDATE=1` rewrites the file, which is right only
-/// for a format that has never been released.
+/// Checks that the upgrade state written by released versions, kept in a fixture file, can still be read. If this
+/// fails, give new fields `#[serde(default)]` or change the format version. `UPDATE=1` rewrites the fixture, which is
+/// right only for a format that has never been released.
 #[test]
 fn what_earlier_versions_hand_over_can_be_read() {
     let recorded = fixtures().join("form-1.json");

@@ -34,7 +34,7 @@ use crate::daemon::process::{exec, signals};
 /// The state and the open file descriptors that the previous binary has passed to this one in an upgrade.
 pub(crate) struct InheritedState {
     handover: Handover,
-    /// The handover as it was received. It may have fields that this version does not know and a rollback must return.
+    /// The serialized state from the previous binary, kept verbatim so that a rollback returns even unknown fields.
     text: Vec<u8>,
     descriptors: HashMap<RawFd, OwnedFd>,
     /// The error with which this binary's VRRP process failed to start.
@@ -197,7 +197,8 @@ impl InheritedState {
         self.start_error = Some(error);
     }
 
-    /// Executes the previous binary again. Returns only if that is impossible. A recorded start error replaces `reason`.
+    /// Rolls an upgrade back by executing the previous binary; returns only if that is impossible. The logged cause is
+    /// the VRRP process's startup error if there was one, or else `reason`.
     pub(crate) fn roll_back(&mut self, reason: &str) {
         if self.is_rollback() {
             return;

@@ -29,13 +29,13 @@ use crate::exit::Exit;
 /// The arguments that make a binary run the preflight check of an upgrade. A binary that does not know
 /// `__upgrade` exits because of `--version`, instead of starting a daemon.
 pub const PREFLIGHT_ARGUMENTS: [&str; 2] = ["__upgrade", "--version"];
-/// Timeout for the first line from the new binary.
+/// Timeout for the new binary's first line of output in the preflight check of an upgrade.
 const HELLO_TIMEOUT: Duration = Duration::from_secs(20);
 /// Timeout for the new binary to read the configuration.
 const READ_TIMEOUT: Duration = Duration::from_secs(70);
-/// Timeout for the exit of the new binary after it has closed its output.
+/// Time that the new binary gets to exit after closing its output in the preflight check of an upgrade.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
-/// Maximum length of a line from the new binary.
+/// Maximum length in bytes of an output line from the new binary in the preflight check of an upgrade.
 const MAX_LINE: u64 = 65_536;
 /// Maximum size of the serialized configuration.
 const MAX_CONFIG: u64 = 1 << 30;
@@ -45,7 +45,7 @@ const MAX_CONFIG: u64 = 1 << 30;
 #[derive(Debug, Serialize, Deserialize)]
 struct Hello {
     version: String,
-    /// The binary dismisses the rollback process when its upgrade is complete.
+    /// Whether the new binary tells the rollback process to exit once the upgrade is complete.
     #[serde(default)]
     dismisses: bool,
 }
@@ -53,9 +53,9 @@ struct Hello {
 /// The second line that the new binary prints in the preflight check, with the result.
 #[derive(Debug, Serialize, Deserialize)]
 struct CheckResult {
-    /// Why the binary cannot take over.
+    /// Why the new binary cannot replace the running daemon in an upgrade; `None` if it can.
     refusal: Option<String>,
-    /// The configuration no longer has some of the running instances.
+    /// Whether the configuration, as read by the new binary for an upgrade, lacks some of the running instances.
     #[serde(default)]
     drops_instances: bool,
 }
@@ -71,13 +71,13 @@ pub(crate) struct PreparedConfig {
 /// A binary that has passed the preflight check.
 #[derive(Debug)]
 pub(crate) struct NewBinary {
-    /// The open executable that passed the check. It is executed by descriptor, because its path may name
-    /// another file by then.
+    /// The new executable, opened for the preflight check of an upgrade. It is executed by descriptor, because the file
+    /// at its path may be replaced after the check.
     pub(super) file: File,
     pub(crate) version: String,
-    /// The [`PreparedConfig`] that the binary has produced.
+    /// The file with the [`PreparedConfig`] that the new binary serialized in the preflight check of an upgrade.
     pub(super) config: File,
-    /// The binary's configuration no longer has some of the running instances.
+    /// Whether the configuration, as read by the new binary for an upgrade, lacks some of the running instances.
     pub(super) drops_instances: bool,
     pub(super) supports_rollback_process: bool,
 }
@@ -181,8 +181,8 @@ async fn read_json<T: DeserializeOwned>(
     Ok(read.ok().and_then(|_| serde_json::from_slice(&line).ok()))
 }
 
-/// Returns `": "` and the first line of `stderr`, or an empty string. The rest is discarded, so that the
-/// process never blocks.
+/// Returns a child's first line of `stderr` with the prefix `": "`, or an empty string if there is none. Later lines
+/// are read and discarded, so that the child never blocks.
 async fn first_line(stderr: ChildStderr) -> String {
     let mut stderr = BufReader::new(stderr);
     let mut line = Vec::new();
@@ -193,13 +193,13 @@ async fn first_line(stderr: ChildStderr) -> String {
     if text.is_empty() { text } else { format!(": {text}") }
 }
 
-/// Returns the exit status in parentheses, or nothing if the process does not exit in time.
+/// Waits for `child` and formats its exit status in parentheses. The text is empty if it does not exit in time.
 async fn describe_exit(child: &mut Child) -> String {
     let status = timeout(EXIT_TIMEOUT, child.wait()).await.ok().and_then(Result::ok);
     status.map_or(String::new(), |status| format!(" ({status})"))
 }
 
-/// Why this binary cannot take over from the running daemon.
+/// Why this binary cannot replace the running daemon in an upgrade.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
     #[error("nothing is handed over")]
@@ -240,8 +240,8 @@ fn write_json(value: &impl Serialize) -> io::Result<()> {
     io::stdout().flush()
 }
 
-/// Performs every step of an upgrade that can fail and has no side effects. Returns the configuration, and
-/// whether it lacks any of the running instances.
+/// Rehearses an upgrade in the new binary, without side effects: parses the inherited state, the command line and the
+/// configuration. Returns the configuration, and whether it lacks any of the running instances.
 fn prepare(
     name: ProgramName,
     args: impl IntoIterator<Item = OsString>,

@@ -17,10 +17,10 @@ use super::preflight::{self, NewBinary, PreflightError, PreparedConfig};
 use super::rollback;
 use crate::daemon::process::exec::{self, InheritableFds};
 
-/// The upgrade in progress, if any.
+/// Tracks the progress of `vrrpd upgrade`, which replaces the running binary.
 pub(crate) struct Upgrade {
     stage: Stage,
-    /// The id of the `vrrpd upgrade` command, and its connection, on which the next binary sends the reply.
+    /// The ID of the pending `vrrpd upgrade` command, and the client connection on which the new binary replies.
     command: Option<(u32, Option<OwnedFd>)>,
     /// What the previous binary has handed over, until this binary's VRRP process is ready.
     inherited: Option<InheritedState>,
@@ -32,22 +32,22 @@ pub(crate) struct Upgrade {
 enum Stage {
     #[default]
     Idle,
-    /// The upgrade waits for the end of a reload, a process start or a command.
+    /// An upgrade has been requested, and waits for a reload, a process start or another command to finish.
     Requested,
     /// The installed binary is checking whether it can take over.
     Preflight(JoinHandle<Result<NewBinary, PreflightError>>),
-    /// The installed binary has passed the preflight check.
+    /// The new vrrpd binary has confirmed in a trial run that it can take over from the running one.
     Ready(NewBinary),
 }
 
 /// What the supervisor must do next for an upgrade.
 pub(crate) enum Step {
-    /// Call [`Upgrade::start_preflight`].
+    /// Check that the new binary can take over, by calling [`Upgrade::start_preflight`].
     Preflight,
-    /// Reload before upgrading: the new configuration lacks running instances, and only the old binary can
-    /// stop those cleanly.
+    /// Reload before upgrading, because the configuration file no longer has some of the running instances. Only the
+    /// old binary can stop those cleanly.
     Reload,
-    /// Pause the children and call [`Upgrade::execute`].
+    /// Pause the worker processes and switch to the new binary, by calling [`Upgrade::execute`].
     Execute(NewBinary),
 }
 
@@ -69,7 +69,7 @@ impl Upgrade {
         Self { stage: Stage::Idle, command: None, inherited, directory }
     }
 
-    /// Whether no upgrade has been requested from this binary.
+    /// Whether no `vrrpd upgrade` to a newer binary is pending.
     pub(crate) fn is_idle(&self) -> bool {
         matches!(self.stage, Stage::Idle)
     }
@@ -104,21 +104,22 @@ impl Upgrade {
         }
     }
 
-    /// Runs the installed binary as a child process to check whether it could take over with this handover.
+    /// Runs the installed binary as a child process, to check that it could take over the state in `handover`.
     pub(crate) fn start_preflight(&mut self, handover: &Handover) -> Result<(), UpgradeError> {
         let check = preflight::check(serde_json::to_vec(handover)?, self.directory.clone());
         self.stage = Stage::Preflight(tokio::spawn(check));
         Ok(())
     }
 
-    /// Waits for the end of the preflight check; forever if none is running. An error requires [`Self::fail`]. Cancel-safe.
+    /// Waits until the new binary has checked that it can take over, or forever if no such check is running. After an
+    /// error, the caller must end the upgrade with [`Self::fail`]. Cancel-safe.
     pub(crate) async fn preflight_finished(&mut self) -> Result<(), UpgradeError> {
         let Stage::Preflight(check) = &mut self.stage else { return pending().await };
         self.stage = Stage::Ready(check.await??);
         Ok(())
     }
 
-    /// Logs the error and ends the upgrade. Returns the id of the command and its reply.
+    /// Logs `error` and aborts the upgrade. Returns the ID of the `vrrpd upgrade` command and the reply to send.
     pub(crate) fn fail(&mut self, error: &UpgradeError) -> Option<(u32, Outcome)> {
         error!("no upgrade: {error}");
         self.stage = Stage::Idle;
@@ -170,13 +171,13 @@ impl Upgrade {
         self.inherited.as_mut()
     }
 
-    /// Returns the previous binary's state if an upgrade started this binary. No rollback is possible
-    /// afterwards.
+    /// Takes the state that the previous binary handed over in an upgrade, if any. After this call, the upgrade can no
+    /// longer be rolled back.
     pub(crate) fn take_inherited(&mut self) -> Option<InheritedState> {
         self.inherited.take()
     }
 
-    /// Whether a rollback process is waiting. It is systemd's main process for as long as it does.
+    /// Whether a process is standing by to roll back the upgrade. Meanwhile systemd treats it as the main process.
     pub(crate) fn has_rollback_process(&self) -> bool {
         self.inherited.as_ref().is_some_and(InheritedState::has_rollback_process)
     }

@@ -17,7 +17,7 @@ pub(super) struct Publisher {
     socket: UnixDatagram,
     /// Selects the BFD sessions that the subscribing VRRP or checker process may track.
     filter: fn(&BfdInstance) -> bool,
-    /// An update was dropped because the socket was full.
+    /// Whether the subscriber has missed a BFD state update because its socket was full.
     pub(super) is_behind: bool,
 }
 
@@ -46,7 +46,7 @@ impl Publisher {
         }
     }
 
-    /// Drains the socket. Returns whether a new subscriber has requested all session states.
+    /// Reads all pending datagrams from the BFD subscriber. Returns whether it has requested all session states.
     pub(super) fn take_request(&self) -> bool {
         std::iter::from_fn(|| self.socket.recv(&mut [0]).ok()).count() > 0
     }

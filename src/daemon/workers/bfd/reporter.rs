@@ -13,16 +13,16 @@ use vrrpd_proto::bfd::{Sessions, State};
 use super::scopes::Scopes;
 use crate::daemon::ipc::channel;
 
-/// Minimum time between two reports, so that a flood of bad packets does not flood the supervisor.
+/// Minimum time between two reports of BFD problems, so that a flood of bad packets does not flood the supervisor.
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Sends the supervisor the complete list of BFD session problems whenever it has changed.
 #[derive(Default)]
 pub(super) struct Reporter {
-    /// The problems that were last reported. `None` before the first report, which is sent even if empty, to
-    /// replace the report of the previous BFD process.
+    /// The BFD session problems last reported to the supervisor; `None` before the first report. That report is sent
+    /// even if it is empty, to replace the report of the previous BFD process.
     reported: Option<Vec<BfdProblem>>,
-    /// The part of the last report that did not fit into the socket.
+    /// The bytes of the last BFD problem report that did not fit into the socket to the supervisor.
     unsent: Vec<u8>,
     is_outdated: bool,
     last_attempt: Option<Instant>,

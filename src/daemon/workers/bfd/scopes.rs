@@ -17,7 +17,7 @@ const REFRESH_INTERVAL: Duration = Duration::from_secs(2);
 #[derive(Default)]
 pub(super) struct Scopes {
     configured: BTreeMap<String, IfName>,
-    /// Each error with the time when it first occurred.
+    /// Why a BFD session's interface or VRF could not be determined, and since when, by session name.
     errors: HashMap<String, (Instant, ScopeError)>,
     refreshed: Option<Instant>,
 }

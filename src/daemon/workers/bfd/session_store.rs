@@ -15,8 +15,8 @@ use vrrpd_sys::os;
 
 /// File offset of the second of the two copies of the saved BFD sessions. The file is sparse.
 const SECOND_COPY: u64 = 1 << 30;
-/// Length of the header before each copy of the saved sessions: its generation (0 while it is being written),
-/// its length and [`FORMAT`].
+/// Length of the header before each copy of the saved BFD sessions. The header holds the copy's generation number (0
+/// while it is being written), its length and [`FORMAT`].
 const HEADER_LEN: usize = 24;
 /// Format version of the saved BFD sessions, which another release may read. It must be incremented whenever
 /// a field of a session changes.
@@ -28,7 +28,7 @@ const SOCKETS_PER_MESSAGE: usize = 8;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SavedSession {
     pub(super) session: Session,
-    /// The session's UDP source port.
+    /// The UDP source port of the BFD session.
     pub(super) port: u16,
 }
 
@@ -105,7 +105,7 @@ impl SocketStore {
         std::iter::from_fn(batch).flatten().collect()
     }
 
-    /// Replaces the stored descriptors with `sockets`.
+    /// Replaces the BFD sockets that are kept open for the next BFD process with `sockets`.
     pub(super) fn replace<'s>(&self, sockets: impl Iterator<Item = BorrowedFd<'s>>) -> io::Result<()> {
         drop(self.take());
         let sockets: Vec<_> = sockets.collect();

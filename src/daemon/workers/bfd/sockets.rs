@@ -28,7 +28,7 @@ struct Sender {
     /// The interface or VRF that the socket is bound to.
     device: Option<IfIndex>,
     port: u16,
-    /// The current send error has been logged.
+    /// Whether the ongoing failure to send BFD packets has been logged already.
     is_error_logged: bool,
 }
 

@@ -40,8 +40,8 @@ use crate::exit::Exit;
 /// Maximum number of packets read from a socket before timers are checked, so that a flood cannot stop
 /// transmission.
 const PACKETS_PER_TURN: usize = 1024;
-/// How long to keep draining a flood before a session times out. The neighbour's packets may be queued behind
-/// the flood.
+/// How long queued packets are read before a BFD session is declared timed out. During a flood, the neighbour's packets
+/// may be at the end of the queue.
 const DRAIN_TIMEOUT: Duration = Duration::from_millis(5);
 /// Interval between attempts to bind a port that another program is using.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -91,8 +91,8 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     })
 }
 
-/// Reads the messages that arrived during standby and returns the latest configuration, or `None` if the
-/// process must exit.
+/// Reads the supervisor's messages that arrived while this BFD process was on standby. Returns the latest
+/// configuration, or `None` if the process must exit.
 fn latest_config(mut config: Config, supervisor: &mut UnixStream) -> io::Result<Option<Config>> {
     while wait(std::iter::once((supervisor.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
         match channel::read(supervisor) {
@@ -254,8 +254,8 @@ impl Worker {
         true
     }
 
-    /// Handles dump signals. Termination signals are ignored: one sent to all processes at once must not look
-    /// like a crash of this one.
+    /// Handles the signals that request a dump. Termination signals are ignored, because the supervisor would take an
+    /// exit for a crash when all of the daemon's processes are signalled at once.
     fn handle_signals(&mut self) {
         while let Ok(Some(signal)) = self.signals.read_signal() {
             if let Some(Signalled::Dump(dump)) = Signalled::of(signal.ssi_signo) {

@@ -21,9 +21,9 @@ pub(super) struct Probes {
     connections: Connections<Duration>,
     tasks: JoinSet<Outcome>,
     running: HashMap<CheckId, AbortHandle>,
-    /// The check that each task belongs to. Cancelled tasks have no entry.
+    /// Maps each running probe task to its health check. Cancelled tasks have no entry.
     ids: HashMap<Id, CheckId>,
-    /// Results that have not been collected yet.
+    /// Health check probe results that the checker's event loop has not collected yet.
     results: Vec<ProbeResult>,
 }
 

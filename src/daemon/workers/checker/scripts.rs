@@ -93,7 +93,7 @@ impl Scripts {
         }
     }
 
-    /// Waits until another script can start, and starts it; forever while none runs. Cancel-safe.
+    /// Waits for a notify script to exit or a queue deadline, then starts the scripts that may run. Cancel-safe.
     pub(super) async fn next(&mut self) {
         let ended = tokio::select! {
             Some(ended) = self.tasks.join_next_with_id() => ended,

@@ -13,7 +13,7 @@ use super::namespace::within;
 use super::sync_daemon::SyncDaemons;
 use crate::daemon::ipc::checker::{FromChecker, UndoLog};
 
-/// Delay before a rejected change is retried.
+/// Delay before a failed update of the IPVS sync daemons or firewall marks is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(10);
 /// Minimum interval between repairs of the sync daemons and firewall marks, so that a flapping link or
 /// repeated removal of the marks costs little.
@@ -25,12 +25,12 @@ pub(super) struct IpvsSettings {
     timeouts: Option<Timeouts>,
     sync_daemons: SyncDaemons,
     marks: Option<Marks>,
-    /// The nftables marks table of a previous checker process, until it has been adopted or removed.
+    /// Name of the nftables table with a previous checker process's firewall marks, until it is reused or removed.
     old_marks: Option<String>,
     /// The last logged error from installing the firewall marks.
     marks_error: Option<NetlinkError>,
     reconciled_at: Instant,
-    /// When the next retry or repair is due.
+    /// When the IPVS sync daemons and firewall marks are next checked and, if necessary, repaired.
     due_at: Option<Instant>,
 }
 
@@ -51,8 +51,8 @@ impl IpvsSettings {
         }
     }
 
-    /// Applies the settings in `model`. Before a change that a replacement process must be able to undo,
-    /// `send` is called with the message for the supervisor.
+    /// Applies the IPVS timeouts, sync daemons and firewall marks of `model`. `send` first passes the supervisor what a
+    /// new checker process would need to undo the change.
     pub(super) fn configure(&mut self, model: &Model, ipvs: &mut Ipvs, send: impl FnOnce(&FromChecker)) {
         let settings = &model.global.balancing;
         ipvs.set_receive_buffer(settings.netlink.requests);
@@ -73,8 +73,7 @@ impl IpvsSettings {
         self.reconcile(ipvs);
     }
 
-    /// Applies the settings again after the IPVS module was reloaded, which resets everything but the
-    /// firewall marks.
+    /// Sets the IPVS timeouts and sync daemons again after a reload of the IPVS kernel module has reset them.
     pub(super) fn restore_after_module_reload(&mut self, model: &Model, ipvs: &mut Ipvs) {
         self.sync_daemons.invalidate();
         ipvs.set_receive_buffer(model.global.balancing.netlink.requests);

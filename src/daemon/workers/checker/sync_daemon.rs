@@ -26,10 +26,10 @@ pub(super) struct SyncDaemons {
     namespace: Option<String>,
     /// The `lvs_sync_daemon` interface as it was at the last [`Self::reconcile`]; `None` if it did not exist.
     link: Option<SyncLink>,
-    /// Running sync daemons were started by the previous checker process of this daemon, and need no restart. Those of an
-    /// earlier daemon may be bound to an interface that has been recreated since.
+    /// Whether running IPVS sync daemons may be kept without a restart, because the previous checker process started
+    /// them. Those left by an earlier run of vrrpd may be bound to an interface that has been recreated since.
     adopts: bool,
-    /// The last logged errors, which are not logged again.
+    /// The IPVS sync daemon errors that were logged last, kept to avoid logging them repeatedly.
     last_error: String,
 }
 
@@ -169,8 +169,8 @@ struct SyncLink {
 }
 
 impl SyncLink {
-    /// Looks up the interface in the IPVS network namespace; `None` if it does not exist. The result equals `previous`
-    /// for as long as that binding remains valid.
+    /// Looks up the IPVS sync daemon's interface in `namespace`; `None` if it does not exist. Returns `previous`
+    /// unchanged if sockets bound to that interface and address would still work.
     fn find(namespace: Option<&str>, name: &IfName, previous: Option<Self>) -> Option<Self> {
         if namespace.is_none() {
             return Self::find_here(name, previous);

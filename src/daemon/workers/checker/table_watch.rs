@@ -15,12 +15,12 @@ use super::namespace::AccessError;
 pub(super) struct TableWatch {
     next: Instant,
     backoff: Backoff,
-    /// When a status request may read the whole table again.
+    /// Earliest time at which a status request may cause another read of the whole IPVS table.
     next_refresh: Instant,
 }
 
 impl TableWatch {
-    /// Schedules the first poll for one interval after `now`.
+    /// Creates the IPVS table watcher, with its first poll due one polling interval after `now`.
     pub(super) fn new(now: Instant) -> Self {
         let mut backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
         Self { next: now + backoff.next_pause(), backoff, next_refresh: now }
@@ -31,8 +31,8 @@ impl TableWatch {
         self.next
     }
 
-    /// Reads the table so that a status reports the kernel's state. Frequent requests for a large table reuse the last
-    /// result, which limits the reads to a tenth of the process's time.
+    /// Reads the kernel's IPVS table to answer a status request. Skips the read if reading would take more than a tenth
+    /// of the process's time, as with frequent requests for a large table.
     pub(super) fn refresh(&mut self, ipvs: &mut Ipvs, balancer: &mut Balancer) {
         let start = kernel::now();
         if start < self.next_refresh {

@@ -154,11 +154,11 @@ struct Worker {
     transitions: VecDeque<ServerTransition>,
     traffic: TrafficWatch,
     table_watch: TableWatch,
-    /// The rejected virtual servers as last reported to the supervisor.
+    /// The virtual servers that IPVS has rejected, as last reported to the supervisor.
     refused: Option<FailedVirtualServers>,
-    /// Changes were sent to the kernel since `refused` was computed.
+    /// Whether the IPVS table has changed since the set of rejected virtual servers was last computed.
     table_changed: bool,
-    /// [`FromChecker::QuorumReported`] has yet to be sent.
+    /// Whether the supervisor has yet to be told that the initial quorum of every virtual server was reported.
     quorum_pending: bool,
     /// Leave the IPVS table in place at shutdown (`-I`).
     leaves_table: bool,
@@ -541,8 +541,8 @@ impl Worker {
     }
 }
 
-/// Rounds a deadline up so that checks start in batches. With thousands of checks, a wake-up for each would
-/// cost more than the check.
+/// Rounds a deadline up to a multiple of 50 ms, so that health checks start in batches. With thousands of checks, a
+/// separate wake-up for each would cost more than the check itself.
 fn round_up(at: Instant) -> Instant {
     const STEP: u64 = 50;
     let milliseconds = u64::try_from(at.since(Instant::ZERO).as_millis()).unwrap_or(u64::MAX - STEP);

@@ -9,8 +9,8 @@ use vrrpd_model::config::{Balancing, GlobalDefs, Model};
 
 use crate::cli::Options;
 
-/// The [`Options`] that the reader process needs. It cannot derive them from its own command line: the daemon
-/// may have left the directory that `-f` is relative to, and the host name may have changed.
+/// The command-line [`Options`] that are sent to the child process that reads the configuration. The child cannot
+/// derive them itself: the working directory (for a relative `-f`) and the host name may have changed since startup.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct CommandLine {
     file: OsString,

@@ -1,4 +1,4 @@
-//! A request to read the configuration, and its execution: parsing, validation, and the files that a read leaves behind.
+//! Reads the configuration for a start or a reload: parses and validates it, and writes any configured copy or report.
 
 use std::ffi::OsString;
 use std::fs::{self, DirBuilder, Metadata, OpenOptions};
@@ -27,17 +27,18 @@ use crate::exit::Exit;
 /// Timeout for reading the configuration in a reload. 50,000 instances take a few seconds, an unresponsive
 /// name service most of a minute.
 const RELOAD_TIME_LIMIT: Duration = Duration::from_secs(60);
-/// Timeout for reading the configuration at startup, when no old configuration is running and a second
-/// attempt would take as long.
+/// Timeout for reading the configuration at startup. It is long because no old configuration is running, and a retry
+/// would be no faster.
 const START_TIME_LIMIT: Duration = Duration::from_secs(300);
 /// How long the configuration file must have been unmodified before a reload reads it.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
-/// Replaces [`SETTLE_TIME`] if no process has the file open for writing. A script that appends in steps reopens it at once.
+/// Shorter [`SETTLE_TIME`] for a configuration file that no process has open for writing. It only has to cover the gap
+/// between two appends by a script.
 const SETTLE_TIME_CLOSED: Duration = Duration::from_millis(30);
 /// After this time a reload reads the configuration file even if it is still changing.
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Everything that the reader needs to read the configuration for a start or a reload.
+/// The parameters for the child process that reads the configuration at startup or for a reload.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ReadRequest {
     command_line: CommandLine,
@@ -45,7 +46,7 @@ pub(crate) struct ReadRequest {
     reload: Option<u32>,
     /// The report file that `reload_check_config` names in the running configuration.
     report: Option<OsString>,
-    /// Fingerprints of the running virtual servers, in file order.
+    /// Hashes of the running virtual servers' configuration text, in file order. A reload skips the unchanged blocks.
     fingerprints: Vec<Option<Fingerprint>>,
     /// Interfaces that the configuration may name even if they have been deleted.
     interfaces: Vec<IfName>,
@@ -57,8 +58,8 @@ impl ReadRequest {
         Self { command_line, reload: None, report: None, fingerprints: Vec::new(), interfaces: Vec::new() }
     }
 
-    /// Creates the read request for reload number `number`. The reader skips the virtual servers whose text is the same as
-    /// in the `current` configuration, and accepts the names in `interfaces` even if those interfaces no longer exist.
+    /// Creates the request to read the configuration for a reload. Virtual servers whose text is unchanged from
+    /// `current` are not parsed again. The names in `interfaces` are accepted even if those interfaces no longer exist.
     pub(crate) fn for_reload(
         options: &Options,
         current: Option<&StoredConfig>,
@@ -100,7 +101,7 @@ impl ReadRequest {
         }
     }
 
-    /// Reads the configuration. Calls `before_lookups` between parsing and the lookups of users and paths.
+    /// Reads the configuration. Calls `before_lookups` after parsing it and before looking up its users and paths.
     pub(crate) fn read(self, before_lookups: impl FnOnce()) -> ReadResult {
         let (reading, shortage) = shortage::detect(|| {
             read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces)
@@ -122,8 +123,8 @@ impl ReadRequest {
         ReadResult::new(model, servers, refusal, messages)
     }
 
-    /// Writes the `config_save_dir` copy and the `reload_check_config` report, if configured, and decides
-    /// whether the configuration is usable. `messages` has a line for each of the problems of `reading`.
+    /// Decides whether a parsed configuration is usable, and writes the `config_save_dir` copy and the
+    /// `reload_check_config` report if configured. `messages` must have one line for each problem in `reading`.
     fn validate(
         &self,
         reading: Reading<ModelUpdate>,
@@ -163,8 +164,8 @@ fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
     group.gid.is_none().then(|| format!("control_group: there is no group `{name}`; only root may steer"))
 }
 
-/// Marks the messages of the problems that caused the configuration to be rejected. `reasons` is a
-/// subsequence of `problems`.
+/// Sets the flag of each entry in `messages` whose problem caused the configuration to be rejected. `messages` has one
+/// entry for each of `problems`, and `reasons` is a subsequence of `problems`.
 fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: &[Problem]) {
     let mut reasons = reasons.iter().peekable();
     for ((_, is_reason), problem) in messages.iter_mut().zip(problems) {

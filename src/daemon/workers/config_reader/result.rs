@@ -1,4 +1,4 @@
-//! The result of reading the configuration, and the checks against the running daemon that make it usable.
+//! The result of reading the configuration, and the checks of whether a running daemon can switch to it.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
 use crate::exit::Exit;
 
-/// A configuration that may run, with the results of its lookups on this host.
+/// A usable configuration, with the users and paths of its scripts resolved on this host.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct LoadedConfig {
     /// The configuration without its virtual servers.
@@ -27,7 +27,8 @@ pub(crate) struct LoadedConfig {
 /// The result of reading the configuration, whether or not that is usable.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct ReadResult {
-    /// The configuration without virtual servers. If it has been rejected, it has only the global settings.
+    /// The configuration, except for its virtual servers. Of a rejected configuration, only the global settings are
+    /// kept.
     config: LoadedConfig,
     servers: Vec<Server>,
     /// Names and keys of the instances whose authentication is unusable.
@@ -45,7 +46,7 @@ enum Server {
     Unchanged(u32),
 }
 
-/// The reader's reason for rejecting a configuration, with the exit status that it causes at startup.
+/// Why a configuration is rejected, and the exit status that this causes at startup.
 pub(super) type Refusal = (Rejection, u8);
 
 /// Why a configuration is not used.
@@ -59,7 +60,7 @@ pub(crate) enum Rejection {
     ValidationFailed(String),
     #[error("the configuration is empty")]
     Empty,
-    /// The host lacked resources during the read, so another attempt may succeed.
+    /// The host lacked resources while the configuration was read, so another attempt may succeed.
     #[error("cannot check it, the host is {0}")]
     Shortage(String),
     #[error(
@@ -125,12 +126,13 @@ impl ReadResult {
         Ok(self.complete(&[]))
     }
 
-    /// Logs the problems and accepts the configuration for a reload or an upgrade. The arguments describe the running
-    /// configuration; `servers` are the virtual servers whose fingerprints were in the request.
+    /// Logs the problems of a newly read configuration, and accepts it for a reload or an upgrade. The arguments
+    /// describe the running configuration; unchanged virtual servers are taken from `servers`.
     ///
     /// # Errors
-    /// The configuration is unusable, changes `place`, or would put a running instance in FAULT for its authentication. An
-    /// instance that is new, or already in FAULT for that reason, does not block changes to the others.
+    /// The configuration is unusable, changes a setting in `place` (which needs a restart), or has invalid
+    /// authentication that would put a running instance in FAULT. Instances that are new or already in FAULT for that
+    /// reason cause no error.
     pub(crate) fn for_reload(
         self,
         place: &Place,

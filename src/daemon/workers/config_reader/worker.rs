@@ -1,4 +1,4 @@
-//! The entry point of the configuration reader process.
+//! The entry point of the child process that reads a configuration for the supervisor.
 
 use std::fs;
 use std::io;
@@ -16,7 +16,7 @@ use crate::daemon::ipc::channel;
 use crate::daemon::process::role;
 use crate::exit::Exit;
 
-/// Memory limit of the reader process: many times what 50,000 instances need.
+/// Memory limit of the process that reads a configuration: many times what 50,000 VRRP instances need.
 const MAX_MEMORY: u64 = 2 << 30;
 
 /// A message from the reader process to the supervisor.
@@ -26,16 +26,16 @@ pub(crate) enum FromReader {
     Done(Box<ReadResult>),
 }
 
-/// A step that the configuration reader process has begun.
+/// How far the child process that reads a configuration has progressed.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
 pub(crate) enum ReadStep {
     /// The configuration file has stopped changing, and is being read.
     Parsing,
-    /// The users and paths of scripts are being looked up.
+    /// The users and executables of the configured scripts are being looked up on this host.
     LookingUp,
 }
 
-/// Serves one request from the supervisor and returns the exit status.
+/// Runs the process that reads a configuration for the supervisor, and returns its exit status.
 pub(crate) fn run() -> Exit {
     disable_huge_pages();
     // An error means that the supervisor no longer waits for the result.

@@ -22,12 +22,11 @@ use crate::daemon::ipc::control::{FromControl, Start, ToControl};
 
 /// The status server inside the supervisor exits after this time without a connection.
 const IDLE_TIMEOUT: Duration = Duration::from_millis(250);
-/// Maximum lifetime of the status server inside the supervisor. A long-lived connection (`vrrpd watch`) must
-/// not keep other users, metrics, SNMP and D-Bus unserved indefinitely.
+/// How long the supervisor may serve status requests in place of the control process. Meanwhile other users, metrics,
+/// SNMP and D-Bus are not served, so a `vrrpd watch` client must not prolong this indefinitely.
 const MAX_LIFETIME: Duration = Duration::from_secs(30);
 
-/// The status server that runs inside the supervisor, with the supervisor's end of the channel that a control
-/// process would use.
+/// A status server that runs inside the supervisor in place of the control process, and is sent the same messages.
 pub(crate) struct EmbeddedServer {
     sender: Sender<ToControl>,
     receiver: Receiver<FromControl>,
@@ -35,7 +34,8 @@ pub(crate) struct EmbeddedServer {
 }
 
 impl EmbeddedServer {
-    /// Prepares to serve `listener`. The server runs while [`Self::next`] is awaited. `refusal` is sent to other users.
+    /// Creates a status server on `listener` that runs inside the supervisor while [`Self::next`] is awaited.
+    /// Unprivileged clients get the error message `refusal`.
     pub(crate) fn new(listener: BorrowedFd<'_>, start: Start, refusal: String) -> io::Result<Self> {
         let listener = UnixListener::from_std(listener.try_clone_to_owned()?.into())?;
         let (ours, theirs) = UnixStream::pair()?;

@@ -30,7 +30,7 @@ pub(super) struct MasterAgent {
 }
 
 impl MasterAgent {
-    /// Starts the subagent task. Needs a `LocalSet`.
+    /// Starts the task that runs the SNMP (AgentX) subagent. Needs a `LocalSet`.
     pub(super) fn spawn(service: Rc<ControlService>) -> Self {
         let (connections, receiver) = mpsc::channel(1);
         let requested = Rc::new(Notify::new());

@@ -28,10 +28,10 @@ pub(super) struct InstanceQueries {
 #[derive(Debug)]
 struct FullQuery {
     started: Instant,
-    /// When the last response arrived. The timeout counts from here, because thousands of instances take a
-    /// while.
+    /// When the last batch of instance statuses arrived. The query's timeout counts from here, because a query of
+    /// thousands of instances can take longer than the timeout.
     last_response: Instant,
-    /// The first instance index of each batch that has not arrived yet.
+    /// The batches of instance statuses that have not arrived yet, each identified by the index of its first instance.
     awaited: BTreeSet<usize>,
 }
 
@@ -87,7 +87,7 @@ impl InstanceQueries {
     }
 }
 
-/// Returns the first index of the status batch that contains the instance at `index`.
+/// Instance statuses are fetched in fixed-size batches. Returns the index at which the batch with `index` starts.
 fn batch_start(index: usize) -> usize {
     index / StatusBatch::MAX_INSTANCES * StatusBatch::MAX_INSTANCES
 }

@@ -31,11 +31,10 @@ use crate::daemon::process::run::run_child;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
 
-/// The process exits after this time without a client. It is slightly longer than Prometheus's default scrape
-/// interval.
+/// Time without a client after which the control process exits; a little over Prometheus's default scrape interval.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(70);
 
-/// The users to run as, in order of preference.
+/// The unprivileged accounts that the control process may run as, in order of preference.
 const USERS: [&str; 2] = ["vrrpd", "nobody"];
 
 /// Runs the control process until it is idle, and returns the exit status. Its listening sockets are passed
@@ -76,7 +75,7 @@ async fn work() -> io::Result<()> {
     serve(&service, agent, &mut receiver, &mut sender).await
 }
 
-/// Shows the supervisor that the event loop is running.
+/// Sends periodic heartbeats, from which the supervisor knows that the control process is not hung.
 async fn send_heartbeats(writer: StateWriter) {
     loop {
         writer.heartbeat(kernel::now());

@@ -14,14 +14,14 @@ use vrrpd_proto::takeover::lease::Query;
 
 use crate::daemon::ipc::etcd::{HostAddresses, MAX_ADDRESSES, Request};
 
-/// The same warning is logged at most once in this time.
+/// Minimum time before the same warning from an etcd client process is logged again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
 /// Addresses of etcd hosts, accepted passwords and recent warnings.
 #[derive(Default)]
 pub(crate) struct EtcdCache {
     addresses: HostAddresses,
-    /// `addresses` has changed since it was saved.
+    /// Whether the cached addresses of the etcd hosts have changed since they were last saved.
     is_unsaved: bool,
     /// The password that etcd accepted last for each `vrrp_takeover` name, with the lease settings at that
     /// time.

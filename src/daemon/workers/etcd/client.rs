@@ -38,11 +38,11 @@ impl From<LoginError> for etcd::Error {
 pub(super) struct Client {
     transport: Transport,
     credentials: Option<Credentials>,
-    /// The passwords to try: the content of the password file, and the password that etcd accepted last. A
-    /// rejected password moves to the back.
+    /// The etcd passwords to try in turn: the one in the password file, and the one that etcd last accepted. A rejected
+    /// password moves to the back of the queue.
     passwords: VecDeque<String>,
     token: Option<String>,
-    /// When and why the latest login was rejected.
+    /// When and why etcd rejected the latest login.
     rejection: Option<(Instant, LoginError)>,
     reports: Vec<FromClient>,
 }
@@ -69,7 +69,7 @@ impl Client {
         etcd::run(query.query, subject, &mut |path, body| self.post(path, &body))
     }
 
-    /// Whether the certificates or the password were rejected, so that reading the files again may help.
+    /// Whether the TLS certificates or the etcd password were rejected, so that rereading their files may help.
     pub(super) fn is_rejected(&self) -> bool {
         self.rejection.is_some() || self.transport.has_tls_error()
     }

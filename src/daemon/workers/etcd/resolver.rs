@@ -13,9 +13,9 @@ use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::etcd::{FromClient, HostAddresses, MAX_ADDRESSES};
 
-/// Time between lookups of a name while etcd responds.
+/// Time between DNS lookups of an etcd host name while etcd responds.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
-/// Time between lookups of a name while requests fail: etcd may have moved.
+/// Time between DNS lookups of an etcd host name while requests fail, in case etcd has moved.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 type Addresses = io::Result<Vec<IpAddr>>;
@@ -34,9 +34,9 @@ pub(super) struct Resolver {
 #[derive(Default)]
 struct Host {
     addresses: Vec<IpAddr>,
-    /// Why the latest lookup failed.
+    /// Why the latest DNS lookup failed.
     error: Option<String>,
-    /// When the latest lookup started.
+    /// When the latest DNS lookup of this host name started.
     started: Option<Instant>,
     is_running: bool,
 }
@@ -97,13 +97,13 @@ impl Resolver {
         }
     }
 
-    /// Whether a lookup is in progress.
+    /// Whether a DNS lookup is in progress.
     pub(super) fn is_busy(&self) -> bool {
         self.hosts.values().any(|host| host.is_running)
     }
 
-    /// Applies the lookups that have finished, and waits up to `timeout` for one of them to change an address.
-    /// Returns whether an address has changed.
+    /// Applies finished DNS lookups, waiting up to `timeout` for one that changes an etcd host's addresses. Returns
+    /// whether any address changed.
     pub(super) fn collect(&mut self, timeout: Duration) -> bool {
         let (deadline, mut has_changed) = (kernel::now() + timeout, false);
         while self.is_busy() {
@@ -152,7 +152,7 @@ impl Resolver {
         Some(format!("cannot resolve {name}: {}", host.error.as_deref().unwrap_or("the lookup timed out")))
     }
 
-    /// Takes the lookup results and warnings that have not been sent to the VRRP process yet.
+    /// Takes the DNS results and warnings that have not been sent to the VRRP process yet.
     pub(super) fn take_reports(&mut self) -> Vec<FromClient> {
         std::mem::take(&mut self.reports)
     }

@@ -12,14 +12,14 @@ use vrrpd_model::config::{StoreAccess, StoreUser};
 use vrrpd_model::units::Instant;
 use vrrpd_sys::checker::{TlsError, VerifyingClient};
 
-/// Delay between a file change and rereading, because a certificate and its key are replaced one after the
+/// Delay before changed etcd credential files are reread, because a certificate and its key are replaced one after the
 /// other.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
-/// The credential files are reread after etcd has rejected their content for this long. A parent directory
-/// may have been replaced, which cannot be detected.
+/// How long etcd may reject the credentials before their files are reread even though they seem unchanged. The
+/// replacement of a parent directory cannot be detected.
 const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
-/// The credential files are reread at this age in any case, so that a renewed certificate is in use before
-/// the old one expires.
+/// Maximum time between reads of the etcd credential files, so that a renewed certificate is in use before the old one
+/// expires.
 const MAX_AGE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// The credentials for etcd, as read from their files.
@@ -48,7 +48,7 @@ pub(super) enum PasswordError {
 
 /// Detects changes to the credential files without needing permission to read them.
 pub(super) struct FileWatch {
-    /// An `O_PATH` descriptor and a change stamp for each file, and for the symlink that leads to it.
+    /// For each etcd credential file and any symlink to it: an `O_PATH` descriptor, and its ctime and link count.
     files: Vec<(File, [i64; 3])>,
     changed: Option<Instant>,
     /// When the credential files were read; `None` if there are none.
@@ -101,8 +101,8 @@ impl FileWatch {
             || is_over(self.read, MAX_AGE)
     }
 
-    /// Whether a credential file has changed at least [`SETTLE_TIME`] ago. If etcd queries are failing, a
-    /// change takes effect at once.
+    /// Whether an etcd credential file has changed and should be reread. A change counts only after [`SETTLE_TIME`], or
+    /// at once if etcd queries are failing.
     fn have_changed(&mut self, now: Instant, queries_succeed: bool) -> bool {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)

@@ -20,16 +20,16 @@ use crate::daemon::ipc::etcd::{FromClient, HostAddresses};
 
 /// Connect timeout for the first attempt at each endpoint, so that a dead host costs little.
 const FAST_CONNECT_TIMEOUT: Duration = Duration::from_millis(100);
-/// Longest wait for new addresses when all known ones have failed. They may work again at any moment.
+/// Longest wait for a DNS lookup after all known etcd addresses have failed. It is short, because those may recover.
 const LOOKUP_GRACE: Duration = Duration::from_millis(100);
-/// Limit on the size of a response. The expected ones have a few hundred bytes.
+/// Maximum size of an etcd response in bytes. Normal responses have a few hundred.
 const MAX_RESPONSE: usize = 64 * 1024;
 
 /// One address of an etcd member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Endpoint {
     address: SocketAddr,
-    /// The configured host name, if any, without a trailing dot.
+    /// The etcd endpoint's configured host name, if any, without a trailing dot.
     name: Option<String>,
 }
 
@@ -56,10 +56,10 @@ enum Failure {
     Response(etcd::Error),
 }
 
-/// No endpoint responded to a request.
+/// The error when no etcd endpoint responded to a request.
 #[derive(Debug, thiserror::Error)]
 struct Unreachable {
-    /// The most informative failure, if any endpoint was tried.
+    /// The etcd endpoint with the most informative failure, and that failure; `None` if no endpoint was tried.
     attempt: Option<(Endpoint, Failure)>,
     /// Why a host name has no address.
     lookup: Option<String>,
@@ -83,12 +83,12 @@ pub(super) struct Transport {
     resolver: Resolver,
     /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
-    /// The cluster ID of the first response.
+    /// The etcd cluster ID from the first response that this client received.
     cluster: Value,
     timeouts: Timeouts,
     /// When the current query times out.
     deadline: Instant,
-    /// The current query is a renewal, which must never be blocked by a lookup.
+    /// Whether the current etcd query renews a lease, and therefore must not wait for a DNS lookup.
     is_renewal: bool,
     /// The latest request failed, and TLS was the cause at one endpoint or more.
     has_tls_error: bool,

@@ -29,7 +29,7 @@ fn server(status: u16, body: &'static str) -> SocketAddr {
     serve(move |_| (status, body.to_owned()))
 }
 
-/// The TTL is long, so that a busy machine causes no timeouts.
+/// Returns etcd settings for `servers`, with a lease TTL so long that a busy machine causes no timeouts.
 fn store(servers: &[SocketAddr]) -> LeaseStore {
     let (ttl, access) = (Duration::from_secs(60), StoreAccess::default());
     LeaseStore { servers: servers.to_vec(), hosts: Vec::new(), ttl, on_loss: StoreLoss::Release, access }
@@ -46,7 +46,7 @@ pub(crate) fn transport(servers: &[SocketAddr]) -> Transport {
     begin(store(servers), Resolver::new(), &HostAddresses::new())
 }
 
-/// Returns a transport for `etcd.test.`, whose last known addresses are `known`.
+/// Returns an etcd transport for the host name `etcd.test.`, with `known` as its cached DNS addresses.
 fn named(port: u16, known: &[Ipv4Addr], resolver: Resolver) -> Transport {
     let name = "etcd.test.".to_owned();
     let known = [(name.clone(), known.iter().map(|ip| (*ip).into()).collect())].into();

@@ -19,9 +19,8 @@ use crate::daemon::process::role;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
 
-/// The etcd client process exits after this time without a query. Every periodic access test thus gets a new
-/// process, which reads the credential files, logs in and learns the cluster ID again, as it would in a
-/// failover.
+/// Idle time after which the etcd client process exits. Each periodic test of etcd access thus starts a new process,
+/// which reads the credentials, logs in and learns the cluster ID just as in a failover.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an idle etcd client process waits for its host name lookups, whose results later client processes
 /// need.
@@ -30,8 +29,8 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
 const LOOKUP_POLL_INTERVAL: u8 = 100;
 /// Delay before unreadable credential files are read again, if lease renewals fail because of them.
 const URGENT_REREAD_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay before unreadable credential files are read again, if no lease renewal depends on them. Each attempt
-/// takes a new process.
+/// Delay before unreadable etcd credential files are tried again, when no lease renewal needs them. Each attempt starts
+/// a new etcd client process.
 const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs etcd queries until the process is idle. Termination signals stay blocked, so that the VRRP process

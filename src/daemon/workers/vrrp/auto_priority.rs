@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::config::ProcessOptions;
 use vrrpd_model::units::Instant;
 
-/// Minimum time between two priority increases, so that the first can take effect.
+/// Minimum time between two increases of the real-time priority, so that the first can take effect.
 const RAISE_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Decides when to raise the `SCHED_RR` priority of the VRRP process.

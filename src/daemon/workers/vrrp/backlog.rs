@@ -21,7 +21,7 @@ use super::round_robin::RoundRobin;
 
 /// Number of addresses, routes or rules that are added or removed in one batch. Each takes about 0.1 ms.
 const CHANGES_PER_SLICE: usize = 16;
-/// Queue capacity that is kept when the queue becomes empty.
+/// Capacity, in jobs, to which the job queue shrinks when it becomes empty.
 const RETAINED_CAPACITY: usize = 64;
 
 /// The queued address, route, firewall and notification jobs of the VRRP process.
@@ -30,24 +30,24 @@ pub(super) struct Backlog {
     waiting: VecDeque<Job>,
     /// Total number of jobs queued so far; the source of their sequence numbers.
     last_sequence: u64,
-    /// Jobs that are deferred to the next round-robin cycle, so that an instance with many addresses does not
-    /// delay the others.
+    /// Unfinished jobs that wait for their instance's next turn. Instances take turns so that one with many addresses
+    /// does not delay the others.
     round_robin: RoundRobin,
     /// Number of queued notifications per instance.
     notices: HashMap<InstanceId, usize>,
     /// The instances that wait for firewall rules, with the jobs that follow those rules.
     suspended: HashMap<InstanceId, Suspended>,
-    /// The first job in the queue depends on an instance that waits for firewall rules.
+    /// Whether the job queue is blocked, because its first job depends on an instance that waits for firewall rules.
     is_blocked: bool,
-    /// The instances (`None` for static entries) that may have a queued addition or announcement, which a
-    /// removal would cancel.
+    /// The instances that may have queued jobs to add or announce addresses; `None` stands for the static addresses.
+    /// Those jobs must be cancelled when the addresses are removed.
     adding: HashSet<OwnerId>,
 }
 
 #[derive(Debug)]
 struct Suspended {
     until: FirewallTicket,
-    /// When the instance continues even without its firewall rules.
+    /// When the instance stops waiting for its firewall rules to be installed, and its queued jobs run anyway.
     timeout_at: Instant,
     jobs: Vec<Job>,
 }
@@ -131,8 +131,8 @@ impl Backlog {
         }
     }
 
-    /// Merges the first round of gratuitous ARPs or neighbour advertisements into the preceding job, if that
-    /// adds the instance's addresses. Returns a job for the remaining rounds.
+    /// Schedules `rounds` rounds of gratuitous ARP or neighbour advertisements. If the last queued job adds this
+    /// instance's addresses, it also sends the first round. Returns a job for the remaining rounds, if any.
     fn announce(&mut self, id: InstanceId, addresses: Arc<[Announcement]>, mut rounds: u32) -> Option<Work> {
         if let Some(Job { owner, work: Work::Add(_, _, first_round @ None), .. }) = self.waiting.back_mut()
             && *owner == Some(id)
@@ -295,7 +295,8 @@ impl Backlog {
         Some(slice)
     }
 
-    /// Takes the first job, which must be a [`Work::Single`], and updates the count of queued notifications.
+    /// Removes and returns the first queued job, which must be a [`Work::Single`]. Updates the count of queued
+    /// notifications.
     fn pop_single(&mut self) -> Option<Slice> {
         let Work::Single(slice) = self.waiting.pop_front()?.work else { return None };
         if let Slice::Notify(id, _) = &slice
@@ -309,7 +310,8 @@ impl Backlog {
         Some(slice)
     }
 
-    /// Sets the first job aside if its instance waits for firewall rules. Returns whether it did.
+    /// Moves the first queued job to its instance's suspended jobs, if that instance waits for firewall rules. Returns
+    /// whether the job was moved.
     fn park_suspended(&mut self) -> bool {
         let first = self.waiting.front().and_then(|job| job.owner);
         let Some(suspended) = first.and_then(|id| self.suspended.get_mut(&id)) else { return false };
@@ -317,9 +319,10 @@ impl Backlog {
         true
     }
 
-    /// Whether a job must wait for the suspended instances. A global job follows all earlier jobs, an
-    /// addition follows suspended removals (which may be of the same address or route), and the notification
-    /// of a sync group follows those of its members.
+    /// Whether `job` must wait for jobs that are suspended until firewall rules are installed:
+    /// - A job that belongs to no instance waits for all of them, unless it only removes unused firewall tables.
+    /// - An addition waits for removals, which may concern the same address or route.
+    /// - A sync group's notification waits for other notifications, which may be those of its members.
     fn depends_on_suspended(&self, job: &Job) -> bool {
         let any = |is: fn(&Work) -> bool| {
             self.suspended.values().flat_map(|suspended| &suspended.jobs).any(|job| is(&job.work))
@@ -334,7 +337,7 @@ impl Backlog {
     }
 }
 
-/// Returns the next range of at most `max` indexes, and advances `done` past it.
+/// Returns the next chunk of at most `max` indexes from `done..len`, and advances `done` past it.
 fn advance(done: &mut usize, len: usize, max: usize) -> Range<usize> {
     let from = *done;
     *done = len.min(from + max);

@@ -65,7 +65,7 @@ fn jobs_run_in_order_and_in_slices() {
     assert!(backlog.is_empty());
 }
 
-/// Drains the backlog. Each slice is identified by the total number of addresses in its job.
+/// Runs all queued jobs slice by slice. Returns, for each slice, the number of addresses in its whole job.
 fn sizes(backlog: &mut Backlog) -> Vec<usize> {
     let size = |slice: Slice| match slice {
         Slice::Add(_, of, _) | Slice::Remove(_, of, _) => of.len(),
@@ -104,7 +104,7 @@ fn a_removal_cancels_the_addition_and_the_announcements() {
     assert_eq!(ranges(&mut backlog), [("remove", 0..16), ("remove", 16..32), ("remove", 32..40)]);
 }
 
-/// A reload that keeps a few of thousands of addresses does not wait for the others to be added.
+/// When a reload removes some addresses while they are still being added, the others are still added and announced.
 #[test]
 fn a_partial_removal_leaves_the_other_additions_and_announcements() {
     let (all, announced) = (addresses(40), announcements(40));
@@ -209,7 +209,7 @@ fn queued_firewall_rules_can_be_listed_in_advance() {
     assert_eq!(ahead, [(ID, 257), (InstanceId(1), 2)]);
 }
 
-/// Returns a backlog in which instance `ID` waits for the firewall rules of one address.
+/// Returns a job queue in which instance `ID` is suspended until the firewall rules of one address are installed.
 fn with_suspended_instance() -> Backlog {
     let mut backlog = Backlog::default();
     backlog.push(ID, Action::BlockPackets(addresses(1)));
@@ -248,8 +248,8 @@ fn an_address_addition_waits_for_suspended_removals() {
     assert_eq!(ranges(&mut backlog), done);
 }
 
-/// Two instances that wait for firewall rules swap their addresses. A reload removes all addresses before it
-/// adds any.
+/// When a reload swaps the addresses of two instances, all removals must precede all additions, even while both
+/// instances wait for firewall rules.
 #[test]
 fn suspended_instances_that_swap_addresses_remove_before_they_add() {
     let (one, other) = (InstanceId(1), InstanceId(2));

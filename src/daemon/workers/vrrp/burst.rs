@@ -19,17 +19,17 @@ const PAUSE: Duration = Duration::from_micros(50);
 /// The VRRP process does not sleep during a burst of adverts if a timer is due within this time.
 const MARGIN: Duration = Duration::from_millis(1);
 
-/// Counts the wake-ups for packets that followed each other closely.
+/// Detects a burst of adverts by counting the event loop's wake-ups for packets in quick succession.
 #[derive(Debug, Default)]
 pub(super) struct Burst(u8);
 
 impl Burst {
-    /// How long to pause before the sockets are read again, given the next timer `deadline`.
+    /// Returns how long to sleep during a burst of adverts; `None` if there is no burst or the next timer is too close.
     pub(super) fn pause(&self, now: Instant, deadline: Instant) -> Option<Duration> {
         (self.0 >= MIN_WAKE_UPS && now + MARGIN < deadline).then_some(PAUSE)
     }
 
-    /// Records a wait that started at `started`, and the arrival time of the first packet after it.
+    /// Extends or ends the burst of adverts, depending on how soon a packet arrived after the event loop began to wait.
     pub(super) fn record(&mut self, started: Instant, arrival: Option<Instant>) {
         let continues = arrival.is_some_and(|arrival| arrival < started + MAX_GAP);
         self.0 = if continues { self.0.saturating_add(1) } else { 0 };

@@ -30,9 +30,9 @@ const PACKETS_PER_TIMER: usize = 1024;
 const TIMERS_PER_TURN: usize = 16;
 /// Number of adverts sent between two readings of the clock. Each takes a few microseconds.
 const ADVERTS_PER_TIMESTAMP: usize = 8;
-/// Capacity that the action buffer keeps, enough for the adverts of a thousand instances.
+/// Capacity to which the buffer of engine actions is shrunk; enough for the adverts of a thousand instances.
 const RETAINED_ACTIONS: usize = 1024;
-/// A wake-up that is this late is reported to the engine: at the shortest interval, an advert may have been missed.
+/// Smallest wake-up delay that is reported to the engine. With the shortest advert interval, it can cost an advert.
 const MIN_OVERSLEEP: Duration = Duration::from_micros(500);
 
 /// The engine with its sockets, its timer and its clocks.
@@ -45,15 +45,15 @@ pub(super) struct Driver {
     timer: DeadlineTimer,
     wall_clock: WallClock,
     auto_priority: AutoPriority,
-    /// The deadline of the timer that produced `actions`, if a timer did.
+    /// When the pending engine actions were due, if a timer caused them. Used to measure how late adverts are sent.
     due: Option<Instant>,
     /// The latest time at which the current wait for packets should end.
     planned_wakeup: Option<Instant>,
-    /// How much later than planned the last wait ended. Reset once it has been reported to the engine.
+    /// How much later than planned the event loop last woke up. Reset once it has been reported to the engine.
     oversleep: Duration,
     /// Histogram of how late adverts were sent.
     delays: AdvertDelays,
-    /// Log messages are held back until the end of an event loop iteration, so that they delay no advert.
+    /// Holds log messages back until the end of an event loop iteration, so that writing them delays no advert.
     log: Option<DeferredLog>,
 }
 
@@ -61,12 +61,12 @@ pub(super) struct Driver {
 /// timers.
 #[derive(Default)]
 pub(super) struct Turn {
-    /// Number of packets handled since the last timer.
+    /// Number of VRRP packets that the event loop has handled since it last handled a timer.
     packets: usize,
     timers: usize,
-    /// More packets were queued than may be handled before a timer.
+    /// Whether so many packets were queued that the event loop stopped reading them in order to handle timers.
     is_flooded: bool,
-    /// The kernel's timestamp of the first packet.
+    /// The kernel's receive timestamp of the first packet in this event loop iteration.
     first_arrival: Option<Instant>,
 }
 
@@ -181,8 +181,8 @@ impl Driver {
         }
     }
 
-    /// Continues the event loop iteration `turn` and returns whether it is complete. If not, the caller must
-    /// execute the pending actions first.
+    /// Handles further packets and timers of the event loop iteration `turn`, and returns `true` when it is complete.
+    /// On `false`, the caller must execute the engine's pending actions and call this again.
     pub(super) fn resume_turn(&mut self, turn: &mut Turn, states: &StateWriter) -> bool {
         while self.step(turn) {
             if !self.actions.is_empty() && !self.send_if_only_adverts(states) {
@@ -261,7 +261,7 @@ impl Driver {
         true
     }
 
-    /// Sends an advert, after recording it for a replacement process.
+    /// Sends an advert. Its time is recorded first, so that a new VRRP process knows it if this one crashes.
     pub(super) fn send(
         &mut self,
         now: Instant,

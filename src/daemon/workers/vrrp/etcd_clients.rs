@@ -52,7 +52,7 @@ pub(super) struct EtcdClients {
     cache: EtcdCache,
 }
 
-/// The etcd client process. It starts on demand and sends no heartbeats: a hang shows as an overdue query.
+/// The etcd client process, which is started on demand. It sends no heartbeats; a query timeout detects a hang.
 struct EtcdClient;
 
 impl WorkerKind for EtcdClient {
@@ -89,23 +89,23 @@ impl Purpose {
 struct Client {
     takeover: String,
     purpose: Purpose,
-    /// The lease settings of the latest query. The client process has read the credential files named in
-    /// their `access` field.
+    /// The lease settings of the latest etcd query. Their `access` field names the credential files that the client
+    /// process has read.
     store: Arc<LeaseStore>,
     /// The etcd client process has answered at least one query.
     has_answered: bool,
-    /// The task that spawns the client process. It runs on a pool thread, because spawning takes longer the
-    /// more memory this process has.
+    /// The task that spawns the etcd client process. It runs on a pool thread, because spawning is slow when the parent
+    /// has much memory.
     starting: Option<Task<io::Result<Process>>>,
     process: Option<Process>,
-    /// Requests that wait for the process to start.
+    /// Requests that are queued until the etcd client process has started.
     waiting: Vec<Request>,
     /// The unanswered queries, with the times at which they were sent.
     unanswered: Vec<(EtcdQuery, Instant)>,
 }
 
 impl Client {
-    /// Starts a client process for `query`. Must be called within the tokio runtime.
+    /// Starts an etcd client process for `query`. Must be called within the tokio runtime.
     fn start(query: &EtcdQuery) -> Self {
         let start = || {
             let mut process = Supervised::new(EtcdClient, ChildPidFile::default());
@@ -132,7 +132,7 @@ impl Client {
         }
     }
 
-    /// Waits for the next message or the exit of the client process. Fails if it cannot be started.
+    /// Waits for a message from the etcd client process, or for its exit. Fails if the process cannot be started.
     /// Cancel-safe.
     async fn next(&mut self) -> io::Result<Event<FromClient>> {
         if let Some(starting) = &mut self.starting {
@@ -317,8 +317,7 @@ impl EtcdClients {
         }
     }
 
-    /// Waits for the responses that decide when a peer can take over: revocations, and acquisitions that may
-    /// yet be granted.
+    /// Waits for etcd to answer the pending lease revocations and acquisitions, which decide when a peer can take over.
     async fn await_lease_responses(&mut self) {
         let matters =
             |(query, _): &(EtcdQuery, _)| matches!(query.query, Query::Acquire(_) | Query::Release(_));

@@ -35,7 +35,7 @@ pub(super) const FIFO_TIMEOUT: Duration = Duration::from_secs(1);
 /// Minimum interval between log messages about an interface or a receive socket that cannot be created.
 const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Owns everything through which the VRRP process changes the host.
+/// Carries out the VRRP process's changes to the host: addresses, routes, interfaces, firewall rules and scripts.
 pub(super) struct Executor {
     backlog: Backlog,
     addresses: Addresses,
@@ -57,17 +57,17 @@ pub(super) struct Executor {
     mails: Vec<(InstanceId, Notice)>,
     interface_errors: LogLimit<IfName>,
     listen_errors: LogLimit<Listen>,
-    /// The shutdown leaves the VIPs in place (`-V`).
+    /// Whether the VIPs stay in place at shutdown (`-V`).
     leaves_everything: bool,
 }
 
 /// The completion of a script, firewall change or etcd query, or a change of the kernel's routes.
 pub(super) enum Outcome {
-    /// An event for the engine.
+    /// An event to pass to the VRRP engine.
     Event(Event<'static>),
     /// The resource or fence agent for this call has been started with this PID.
     AgentStarted(CallId, i32),
-    /// The executor has handled an event internally, and may have new work or a new deadline.
+    /// An event was handled without the engine. The caller should check for new work and a new deadline.
     Handled,
 }
 
@@ -105,7 +105,7 @@ impl Executor {
         Ok(executor)
     }
 
-    /// Switches from the configuration `before` to `model`.
+    /// Applies a reloaded configuration to the scripts, FIFOs, firewall and sysctls. `before` is the old one.
     pub(super) fn reload(
         &mut self,
         before: &Model,
@@ -233,7 +233,7 @@ impl Executor {
         })
     }
 
-    /// Executes an action, or queues it in the backlog if it changes addresses or must follow such a change.
+    /// Executes an action of the VRRP engine. Address changes, and actions that must follow them, are queued instead.
     ///
     /// Returns the result if the engine needs one.
     pub(super) fn perform(
@@ -338,13 +338,13 @@ impl Executor {
         }
     }
 
-    /// Whether the backlog is empty and all removed VIPs are known to be gone. Only then may a lease be revoked.
+    /// Whether no host changes are queued and all removed VIPs are confirmed gone, so that a lease may be revoked.
     pub(super) fn are_removals_verified(&self) -> bool {
         self.backlog.is_empty() && self.addresses.deadline().is_none()
     }
 
-    /// Submits the pending firewall changes. The first table replaces that of a previous process, so it must already
-    /// contain the rules that are still queued in the backlog.
+    /// Submits the pending firewall changes. The first submission replaces the table of any earlier process, so it also
+    /// includes the blocking rules that are still queued.
     fn begin_firewall(&mut self) {
         if !self.firewall.has_submitted() {
             for (id, addresses) in self.backlog.blocks() {
@@ -408,8 +408,8 @@ impl Executor {
         self.announcer.announce(&present, 1, now);
     }
 
-    /// Announces on the link that the services behind a VIP have started, unless the VIP may not be in the
-    /// kernel yet. The engine repeats the announcement.
+    /// Announces on the link that a VIP's services have started. Skipped if the VIP may not be in the kernel yet, since
+    /// the announcement is repeated later.
     fn announce_ready(&mut self, announcement: &Announcement) {
         let Announcement { interface, address, .. } = *announcement;
         if self.backlog.is_empty()
@@ -441,7 +441,7 @@ impl Executor {
         self.firewall.unguard(own);
     }
 
-    /// Queues the removal of a previous process's unused firewall table, after the addresses that it may be blocking.
+    /// Queues the removal of an earlier process's firewall table, to run after the addresses it may block are gone.
     pub(super) fn sweep_firewall(&mut self) {
         self.backlog.sweep_firewall();
     }
@@ -497,17 +497,17 @@ impl Executor {
         self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
     }
 
-    /// Whether the backlog is empty, including jobs that wait for firewall rules.
+    /// Whether no address or route changes are queued, not even ones that wait for firewall rules.
     pub(super) fn is_backlog_empty(&self) -> bool {
         self.backlog.is_empty()
     }
 
-    /// Whether [`Self::run`] has work that it can do at once.
+    /// Whether queued address or route changes, or address lifetime updates, are ready for [`Self::run`].
     pub(super) fn has_work(&self) -> bool {
         !self.backlog.is_idle() || self.addresses.has_pending_lifetimes()
     }
 
-    /// When [`Self::run`] must be called at the latest.
+    /// Returns the earliest deadline of any notify script, retry or timeout. [`Self::run`] must be called by then.
     pub(super) fn deadline(&self) -> Option<Instant> {
         let retries = [self.routing.deadline(), self.addresses.retry_at()];
         let retries = retries.into_iter().filter(|_| self.may_retry());
@@ -518,12 +518,12 @@ impl Executor {
         timers.into_iter().chain([verification]).chain(retries).flatten().min()
     }
 
-    /// Whether rejected addresses and routes may be retried. A job in the backlog could be about to remove them.
+    /// Whether addresses and routes that the kernel rejected may be retried. Not while a queued job could remove them.
     fn may_retry(&self) -> bool {
         self.backlog.is_empty()
     }
 
-    /// Starts due notify scripts, handles timeouts, and retries the changes that `engine` still needs.
+    /// Starts due notify scripts, handles timeouts, and retries address and route changes that the kernel rejected.
     fn handle_timers(&mut self, now: Instant, engine: &Engine, states: &StateWriter) {
         self.start_notify_scripts(now, states);
         if self.own_interfaces.deadline().is_some_and(|deadline| deadline <= now) {
@@ -557,7 +557,7 @@ impl Executor {
         self.announce(&announcements, now);
     }
 
-    /// Completes the backlog at shutdown, however long that takes, and removes the firewall table unless it is kept.
+    /// Finishes all queued host changes at shutdown, then removes the firewall table unless `keeps_firewall` is set.
     pub(super) async fn release(
         &mut self,
         keeps_firewall: bool,

@@ -18,9 +18,9 @@ pub(super) const ANNOUNCEMENTS_PER_SLICE: usize = 64;
 /// One queued address, route, firewall or notification change of the VRRP process.
 #[derive(Debug)]
 pub(super) struct Job {
-    /// Sequence number, which gives the original position in the queue.
+    /// The number that this job got when it was queued, which preserves the original order of jobs.
     pub(super) sequence: u64,
-    /// The instance that the job belongs to; `None` for a global job.
+    /// The VRRP instance that this queued change belongs to; `None` if it belongs to no instance.
     pub(super) owner: Option<InstanceId>,
     pub(super) work: Work,
 }
@@ -29,9 +29,9 @@ pub(super) struct Job {
 /// that are already done.
 #[derive(Debug)]
 pub(super) enum Work {
-    /// A job that is never split into several batches.
+    /// A queued change that is always executed in one batch.
     Single(Slice),
-    /// Adds addresses. Includes their first round of announcements if that was queued directly afterwards.
+    /// Adds IP addresses, and sends their first gratuitous ARPs or NAs if those were queued directly afterwards.
     Add(Arc<[InterfaceAddress]>, usize, Option<FirstRound>),
     Remove(Arc<[InterfaceAddress]>, usize),
     AddRouting(Arc<[Routing]>, usize),
@@ -45,7 +45,7 @@ pub(super) enum Work {
 }
 
 impl Work {
-    /// Returns the notification that the job delivers, if any.
+    /// Returns the notification for notify scripts and FIFOs, if this queued job delivers one.
     pub(super) fn notice(&self) -> Option<&Notice> {
         if let Self::Single(Slice::Notify(_, notice)) = self { Some(notice) } else { None }
     }
@@ -60,15 +60,15 @@ impl Work {
 #[derive(Debug)]
 pub(super) struct FirstRound {
     pub(super) announcements: Arc<[Announcement]>,
-    /// Number of announcements sent.
+    /// Number of gratuitous ARPs or neighbour advertisements sent so far.
     pub(super) sent: usize,
-    /// Number of added addresses that have been matched against the announcements.
+    /// Number of added addresses whose gratuitous ARP or neighbour advertisement has already been looked up.
     pub(super) matched: usize,
 }
 
 impl FirstRound {
-    /// Returns the unsent announcements for the first `done` addresses. Both lists are in the same order, but
-    /// some addresses have no announcement.
+    /// Returns the index range of the gratuitous ARPs or NAs to send now that the first `done` of `addresses` are
+    /// added. Announcements are in the order of the addresses, but some addresses have none.
     pub(super) fn next(&mut self, addresses: &[InterfaceAddress], done: usize) -> Range<usize> {
         let from = self.sent;
         for placed in addresses.get(self.matched..done).unwrap_or_default() {
@@ -87,26 +87,26 @@ impl FirstRound {
     }
 }
 
-/// A part of a job that is small enough to execute without delaying adverts.
+/// A batch of queued kernel changes or notifications that is small enough to execute without delaying adverts.
 #[derive(Debug, PartialEq)]
 pub(super) enum Slice {
-    /// Install firewall rules that drop packets to these addresses. The caller must suspend the instance
-    /// until they are in place.
+    /// Install firewall rules that drop packets to these addresses. The caller must hold back the VRRP instance's later
+    /// changes until the rules are in place.
     Block(InstanceId, Arc<[InterfaceAddress]>),
-    /// Remove the firewall rules for these addresses.
+    /// Remove the firewall rules that drop packets to these addresses.
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
-    /// Remove unused firewall tables of a previous process.
+    /// Remove the firewall tables that a previous vrrpd process left and that are no longer used.
     SweepFirewall,
-    /// Add this range of the addresses.
+    /// Add the listed IP addresses whose indexes are in the range to their interfaces.
     Add(OwnerId, Arc<[InterfaceAddress]>, Range<usize>),
-    /// Remove this range of the addresses.
+    /// Remove the listed IP addresses whose indexes are in the range from their interfaces.
     Remove(OwnerId, Arc<[InterfaceAddress]>, Range<usize>),
-    /// Add this range of the routes and rules.
+    /// Add the listed routes and rules whose indexes are in the range.
     AddRouting(OwnerId, Arc<[Routing]>, Range<usize>),
-    /// Remove this range of the routes and rules, in reverse order. A queued addition may replace one of them
-    /// instead.
+    /// Remove this range of the listed routes and rules, in reverse order. An entry may be left for a queued addition
+    /// to replace.
     RemoveRouting(OwnerId, Arc<[Routing]>, Range<usize>),
-    /// Send one gratuitous ARP or neighbour advertisement for each address in the range.
+    /// Send a gratuitous ARP or neighbour advertisement for each listed address whose index is in the range.
     Announce(Arc<[Announcement]>, Range<usize>),
     /// Remove a VMAC or ipvlan interface whose addresses have been removed.
     RemoveInterface(Arc<OwnInterface>),
@@ -126,8 +126,8 @@ impl<'a> Released<'a> {
         Self::Addresses(released.iter().map(address_key).collect())
     }
 
-    /// Removes the additions and announcements of the released items from `work`. Returns whether any work is
-    /// left.
+    /// Cancels the parts of the queued `work` that would add or announce the addresses or routes being released.
+    /// Returns whether any work is left.
     pub(super) fn cancel_in(&self, work: &mut Work) -> bool {
         match (self, work) {
             (Self::Addresses(released), Work::Add(addresses, done, first_round)) => {
@@ -171,7 +171,7 @@ impl<'a> Released<'a> {
     }
 }
 
-/// The identity of an address in the backlog: its interface and its IP address.
+/// Returns the key by which queued address changes are matched: the interface and the IP address.
 pub(super) fn address_key(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
     (placed.interface, placed.address.prefix.address())
 }

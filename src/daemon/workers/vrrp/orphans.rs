@@ -79,8 +79,8 @@ pub(super) fn adopt(
     resumed
 }
 
-/// Finds a service start or stop still running from a previous VRRP process that did not save its agent
-/// calls, such as release 788821e.
+/// Searches `candidates` for an agent that is still starting or stopping a service. This is needed if the previous VRRP
+/// process did not save its agent calls, as in release 788821e.
 fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut u32) -> Option<RunningCall> {
     let mut actions = settings.services().flat_map(|service| [(service, Task::Start), (service, Task::Stop)]);
     actions.find_map(|(service, task)| {
@@ -90,7 +90,7 @@ fn unsaved_call(settings: &VrrpTakeover, candidates: &[Candidate], next_id: &mut
     })
 }
 
-/// A process that a dead worker of this network namespace may have started as an agent.
+/// A process that may be a resource or fence agent left by a previous VRRP process in this network namespace.
 struct Candidate {
     process: ProcessId,
     arguments: Vec<OsString>,
@@ -136,7 +136,7 @@ impl Candidate {
     }
 }
 
-/// Opens what is needed to follow a process that is not our child, unless it has exited.
+/// Opens the pidfd and stderr pipe of an agent that is not our child. Returns `None` if it has exited.
 fn orphan(process: ProcessId) -> Option<Orphan> {
     let pidfd = PidFd::open(process.pid).ok();
     // Checked after opening, so that the pidfd cannot refer to another process with the same pid.
@@ -162,7 +162,8 @@ fn stderr(process: ProcessId, pidfd: Option<&PidFd>) -> Option<File> {
     })
 }
 
-/// Waits for the exit of the process. Before Linux 6.15, its status is lost as soon as init has reaped it.
+/// Waits for a process that is not our child to exit, and returns its exit status if that is available. Before Linux
+/// 6.15, the status is lost as soon as init has reaped the process.
 async fn exit(process: ProcessId, pidfd: Option<PidFd>) -> Option<ExitStatus> {
     let has_exited = match &pidfd {
         Some(pidfd) => pidfd.exited().await.is_ok(),

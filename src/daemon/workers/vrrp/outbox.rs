@@ -44,7 +44,7 @@ impl Outbox {
     }
 }
 
-/// Combines two messages of the same kind: lists of events are appended, and a newer state replaces the queued one.
+/// Merges `message` into a queued message of the same kind. Event lists are concatenated; a state is replaced.
 fn merge(queued: &mut FromVrrp, message: FromVrrp) {
     match (queued, message) {
         (FromVrrp::ReplayStates(old), FromVrrp::ReplayStates(new)) => old.extend(new),
@@ -62,8 +62,8 @@ fn keep_newest<T>(items: &mut Vec<T>, max: usize) {
     items.drain(..items.len().saturating_sub(max));
 }
 
-/// Returns the position of a message in the sending order. State that a replacement VRRP process needs is sent
-/// before messages that trigger new commands.
+/// Returns the sending priority of a message to the supervisor; 0 is sent first. Crash recovery state precedes any
+/// message that could make the supervisor send a new command.
 fn rank(message: &FromVrrp) -> u8 {
     match message {
         FromVrrp::Settings(_) => 0,

@@ -12,7 +12,7 @@ use vrrpd_sys::kernel::{self, FileUpdate, FileWatch, FirewallTicket};
 
 use crate::daemon::ipc::vrrp::{PackedConfig, WorkerConfig};
 
-/// How long VMAC interfaces wait for their firewall rules. A VMAC without the rules is better than none.
+/// Maximum time that the creation of VMACs waits for their firewall rules. After that they are created anyway.
 pub(super) const FIREWALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Timeout for reading the tracked files of a new configuration, whose file server may be down.
 const READ_TIMEOUT: Duration = Duration::from_secs(10);
@@ -21,7 +21,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) struct Unpacked {
     pub(super) config: WorkerConfig<Service>,
     pub(super) identities: Vec<Identity>,
-    /// The watch on the tracked files, and their current values.
+    /// The inotify watch on the `track_file` files, and their current values.
     pub(super) files: (FileWatch, Vec<FileUpdate>),
     fingerprints: Vec<u64>,
 }
@@ -30,7 +30,7 @@ pub(super) struct Unpacked {
 pub(super) struct Reloader {
     /// A hash of each running instance, by which a reload recognizes the unchanged ones.
     fingerprints: Vec<u64>,
-    /// The pool task that deserializes a configuration, and its deadline.
+    /// The background task that deserializes a reloaded configuration, and its deadline.
     unpacking: Option<(Task<Unpacked>, Instant)>,
     staged: Option<Staged>,
     /// A configuration has been applied, and the supervisor has yet to receive the confirmation.
@@ -62,7 +62,8 @@ impl Reloader {
         self.unpacking = Some((blocking::spawn_or_run(unpack), kernel::now() + READ_TIMEOUT));
     }
 
-    /// Waits for the result of [`Self::start`]; `None` after a timeout. Never completes without a reload. Cancel-safe.
+    /// Waits until a reloaded configuration is deserialized; `None` after a timeout. Never completes unless
+    /// [`Self::start`] has begun a reload. Cancel-safe.
     pub(super) async fn unpacked(&mut self) -> Option<Unpacked> {
         let Some((task, deadline)) = &mut self.unpacking else { return pending().await };
         let unpacked = tokio::select! {
@@ -84,7 +85,7 @@ impl Reloader {
         self.staged.as_ref().map(|staged| staged.timeout_at)
     }
 
-    /// Takes the staged configuration once its firewall rules are installed or have timed out. The caller must apply it.
+    /// Returns the reloaded configuration for the caller to apply, once its firewall rules are installed or timed out.
     pub(super) fn take_ready(&mut self, is_installed: impl Fn(FirewallTicket) -> bool) -> Option<Unpacked> {
         let is_ready = |staged: &mut Staged| is_installed(staged.rules) || staged.timeout_at <= kernel::now();
         let mut unpacked = self.staged.take_if(is_ready)?.unpacked;

@@ -1,4 +1,4 @@
-//! Collects what the supervisor must know about the VRRP process, and sends it without ever blocking.
+//! Sends the VRRP process's state changes, status and command results to the supervisor, without blocking.
 
 use std::collections::HashMap;
 
@@ -20,8 +20,8 @@ use crate::daemon::ipc::vrrp::FromVrrp;
 pub(super) struct Reporter {
     sender: Sender<FromVrrp>,
     outbox: Outbox,
-    /// A hash per VRRP instance that stays the same across reloads. The control process identifies instances
-    /// by it, because its names are out of date during a reload.
+    /// An identifier for each VRRP instance that stays the same across reloads. Reports to the control process carry
+    /// it, because that process may still know the instances by their old names.
     identities: FxHashMap<InstanceId, Identity>,
     /// The state changes of the current event loop iteration.
     changes: Vec<(InstanceId, InstanceTransition)>,
@@ -43,7 +43,7 @@ impl Reporter {
         }
     }
 
-    /// Assigns `identities`, which are in file order, to the instances of the engine.
+    /// Records each instance's reload-stable identifier. `identities` is in configuration order.
     pub(super) fn set_identities(&mut self, engine: &Engine, identities: Vec<Identity>) {
         self.identities = engine.ids().zip(identities).collect();
     }

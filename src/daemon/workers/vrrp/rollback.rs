@@ -14,7 +14,7 @@ use nix::sys::socket::{MsgFlags, recv};
 
 use crate::daemon::ipc::vrrp::DISMISS_ROLLBACK;
 
-/// A copy of the supervisor's socket to the rollback process.
+/// A copy of the supervisor's socket to the process that rolls back a failed upgrade.
 pub(super) struct Rollback(UnixStream);
 
 impl Rollback {
@@ -27,7 +27,7 @@ impl Rollback {
         recv(self.0.as_raw_fd(), &mut [0], MsgFlags::MSG_PEEK | MsgFlags::MSG_DONTWAIT) == Err(Errno::EAGAIN)
     }
 
-    /// Makes the rollback process exit.
+    /// Tells the process that would roll back a failed upgrade to exit without doing so.
     pub(super) fn dismiss(mut self) {
         // The supervisor may have dismissed it already.
         let _ = self.0.write_all(&DISMISS_ROLLBACK);

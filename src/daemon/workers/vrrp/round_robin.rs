@@ -14,15 +14,15 @@ use super::job::{Job, Work, address_key};
 #[derive(Debug, Default)]
 pub(super) struct RoundRobin {
     served: HashSet<InstanceId>,
-    /// The deferred jobs, in queue order.
+    /// The address and route jobs that are postponed until the other instances have had their turn, in queue order.
     deferred: Vec<Job>,
-    /// The addresses removed by any job that has been deferred, and the sequence numbers of those jobs.
+    /// The addresses that deferred jobs remove, each with its interface.
     removed_addresses: HashSet<(IfIndex, IpAddr)>,
     removal_jobs: HashSet<u64>,
 }
 
 impl RoundRobin {
-    /// The jobs that are deferred to the next round.
+    /// Returns the address and route jobs that are postponed until every VRRP instance has had its turn.
     pub(super) fn deferred(&self) -> &[Job] {
         &self.deferred
     }
@@ -31,7 +31,8 @@ impl RoundRobin {
         &mut self.deferred
     }
 
-    /// Ends the turn of the instance whose job is first in `waiting`. A global job keeps its position.
+    /// Defers the first job in `waiting`, so that other VRRP instances run before that job's instance runs again. A job
+    /// that belongs to no instance stays first.
     pub(super) fn end_turn(&mut self, waiting: &mut VecDeque<Job>) {
         if let Some(id) = waiting.front().and_then(|job| job.owner) {
             self.served.insert(id);
@@ -51,7 +52,8 @@ impl RoundRobin {
         true
     }
 
-    /// Starts a new round: moves the deferred jobs back to the front of `waiting`.
+    /// Starts a round-robin cycle in which every instance may run again. Deferred jobs return to the front of
+    /// `waiting`.
     pub(super) fn start_round(&mut self, waiting: &mut VecDeque<Job>) {
         self.served.clear();
         for job in self.deferred.drain(..).rev() {
@@ -69,14 +71,15 @@ impl RoundRobin {
         self.deferred.push(job);
     }
 
-    /// Whether the job's VRRP instance has already run a batch in this round-robin cycle. A sync group's
-    /// notification is always deferred, because it must follow those of its members.
+    /// Whether `job` must be deferred because its VRRP instance has already had its turn in this round-robin cycle.
+    /// Also true for a sync group's notification, which must follow the notifications of the group's members.
     fn has_had_turn(&self, job: &Job) -> bool {
         job.owner.is_some_and(|id| self.served.contains(&id) || job.work.is_group_notice())
     }
 
-    /// Whether a job must follow all deferred jobs. A global job must, and so must the addition of something
-    /// whose removal is deferred: a reload may move it from one instance to another.
+    /// Whether `job` must wait until all deferred jobs have run. That applies to a job that belongs to no instance. It
+    /// also applies to adding an address or route that a deferred job may remove, because a reload can move one between
+    /// instances.
     fn depends_on_deferred(&self, job: &Job) -> bool {
         match (job.owner, &job.work) {
             (None, _) => true,

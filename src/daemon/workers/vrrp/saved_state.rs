@@ -34,8 +34,8 @@ impl SavedState {
         &self.states
     }
 
-    /// Returns the services that were removed from the configuration and that the previous process could not
-    /// stop. Must be called before [`Self::arrange`].
+    /// Returns an event that lists the services which a reload removed but the previous VRRP process could not stop.
+    /// Must be called before [`Self::arrange`] rewrites the state file.
     pub(super) fn resume_left_running(&self, engine: &Engine) -> Option<Event<'static>> {
         let takeovers = engine.model().takeovers.iter().map(|takeover| takeover.name.as_str());
         let services = self.states.left_by_predecessor(takeovers);
@@ -62,7 +62,8 @@ impl SavedState {
         (!services.is_empty()).then_some(Event::Services(services))
     }
 
-    /// The saved etcd leases, whose VIPs stay until the leases expire. Also restores the resolved addresses of etcd's hosts.
+    /// Returns an event with the etcd leases that the previous VRRP process saved, so that their VIPs stay until the
+    /// leases expire. Also restores the cached IP addresses of etcd's hosts.
     pub(super) fn resume_leases(&self, etcd: &mut EtcdClients) -> Option<Event<'static>> {
         etcd.cache().restore(self.takeover_file.etcd_addresses().clone());
         let leases: Vec<_> = self.states.leases().collect();
@@ -84,7 +85,8 @@ impl SavedState {
         }
     }
 
-    /// Saves the states of all instances. A reload starts new instances before the state file has records for them.
+    /// Saves the VRRP state of every instance. This is needed after a reload, because new instances start before the
+    /// state file has room for their records.
     pub(super) fn save_instances(&self, engine: &Engine, notify_pending: impl Fn(InstanceId) -> bool) {
         for (id, instance) in engine.ids().zip(engine.instances()) {
             self.states.record_state(id, instance.reported_state(), notify_pending(id));
@@ -94,7 +96,7 @@ impl SavedState {
         }
     }
 
-    /// Saves the state change that `action` notifies, if there is one.
+    /// Saves an instance's new VRRP state to the state file, if `action` is the notification of a state change.
     pub(super) fn record(&self, action: &Action) {
         let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
         match (&notice.subject, &notice.kind) {
@@ -112,7 +114,8 @@ impl SavedState {
         }
     }
 
-    /// Saves services, agent calls and leases. Must be called before the engine's actions start an agent or use a lease.
+    /// Saves the service states, agent calls and etcd leases for a replacement VRRP process. Must be called before an
+    /// agent is started or a lease is used.
     pub(super) fn save_takeovers(&mut self, engine: &mut Engine, etcd: &mut EtcdClients) {
         if let Some(services) = engine.take_services() {
             for (name, condition) in services {

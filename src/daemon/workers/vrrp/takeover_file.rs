@@ -22,7 +22,7 @@ const FORMAT: u32 = 1;
 struct Content {
     format: u32,
     takeovers: Vec<SavedTakeover>,
-    /// The process of each saved agent call, once it has been started.
+    /// The processes that run the resource agent calls in progress, by call ID.
     processes: Vec<(CallId, ProcessId)>,
     /// The last known addresses of etcd hosts, which let the next VRRP process renew its leases during a
     /// resolver outage.
@@ -33,7 +33,7 @@ struct Content {
 /// The file with the `vrrp_takeover` state, and its current content.
 #[derive(Debug)]
 pub(super) struct TakeoverFile {
-    /// The file's path; `None` on a host without a tmpfs.
+    /// Path of the file with the saved `vrrp_takeover` state; `None` on a host without a tmpfs.
     path: Option<RunFile>,
     content: Content,
     is_written: bool,
@@ -41,8 +41,8 @@ pub(super) struct TakeoverFile {
 }
 
 impl TakeoverFile {
-    /// Reads the file with the `vrrp_takeover` state if the previous VRRP process has kept it up to date, and
-    /// removes it otherwise.
+    /// Loads the `vrrp_takeover` state that the previous VRRP process saved. Unless `is_current` is set, the saved
+    /// state is stale, and its file is deleted instead.
     pub(super) fn open(path: Option<RunFile>, is_current: bool) -> Self {
         let mut content = Content::default();
         match &path {

@@ -19,7 +19,7 @@ pub(super) struct Watches {
     linkbeats: Linkbeats,
     /// When the `linkbeat` interfaces are polled next.
     next_poll: Instant,
-    /// Results of the last poll that have not been returned yet.
+    /// Link state changes that the last `linkbeat` poll found and that have not been passed to the engine yet.
     polled: VecDeque<LinkChange>,
 }
 
@@ -34,8 +34,8 @@ impl Watches {
         (Self { files, processes, linkbeats, next_poll, polled: VecDeque::new() }, events.collect())
     }
 
-    /// Switches to a new configuration whose tracked files have already been read. Returns the initial values
-    /// of new watches.
+    /// Replaces the watches on tracked files, processes and links after a reload. The caller has already read the
+    /// tracked files. Returns events with the initial values of the new watches.
     pub(super) fn restart(
         &mut self,
         model: &Model,

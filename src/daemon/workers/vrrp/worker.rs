@@ -99,8 +99,7 @@ struct Worker {
     rollback: Option<Rollback>,
     /// The supervisor has exited.
     is_orphaned: bool,
-    /// Held-back log messages are waiting, from the startup or because the last event loop iteration could
-    /// not write them all.
+    /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
     has_log_backlog: bool,
     /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
     _log_thread: Option<LogThread>,
@@ -203,7 +202,7 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Resumes the agent calls, services and leases of the previous process.
+    /// Takes over the running resource and fence agent calls, services and etcd leases of the previous VRRP process.
     fn resume_takeovers(&mut self) {
         let takeovers = self.saved.resume_takeovers(self.driver.engine(), self.executor.agents());
         self.handle(takeovers);
@@ -455,7 +454,7 @@ impl Worker {
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));
     }
 
-    /// Whether an unconfirmed reload has reached every instance and removed everything of the old configuration from the kernel.
+    /// Whether a reload can now be confirmed: every instance has applied it, and no kernel change is still queued.
     fn is_reload_complete(&self) -> bool {
         self.reloader.is_unconfirmed()
             && !self.driver.engine().is_reloading()

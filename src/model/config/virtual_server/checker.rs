@@ -53,7 +53,7 @@ impl Checker {
 pub struct Schedule {
     /// `retry`: number of retries before the check is considered failed.
     pub retry: Option<u32>,
-    /// `delay_before_retry`: time between retries.
+    /// `delay_before_retry`: time between a failed health check and its retry.
     pub delay_before_retry: Option<Duration>,
     /// `warmup`: maximum random delay before the first check.
     pub warmup: Option<Duration>,
@@ -87,27 +87,27 @@ pub struct Connection {
 /// `TCP_CHECK`: succeeds if a TCP connection can be established.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TcpCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
 }
 
 /// `PING_CHECK`: succeeds if an ICMP echo request is answered.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PingCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
 }
 
 /// `UDP_CHECK`: succeeds if a datagram causes no ICMP error or, with `require_reply`, is answered.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UdpCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
     /// `payload`: the datagram to send. If it is empty, a default text is sent.
     pub payload: Vec<u8>,
@@ -146,9 +146,9 @@ pub enum DnsType {
 /// `DNS_CHECK`: succeeds if a DNS query is answered without error.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DnsCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
     /// `type`: the record type to query.
     pub kind: DnsType,
@@ -159,15 +159,15 @@ pub struct DnsCheck {
 /// `SMTP_CHECK`: succeeds if the server sends its greeting and accepts `HELO`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SmtpCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
     /// `helo_name`: the name to send with `HELO`.
     pub helo_name: Option<String>,
 }
 
-/// Version of HTTP requests.
+/// The HTTP version that a health check uses in its requests.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HttpProtocol {
     /// HTTP/1.0.
@@ -182,9 +182,9 @@ pub enum HttpProtocol {
 /// `HTTP_GET` or `SSL_GET`: succeeds if every URL returns the expected response.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpGet {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
-    /// Connection settings.
+    /// The address and socket options with which the health check contacts the real server.
     pub connection: Connection,
     /// Use TLS, as `SSL_GET` does.
     pub tls: bool,
@@ -236,7 +236,7 @@ pub struct Url {
 /// `MISC_CHECK`: succeeds if a program exits with status 0.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MiscCheck {
-    /// Timing and retry settings.
+    /// When the health check runs, and how often it is retried after a failure.
     pub schedule: Schedule,
     /// `misc_path`: the command to run.
     pub command: Command,
@@ -244,7 +244,8 @@ pub struct MiscCheck {
     pub timeout: Option<Duration>,
     /// `misc_dynamic`: an exit status from 2 to 255 sets the real server's weight.
     pub dynamic: bool,
-    /// keepalived would disable this check, so its failures are ignored until its first success.
+    /// Whether failures of this health check are ignored until it first succeeds. Set if keepalived would refuse to run
+    /// its script.
     #[serde(default)]
     pub unproven: bool,
 }

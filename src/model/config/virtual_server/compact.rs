@@ -14,7 +14,7 @@ use super::RealServer;
 #[derive(Serialize, Deserialize)]
 enum Encoded<R> {
     Whole(R),
-    /// A copy of the previous real server with this address.
+    /// A real server that equals the previous one in the list, except that it has this address.
     Like(IpAddr),
 }
 
@@ -53,7 +53,7 @@ impl<'de> Visitor<'de> for RealServersVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut sent: A) -> Result<Self::Value, A::Error> {
-        /// Limits preallocation, because the length comes from the input.
+        /// Maximum number of real servers to preallocate, because the list's length comes from the input.
         const MAX_PREALLOCATED: usize = 4_096;
         let mut reals: Vec<RealServer> =
             Vec::with_capacity(sent.size_hint().unwrap_or_default().min(MAX_PREALLOCATED));

@@ -5,11 +5,11 @@ use serde::{Deserialize, Serialize};
 /// A forwarding method of IPVS.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Forwarding {
-    /// `NAT`: masquerading.
+    /// `NAT`: forward packets to the real server by rewriting their destination address.
     Nat,
-    /// `DR`: direct routing.
+    /// `DR` (direct routing): forward packets unchanged to the real server's MAC address.
     Direct,
-    /// `TUN`: tunnelling.
+    /// `TUN`: forward packets to the real server through an IP tunnel.
     Tunnel(Tunnel),
 }
 
@@ -20,14 +20,14 @@ pub enum Tunnel {
     Ipip,
     /// Generic UDP encapsulation.
     Gue {
-        /// Destination port, never 0.
+        /// UDP destination port of the GUE tunnel, never 0.
         port: u16,
-        /// Checksum mode of the outer header.
+        /// Checksum mode of the GUE tunnel's outer header.
         checksum: Checksum,
     },
-    /// GRE; remote checksum offload is not possible.
+    /// A GRE tunnel. It does not support remote checksum offload.
     Gre {
-        /// Checksum mode of the outer header.
+        /// Checksum mode of the GRE tunnel's outer header.
         checksum: Checksum,
     },
 }
@@ -35,11 +35,11 @@ pub enum Tunnel {
 /// Checksum of a tunnel's outer header.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Checksum {
-    /// `nocsum`: no checksum.
+    /// `nocsum`: leave the tunnel's outer header without a checksum.
     #[default]
     None,
-    /// `csum`: full checksum.
+    /// `csum`: compute a full checksum for the tunnel's outer header.
     Full,
-    /// `remcsum`: remote checksum offload.
+    /// `remcsum`: use remote checksum offload for tunnelled packets.
     Remote,
 }

@@ -42,6 +42,6 @@ impl GroupEntry {
 pub struct VirtualServerGroup {
     /// Group name. A reference resolves to the first group of that name.
     pub name: String,
-    /// The entries in file order.
+    /// The address ranges and firewall marks of the virtual server group, in configuration order.
     pub entries: Vec<GroupEntry>,
 }

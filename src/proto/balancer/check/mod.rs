@@ -157,8 +157,7 @@ impl Check {
         self.last.as_ref().map(|last| last.ended)
     }
 
-    /// Takes over the weight that a `misc_dynamic` script had set in the IPVS table, until the script runs
-    /// again.
+    /// Adopts the weight found in the IPVS table as a `misc_dynamic` script's result, until the script runs again.
     pub(super) fn assume_weight(&mut self, weight: u32) {
         self.weight_effect = WeightEffect::Weight(weight);
     }

@@ -72,7 +72,7 @@ pub(super) struct QuorumTest {
     is_new: bool,
     /// Total weight of the real servers that are up.
     alive: u64,
-    /// The hysteresis that was added to the quorum to get the weight needed for gaining it.
+    /// How far above the quorum the total weight must be to gain it: the hysteresis, capped so that it can be reached.
     margin: u64,
 }
 
@@ -87,7 +87,8 @@ impl Real {
         real
     }
 
-    /// Creates a real server that had `weight` in an existing IPVS table, or was not in it. Its state needs no notification.
+    /// Creates a real server from an existing IPVS table, without a pending notification. `weight` is its weight in
+    /// that table, or `None` if it was absent.
     pub(super) fn inherited(plan: RealPlan, checks: Vec<Check>, weight: Option<u32>) -> Self {
         let mut real = Self { is_reported: true, ..Self::new(plan, checks) };
         if let Some(weight) = weight.filter(|weight| *weight != real.weight)
@@ -467,8 +468,8 @@ impl Pool {
         Some(change)
     }
 
-    /// Evaluates the quorum of a new virtual server, and returns the change to log and notify. `had_quorum`
-    /// is the previous state of its IPVS services, which is kept while the weight is within the hysteresis.
+    /// Evaluates the quorum of a new virtual server, and returns the change to log and notify. Within the hysteresis,
+    /// the result is `had_quorum`: whether its IPVS services had the quorum before.
     pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
         self.has_quorum = had_quorum;
         self.has_quorum = self.test_quorum(false).is_enough;
@@ -567,9 +568,11 @@ impl Pool {
         }
     }
 
-    /// Restores the quorum state after a restart of the checker process; `has_sorry` is whether the sorry
-    /// server was active. If there is no sorry server and the weight is within the hysteresis, the IPVS table
-    /// does not reveal the previous state, so the notification is repeated.
+    /// Restores the quorum state after a restart of the checker process. `has_sorry` is whether the sorry server was
+    /// active.
+    ///
+    /// Without a sorry server, the previous state is unknown while the weight is within the hysteresis. The quorum
+    /// notification is then repeated.
     pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
         if self.plan.sorry.is_some() {
             self.has_quorum = !has_sorry;

@@ -47,14 +47,13 @@ pub enum StatusItem {
     Server(ServerStatus),
     /// A real server of the virtual server that precedes it in the status page.
     Real(RealStatus),
-    /// A recent state change of the virtual server that precedes it in the status page; the oldest comes
-    /// first.
+    /// A recent state change of a virtual server. In a status page, these follow their virtual server, oldest first.
     Transition(ServerTransition),
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ServerStatus {
-    /// The display name: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
+    /// The virtual server's display name: `10.0.0.100:80/tcp`, `fwmark:3` or `group:NAME`.
     pub name: String,
     /// The IPVS scheduler (`lb_algo`).
     pub scheduler: String,
@@ -84,12 +83,12 @@ pub struct ServerStatus {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct RealStatus {
-    /// The display name, such as `10.0.0.5:80`.
+    /// The real server's display name, such as `10.0.0.5:80`.
     pub name: String,
     pub state: ServerState,
     /// When the real server last became up, down or drained.
     pub since: Instant,
-    /// Every health check of the real server has had a result.
+    /// Whether every health check of the real server has produced at least one result.
     pub is_checked: bool,
     /// `inhibit_on_failure`: the server stays in the IPVS table with weight 0 while it is down.
     pub inhibits: bool,
@@ -179,8 +178,8 @@ impl StatusView<'_> {
         }
     }
 
-    /// Returns the kernel's error or the discrepancy for one IPVS service of `pool`. A missing real server is
-    /// reported in its own status.
+    /// Returns why an IPVS service of the virtual server `pool` is not as configured: the kernel rejected a change, or
+    /// the service or its sorry server is missing. A missing real server is reported in that server's status instead.
     fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
         let rejection = |destination| self.table.rejections().reason(&(*service, destination));
         let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry_active());

@@ -15,7 +15,7 @@ use crate::vrrp::{AdminState, InstanceId};
 /// The administrative states that operators have set.
 #[derive(Debug, Default)]
 pub(in crate::engine) struct AdminStates {
-    /// Instances in the default state have no entry.
+    /// The administrative state of each instance for which an operator has set one.
     by_id: FxHashMap<InstanceId, AdminOverride>,
     /// Whether an administrative state has changed since the states were last saved.
     has_changed: bool,

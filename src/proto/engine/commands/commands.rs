@@ -24,7 +24,8 @@ pub(in crate::engine) struct Commands {
     /// The instances that ran `announce` within the last [`ANNOUNCE_GAP`], and when.
     announced: Vec<(InstanceId, Instant)>,
     switchovers: Vec<Switchover>,
-    /// Commands that wait for an etcd probe, each with its instances. A probe always ends, by its timeout if necessary.
+    /// Operator commands that wait for an etcd health probe, each with its instances. The probe's timeout limits the
+    /// wait.
     deferred: Vec<(OperatorCommand, Vec<InstanceId>)>,
 }
 
@@ -134,14 +135,14 @@ impl Commands {
         Some(slots)
     }
 
-    /// Removes and returns a deferred command whose probes have all ended.
+    /// Removes and returns an operator command that was waiting for etcd health probes, once they have all ended.
     pub(crate) fn take_probed(&mut self, view: CommandView<'_>) -> Option<OperatorCommand> {
         let is_probed = |ids: &[InstanceId]| view.takeovers.select(&view.instances.slots_of(ids)).is_probed();
         let index = self.deferred.iter().position(|(_, ids)| is_probed(ids))?;
         Some(self.deferred.remove(index).0)
     }
 
-    /// Returns the targets of `command`, or the reply that rejects it.
+    /// Returns the instances and sync groups that an operator command applies to, or a reply that rejects the command.
     pub(crate) fn targets(
         &self,
         command: &OperatorCommand,
@@ -172,8 +173,8 @@ impl Commands {
         Ok(targets)
     }
 
-    /// Whether an earlier operator command for the instance `id` blocks a new command. If `cancels_wait` is
-    /// set, a switchover that only waits for the peer's services to start does not block it.
+    /// Whether a new operator command for instance `id` must be rejected because an earlier one is in progress. With
+    /// `cancels_wait`, a switchover that is only waiting for the peer's services does not count.
     fn is_busy(&self, id: InstanceId, cancels_wait: bool) -> bool {
         self.switchovers_of(id).any(|switchover| !(cancels_wait && switchover.awaits_peer()))
             || self.deferred.iter().any(|(_, ids)| ids.contains(&id))
@@ -235,8 +236,8 @@ impl Commands {
         self.track(started).map_or(Progress::NoOutcome, Progress::Ended)
     }
 
-    /// Returns a command's outcome for `target`; `None` if there is none, or if a switchover will report it
-    /// later.
+    /// Returns the outcome of an operator command for one instance or sync group. Returns `None` if there is nothing to
+    /// report, or if the command started a switchover, which reports its outcome when it ends.
     pub(crate) fn conclude(
         &mut self,
         now: Instant,
@@ -291,7 +292,7 @@ impl Commands {
         })
     }
 
-    /// Ends the switchovers that are in progress for the members of `unit`.
+    /// Cancels the switchovers in progress for the instance or sync group `unit`.
     fn cancel(&mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
         for id in unit.ids() {
             if let Some(index) = self.switchovers.iter().position(|switchover| switchover.includes(id)) {

@@ -115,13 +115,13 @@ pub enum TargetOutcome {
     Unconfirmed {
         /// The source address of the peer's adverts.
         peer: IpAddr,
-        /// Whether the peer would have released the VIP by now if a service had failed to start. It would not
-        /// with `on_fail retry`.
+        /// Whether the peer's continued adverts imply that its services started, because a failed start would have made
+        /// it release the VIP by now. False with `on_fail retry`.
         is_conclusive: bool,
         /// The command that moves the VIP back to this node.
         failback: Failback,
     },
-    /// The command was rolled back for the given reason. The flag is set if this node has the VIP and all
+    /// The switchover was rolled back for the given reason. The `bool` is true if this node has the VIP and all
     /// services again.
     RolledBack(Abort, bool),
     /// `maintenance --force` is in effect although no peer completed the takeover.
@@ -131,7 +131,8 @@ pub enum TargetOutcome {
     LeftRunning {
         /// The service that failed to stop; `None` if a reload has removed it from the configuration.
         error: Option<FailedService>,
-        /// Whether the failed stop is acceptable, because `--force` was given or the peer fences this node.
+        /// Whether the switchover may continue although a service failed to stop: with `--force`, or if the peer fences
+        /// this node.
         is_accepted: bool,
     },
     /// This node became MASTER, but its services did not start.
@@ -156,8 +157,8 @@ pub enum TargetOutcome {
     /// the current master.
     Rejoined(Priority, bool, CurrentMaster),
     IsMaster,
-    /// The instance stays BACKUP: there was no switchover to undo, or it did not preempt the master in time.
-    /// The fields are its priority and the current master.
+    /// `switchover --back` left the instance in BACKUP: there was no switchover to undo, or the instance did not
+    /// preempt the master in time. The fields are its priority and the current master.
     StaysBackup(Priority, CurrentMaster),
     /// The result of manually confirming that the named node has been fenced.
     Fenced(Arc<str>, ConfirmationResult),
@@ -174,7 +175,7 @@ pub enum Abort {
     StopFailed(Option<FailedService>),
     /// The services were still stopping when all their timeouts had expired.
     StopTimedOut,
-    /// No peer took over.
+    /// No peer became MASTER in place of this node.
     NoPeer,
     /// The given peer took over, but released the VIP or stopped advertising before its services had started.
     PeerFailed(IpAddr),
@@ -205,7 +206,7 @@ pub struct AdminOverride {
 }
 
 impl AdminOverride {
-    /// Returns another administrative state with the same author, reason and time limit.
+    /// Returns a copy of this operator override with its state replaced by `state`.
     pub(super) fn with(&self, state: AdminState) -> Self {
         Self { state, info: self.info.clone() }
     }
@@ -264,7 +265,7 @@ pub enum ServiceOutcome {
     CleanedUp {
         /// The state of the service after it was probed again.
         state: ServiceState,
-        /// Another failed service that keeps the node's priority low.
+        /// The name of a service that is still failed after the cleanup, and so keeps this node's priority reduced.
         also_failed: Option<String>,
     },
     /// `restart` succeeded, and the listed services are running again.
@@ -284,7 +285,7 @@ pub enum ServiceOutcome {
     BlockedByFailedStop(String),
     /// An agent call for the named service failed while the command was in progress.
     Failed(String, Failure),
-    /// The node began to release its VIPs while the service was being restarted.
+    /// The service restart was interrupted because this node began to release its VIPs.
     Interrupted,
     /// A reload removed the service while the command was in progress.
     Removed,

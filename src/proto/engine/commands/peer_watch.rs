@@ -16,7 +16,7 @@ const MAX_ATTEMPTS: u32 = 8;
 pub(super) struct PeerWatch {
     current: Option<IpAddr>,
     attempts: u32,
-    /// Peers that released the VIP or stopped advertising, oldest first.
+    /// Peers that began to take over in this switchover, but released the VIP or stopped advertising; oldest first.
     failed: Vec<IpAddr>,
     /// The instances for which the peer has announced a VIP, each with the kind of announcement.
     announced: Vec<(InstanceId, ClaimKind)>,
@@ -27,7 +27,7 @@ pub(super) struct PeerWatch {
 pub(super) enum PeerChange {
     /// A peer has begun to advertise and is starting its services.
     Began,
-    /// The peer released the VIP or stopped advertising. Another peer may still take over.
+    /// The peer that was taking over has released the VIP or stopped advertising. Another peer may still take over.
     Failed,
     /// The switchover has failed: a peer that already failed is trying again, or the master has changed too
     /// often.
@@ -35,7 +35,7 @@ pub(super) enum PeerChange {
 }
 
 impl PeerWatch {
-    /// Records which peer advertises now.
+    /// Records which peer is MASTER now during a switchover, and returns what has changed, if anything.
     pub(super) fn observe(&mut self, master: Option<IpAddr>) -> Option<PeerChange> {
         let before = std::mem::replace(&mut self.current, master);
         if before == master {

@@ -21,7 +21,7 @@ pub(super) struct ServiceMove {
     phase: Phase,
     /// When the command began, which is also the start of the outage.
     since: Instant,
-    /// The deadline of the current phase.
+    /// When the current phase of the switchover times out.
     until: Instant,
     /// The administrative state to set once the services have moved.
     final_state: AdminOverride,
@@ -31,11 +31,11 @@ pub(super) struct ServiceMove {
 
 #[derive(Debug)]
 enum Phase {
-    /// This node is MASTER and stops its services.
+    /// The first phase of a switchover: this node is still MASTER and is stopping its services.
     Stopping,
     /// This node has released the VIP, and waits for a peer to start its services.
     AwaitingPeer(PeerWatch),
-    /// This node is MASTER and starts its services: after an abort, or for `switchover --back`.
+    /// This node is MASTER and is starting its services, to undo an aborted switchover or for `switchover --back`.
     Starting(Option<Abort>),
 }
 
@@ -66,7 +66,7 @@ impl ServiceMove {
         self.force
     }
 
-    /// Returns the tracker of the peers that take over; `None` unless the switchover is waiting for a peer.
+    /// Returns the record of which peers are taking over the VIP; `None` unless the switchover is waiting for a peer.
     pub(super) fn watch(&mut self) -> Option<&mut PeerWatch> {
         if let Phase::AwaitingPeer(watch) = &mut self.phase { Some(watch) } else { None }
     }
@@ -80,7 +80,7 @@ impl ServiceMove {
         self.force && self.final_state.state == AdminState::Maintenance
     }
 
-    /// Advances the switchover of the services, and returns its outcome when it is over.
+    /// Advances a switchover that moves services between nodes. Returns its outcome once it has ended.
     pub(super) fn advance(
         &mut self,
         now: Instant,

@@ -22,7 +22,7 @@ const SLACK: Duration = Duration::from_secs(5);
 pub(in crate::engine) struct ServiceCommands {
     waiting: Vec<Waiting>,
     unmanaged: Unmanaged,
-    /// `unmanaged` has changed since the last [`Self::take_changed`].
+    /// Whether the list of unmanaged services has changed since the last [`Self::take_changed`].
     has_changed: bool,
 }
 
@@ -32,9 +32,9 @@ struct Waiting {
     number: u32,
     service: String,
     action: ServiceAction,
-    /// The services whose result the command waits for.
+    /// The services that must reach a result before this `vrrpd service` command is answered.
     affected: Vec<String>,
-    /// The last failure of each service at the time of the command, to tell new failures from earlier ones.
+    /// Each service's last failure before the `vrrpd service` command began, to tell new failures from earlier ones.
     old_failures: Vec<(String, Failure)>,
     since: Instant,
     time_limit: Duration,

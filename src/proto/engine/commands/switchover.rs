@@ -35,7 +35,7 @@ pub(in crate::engine) struct Switchover {
     members: Vec<InstanceId>,
     stage: Stage,
     since: Instant,
-    /// The deadline of the current stage. Unused in [`Stage::Services`], which has its own deadlines.
+    /// The deadline of the switchover's current stage. Unused in [`Stage::Services`], which has its own deadlines.
     until: Instant,
     /// The administrative state to set once the VIPs have moved.
     final_state: AdminOverride,
@@ -43,7 +43,7 @@ pub(in crate::engine) struct Switchover {
     is_final: bool,
     /// Whether one of the instances may have changed state since the switchover was last advanced.
     is_touched: bool,
-    /// The outcomes for the other instances and sync groups that the same command named.
+    /// The results of the operator's command for its other targets, by instance or sync group name.
     outcomes: Vec<(Arc<str>, TargetOutcome)>,
 }
 
@@ -59,7 +59,7 @@ enum Stage {
     Yielding,
     /// This node has released the VIPs, and takes them back if no peer does.
     Released,
-    /// This node waits to become MASTER again.
+    /// This node waits to become MASTER again after `vrrpd switchover --back`.
     Returning,
 }
 
@@ -162,7 +162,7 @@ impl Switchover {
         self.service_move().is_some()
     }
 
-    /// Whether the VIP has been released and the command only waits for the peer's services.
+    /// Whether this switchover has released the VIP and only waits for the peer to start its services.
     pub(super) fn awaits_peer(&self) -> bool {
         self.service_move().is_some_and(ServiceMove::awaits_peer)
     }
@@ -177,7 +177,7 @@ impl Switchover {
         self.service_move().is_some_and(|services| services.is_stopping() && services.is_forced())
     }
 
-    /// Whether the command waits for the instances to become MASTER again.
+    /// Whether this is a `vrrpd switchover --back` that waits for the instances to become MASTER again.
     pub(crate) fn is_returning(&self) -> bool {
         matches!(self.stage, Stage::Returning)
     }
@@ -301,8 +301,8 @@ impl Switchover {
         }
     }
 
-    /// Updates the failback command that a switchover's `outcome` suggests to the operator. Call this after
-    /// the final administrative state has been set, because until then the node may still have priority 1.
+    /// Updates the advice in a switchover's `outcome` on how to move the VIPs back. Call this after the final
+    /// administrative state has been set, because until then the node may still have priority 1.
     pub(crate) fn update_failback(&self, outcome: &mut TargetOutcome, view: CommandView<'_>) {
         if let TargetOutcome::HandedOver(.., way_back)
         | TargetOutcome::Unconfirmed { failback: way_back, .. } = outcome
@@ -315,7 +315,7 @@ impl Switchover {
         self.outcomes.extend(outcomes);
     }
 
-    /// Returns the outcomes of the command's other targets, followed by the switchover's own `outcome`.
+    /// Returns the results of an operator command for all its targets, ending with this switchover's `outcome`.
     pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
         self.outcomes.push((self.name, outcome));
         self.outcomes

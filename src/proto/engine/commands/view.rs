@@ -29,7 +29,7 @@ pub(in crate::engine) enum CommandEffect {
     RefreshClaimFilter,
 }
 
-/// Read access to the state that commands depend on.
+/// A read-only view of the engine's configuration, instances and sync groups, for executing operator commands.
 #[derive(Clone, Copy)]
 pub(in crate::engine) struct CommandView<'a> {
     pub(in crate::engine) model: &'a Model,
@@ -71,13 +71,12 @@ impl<'a> Unit<'a> {
         self.view.takeovers.select(self.slots)
     }
 
-    /// Returns the effect that sets the administrative state of the command's instances.
+    /// Returns a request to the engine to set the administrative state of the instances that a command targets.
     pub(super) fn set_state(self, state: AdminOverride) -> CommandEffect {
         CommandEffect::SetState(self.slots.to_vec(), state)
     }
 
-    /// Returns the effects that set the administrative state of the command's instances and then release
-    /// their VIPs.
+    /// Returns the engine requests for a handover: set the instances' administrative state, then release their VIPs.
     pub(super) fn hand_over(self, state: AdminOverride) -> [CommandEffect; 2] {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
@@ -87,13 +86,13 @@ impl<'a> Unit<'a> {
         self.instances().any(|member| member.is_master())
     }
 
-    /// Whether the command's instances hold their VIPs and all their services have started.
+    /// Whether the VRRP instances that an operator command targets hold their VIPs and have started all services.
     pub(super) fn is_fully_up(self) -> bool {
         self.instances().any(|member| member.reported_state() == State::Master)
             && self.takeovers().is_started()
     }
 
-    /// Returns the most restrictive administrative state of the command's instances.
+    /// Returns the most restrictive administrative state among the VRRP instances that an operator command targets.
     pub(super) fn admin_state(self) -> AdminState {
         self.ids().map(|id| self.view.admin.state(id)).max().unwrap_or_default()
     }
@@ -105,17 +104,17 @@ impl<'a> Unit<'a> {
             .or_else(|| self.instances().find_map(Instance::preempted_master))
     }
 
-    /// Returns the lowest effective priority of the command's instances.
+    /// Returns the lowest effective priority among the VRRP instances that an operator command targets.
     pub(super) fn priority(self) -> Priority {
         self.instances().map(Instance::priority).min().unwrap_or(Priority::clamped(1))
     }
 
-    /// Whether all instances that the command moves use preemption.
+    /// Whether all VRRP instances that an operator command targets use preemption.
     pub(super) fn preempts(self) -> bool {
         self.settings().all(|settings| settings.preemption != Preemption::Never)
     }
 
-    /// Whether any instance that the command moves is the address owner (priority 255).
+    /// Whether any VRRP instance that an operator command targets is the address owner (priority 255).
     pub(super) fn has_owner(self) -> bool {
         self.settings().any(|settings| settings.priority.is_owner())
     }
@@ -154,15 +153,14 @@ impl<'a> Unit<'a> {
         }
     }
 
-    /// Returns the outcome of a command that requires MASTER when the command's instances are in another
-    /// state.
+    /// Returns the outcome of an operator command that is refused because its VRRP instances are not MASTER.
     pub(super) fn not_master(self) -> TargetOutcome {
         let states = self.instances().map(Instance::state);
         let state = states.reduce(|first, next| if first == State::Fault { first } else { next });
         TargetOutcome::NotMaster(state.unwrap_or(State::Init), self.current_master())
     }
 
-    /// Returns the outcome of a `switchover --back` that does not make the command's instances MASTER.
+    /// Returns the outcome of a `switchover --back` command after which this node's VRRP instances are still BACKUP.
     pub(super) fn stays_backup(self) -> TargetOutcome {
         TargetOutcome::StaysBackup(self.priority(), self.current_master())
     }

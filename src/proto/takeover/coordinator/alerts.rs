@@ -13,8 +13,8 @@ use crate::vrrp::{InstanceId, TakeoverAlert};
 /// How long a failure must last, or be absent, before its alert is raised or cleared. An etcd leader election
 /// or a lost packet takes less.
 const DEBOUNCE: Duration = Duration::from_secs(3);
-/// How long fencing must be without failure before its alert is cleared. It covers the pause in which this
-/// node leaves fencing to other nodes.
+/// Time without a fencing failure after which the fencing alert is cleared. It outlasts this node's pause between
+/// attempts, during which other nodes may try to fence.
 const FENCE_CLEAR_DELAY: Duration = Duration::from_secs(60);
 
 /// The `notify_alert` alerts of `vrrp_takeover` blocks that are raised or about to be raised.

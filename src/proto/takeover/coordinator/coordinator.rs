@@ -414,7 +414,7 @@ impl Coordinator {
         self.entries.iter().map(TakeoverEntry::services).find(|takeover| takeover.has_service(service))
     }
 
-    /// Like [`Self::of_service`], but mutable, for a `vrrpd service` command.
+    /// Returns the services of the `vrrp_takeover` block that lists `service`, and marks their saved state as outdated.
     pub(crate) fn of_service_mut(&mut self, service: &str) -> Option<&mut Takeover> {
         let entry = self.entries.iter_mut().find(|entry| entry.services().has_service(service))?;
         self.is_dirty = true;

@@ -30,7 +30,7 @@ pub(crate) enum TakeoverEffect {
     /// Record in the instance whether its etcd lease is valid, and whether it holds its VIPs without etcd
     /// (`on_store_loss`).
     SetLease { slot: usize, is_valid: bool, is_without_etcd: bool },
-    /// Record in the instance that it no longer needs a lease.
+    /// Tell the VRRP instance at this index that it no longer needs an etcd lease to be MASTER.
     ClearLease(usize),
     /// Clear the instance's record that it received an advert from another master while it held the etcd
     /// lease.

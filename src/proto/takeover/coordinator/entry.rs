@@ -55,7 +55,7 @@ impl TakeoverStep {
 #[derive(Debug)]
 pub(crate) struct TakeoverEntry {
     services: Takeover,
-    /// The indices of the block's VRRP instances.
+    /// The indices of the VRRP instances that belong to this `vrrp_takeover` block.
     members: Vec<usize>,
     session: Option<EtcdSession>,
     /// The state of the etcd lease that was last passed to the VRRP instances.
@@ -65,7 +65,7 @@ pub(crate) struct TakeoverEntry {
     /// Until when the instances have the lowest priority because this node failed to fence a peer.
     fence_penalty_until: Option<Instant>,
     election: Election,
-    /// Whether the services were last meant to run or to stop.
+    /// The most recent target state of the `vrrp_takeover` block's services: running or stopped.
     target: Goal,
     restrictions: Restrictions,
 }
@@ -77,7 +77,7 @@ struct AppliedLease {
     is_without_etcd: bool,
 }
 
-/// Whether this node has won the VRRP election, or a peer with equal priority may have become MASTER too.
+/// This node's progress in the VRRP election: not MASTER, MASTER but possibly tied with a peer, or the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Election {
     NotMaster,
@@ -155,7 +155,7 @@ impl TakeoverEntry {
         &self.services.settings().name
     }
 
-    /// Returns the indices of the block's VRRP instances.
+    /// Returns the indices of the VRRP instances that belong to this `vrrp_takeover` block.
     pub(crate) fn members(&self) -> &[usize] {
         &self.members
     }
@@ -209,13 +209,14 @@ impl TakeoverEntry {
         self.fencing().is_some_and(|fencing| fencing.self_check_problem().is_none())
     }
 
-    /// Whether the instances hold their VIPs and all services have started.
+    /// Whether the `vrrp_takeover` block's instances hold their VIPs and all its services have started.
     pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
         self.instances(view).any(|member| member.reported_state() == State::Master)
             && self.services.is_complete()
     }
 
-    /// Whether the lease, fencing or service failure that `alert` reports is present.
+    /// Whether the condition for `alert` currently holds, such as an etcd error, stuck fencing or a failed service
+    /// stop.
     pub(super) fn has_alert(&self, alert: TakeoverAlert) -> bool {
         let lease = self.session().map(EtcdSession::lease);
         match alert {

@@ -21,8 +21,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// The state of an etcd lease holder that a higher-priority node may preempt.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct LeasePreemption {
-    /// The higher-priority node for which the services are stopping, and when its request was last seen in
-    /// etcd.
+    /// The higher-priority node that is preempting this one, and when its request for the lease was last seen in etcd.
     challenger: Option<(Challenger, Instant)>,
     /// Start of the [`DAMPING`] period, in which this node refuses to be preempted again. The period does not
     /// elapse while the node is not MASTER.

@@ -1,8 +1,9 @@
 //! Readiness announcements: how a new master reports on the link that its last service has started.
 //!
-//! An advert proves nothing about services, because a node advertises before it starts them. The ordinary gratuitous ARP
-//! or unsolicited neighbour advertisement proves that the services listed before `address` have started. A second signal
-//! is sent only where that is not enough. The engine's `peer_watch` is the receiving side.
+//! Adverts cannot report this, because a node advertises before it starts its services. The usual gratuitous ARP or
+//! unsolicited neighbour advertisement shows only that the services listed before `address` have started. If others may
+//! still be down then, the master announces again once they all run. The engine's `peer_watch` receives the
+//! announcement.
 
 use std::time::Duration;
 
@@ -20,8 +21,8 @@ const REPEAT: u32 = 4;
 /// Time between two gratuitous ARPs or neighbor advertisements that announce that all services have started.
 const INTERVAL: Duration = Duration::from_millis(500);
 
-/// Whether the VIP can be assigned while a service is not running, because that service starts after the VIP
-/// or has `on_fail retry`.
+/// Whether a master must announce separately that its services have started. It must if it can hold the VIP while a
+/// service is down: one that starts after the VIP is added, or one with `on_fail retry`.
 pub(crate) fn needs_readiness_announcement(settings: &VrrpTakeover) -> bool {
     !settings.below.is_empty() || settings.services().any(|service| service.on_fail == OnFail::Retry)
 }

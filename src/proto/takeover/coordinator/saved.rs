@@ -15,8 +15,8 @@ use crate::vrrp::{ResumeState, State};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SavedTakeover {
     name: String,
-    /// The services that start before (`above`) and after (`below`) the VIPs are added. The next worker's
-    /// configuration may list others.
+    /// The services that start before the VIPs are added, as configured when the state was saved. A restarted VRRP
+    /// process may have a configuration that lists others.
     above: Vec<Arc<VrrpService>>,
     below: Vec<Arc<VrrpService>>,
     /// Services that a reload removed and that have not stopped yet, each with whether it starts before the
@@ -24,8 +24,8 @@ pub struct SavedTakeover {
     former: Vec<(Arc<VrrpService>, bool)>,
     call: Option<RunningCall>,
     failures: FailureRecord,
-    /// The VRRP instances were MASTER and advertising. Their own saved state does not show this while their
-    /// VIPs wait for services to start.
+    /// Whether the block's VRRP instances were advertising as MASTER. This is saved here because an instance is not
+    /// recorded as MASTER while its VIPs wait for services to start.
     is_master: bool,
 }
 
@@ -79,8 +79,8 @@ impl SavedTakeover {
         self.above.iter().chain(&self.below).chain(self.former.iter().map(|(service, _)| service))
     }
 
-    /// Whether the VRRP instance `member` was advertising without its VIPs before the restart, and so
-    /// recently that no peer has taken over.
+    /// Whether the VRRP instance `member` is still MASTER for its peers after a restart of the VRRP process. That is
+    /// the case if it advertised within the master down interval, while its VIPs waited for services to start.
     pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, saved: &ResumeState) -> bool {
         let master_down = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
         self.is_master
@@ -88,8 +88,8 @@ impl SavedTakeover {
             && now.since(saved.last_advert) < master_down
     }
 
-    /// Rebuilds the services of a `vrrp_takeover` block from the saved state, then applies `settings` as a
-    /// reload would. For `left_running`, see [`Takeover::left_running`].
+    /// Rebuilds the services of a `vrrp_takeover` block from the saved state, then applies `settings` as a reload
+    /// would. `left_running` becomes [`Takeover::left_running`].
     pub(super) fn resume(
         self,
         settings: &VrrpTakeover,

@@ -21,7 +21,7 @@ const QUERIES_PER_HANDOVER: u32 = 3;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FailedService {
     pub service: String,
-    /// How the action failed, with the agent's exit reason.
+    /// How the service's start, stop or check failed, with the resource agent's exit reason.
     pub failure: Failure,
 }
 
@@ -115,7 +115,7 @@ impl<'a> Selection<'a> {
         failures.max_by_key(|failed| failed.failure.at)
     }
 
-    /// Whether no peer could take over, because etcd is unreachable and `on_store_loss keep` is set.
+    /// Whether the VIPs cannot move to a peer, because etcd is unreachable and `on_store_loss keep` is set.
     pub(crate) fn is_pinned(self) -> bool {
         self.sessions().any(EtcdSession::pins_vips)
     }
@@ -199,7 +199,7 @@ impl<'a> Selection<'a> {
 pub struct FailurePenalty {
     /// The service whose failure lowered the node's priority, unless a reload has removed that service.
     pub service: Option<String>,
-    /// When the configured priority is restored; `None` while the services are still stopping.
+    /// When the priority penalty for failed services ends; `None` while the services are still stopping.
     pub until: Option<Instant>,
     /// Until when the node refuses to become MASTER after its services have failed.
     pub backoff_until: Option<Instant>,

@@ -72,12 +72,12 @@ impl EtcdSession {
         &mut self.probe
     }
 
-    /// Returns the earliest deadline of the lease and the probe.
+    /// Returns when the etcd lease or the etcd health probe next has a timer due.
     pub(super) fn deadline(&self) -> Option<Instant> {
         Instant::earliest(&[self.lease.deadline(), self.probe.deadline(&self.lease)])
     }
 
-    /// Acquires, keeps or releases the etcd lease according to `intent`. See [`Self::query`] for `is_clean`.
+    /// Acquires, keeps or releases the etcd lease according to `intent`. `is_clean` means that no service may run here.
     pub(super) fn advance_lease(
         &mut self,
         intent: Intent,
@@ -101,14 +101,14 @@ impl EtcdSession {
         }
     }
 
-    /// Passes an etcd response to the probe. Returns whether the probe was waiting for it.
+    /// Passes an etcd response to the etcd health probe. Returns whether it answers the probe's pending request.
     pub(super) fn handle_probe_response(&mut self, now: Instant, response: &QueryReply) -> bool {
         self.probe.handle_reply(now, &self.takeover, response)
     }
 
-    /// Adds the endpoints, names and timeouts that the etcd client process needs to run a query.
+    /// Builds the full request for the etcd client process: `query` with the endpoints, names and timeouts.
     ///
-    /// Unless `is_clean`, a service may still run here, and revoking the lease leaves the fencing record in
+    /// Unless `is_clean`, a service may still run here, so revoking the lease leaves this node's fencing record in
     /// etcd.
     pub(super) fn query(&self, (id, query): (QueryId, Query), node: &str, is_clean: bool) -> TakeoverEffect {
         let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(query, Query::Release(_)));

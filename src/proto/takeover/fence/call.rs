@@ -47,7 +47,7 @@ impl Call {
         Self { id, action, timeout: CallTimeout::new(until) }
     }
 
-    /// Returns when [`Self::enforce_timeout`] is due.
+    /// Returns when the fence agent's timeout next needs handling by [`Self::enforce_timeout`].
     pub(super) fn deadline(&self) -> Instant {
         self.timeout.deadline()
     }

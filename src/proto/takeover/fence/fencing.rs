@@ -471,8 +471,8 @@ impl Fencing {
         }
     }
 
-    /// Abandons the fencing attempt in progress. While this node holds the lease, a reboot runs to
-    /// completion, because interrupting it can leave the machine off.
+    /// Abandons the fencing attempt in progress. While this node holds the etcd lease, a fence agent's `reboot` is left
+    /// to finish, because interrupting it can leave the fenced machine off.
     fn abandon_attempt(&mut self, now: Instant, has_lease: bool, out: &mut Vec<FenceCommand>) {
         self.abandoned = self.attempt.take().and_then(Attempt::into_call).or_else(|| self.abandoned.take());
         if let Some(call) =

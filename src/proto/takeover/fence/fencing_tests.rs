@@ -67,7 +67,7 @@ impl Fixture {
         fixture
     }
 
-    /// Polls the state machine and answers its queries until it sends no more.
+    /// Polls the fencing state machine and answers its etcd queries, until it sends no more.
     fn poll(&mut self) {
         for _ in 0..10 {
             let mut commands = Vec::new();

@@ -61,7 +61,7 @@ impl SelfCheck {
         }
     }
 
-    /// Processes the exit of a fence agent. Returns whether this self-check had started the agent.
+    /// Handles the exit of a fence agent. Returns whether it was the one that checks this node's own fence device.
     pub(super) fn handle_exit(
         &mut self,
         now: Instant,
@@ -75,8 +75,8 @@ impl SelfCheck {
         true
     }
 
-    /// Schedules a retry of a fence agent that could not be started, and keeps the last check result. Returns
-    /// `false` if `id` is not the agent call in progress.
+    /// Schedules another check of this node's fence device, because the fence agent could not be started. The previous
+    /// result stays valid. Returns `false` if `id` is not the agent call in progress.
     pub(super) fn postpone(&mut self, now: Instant, id: CallId) -> bool {
         let is_current = self.call.take_if(|call| call.is(id)).is_some();
         if is_current {

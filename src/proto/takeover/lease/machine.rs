@@ -30,7 +30,8 @@ const SLOW_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const CHALLENGE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long after its TTL etcd may still keep an expired lease.
 const EXPIRY_SLACK: Duration = Duration::from_secs(5);
-/// With `on_store_loss keep` or `vrrp`, the VIP's lifetime is extended locally after this long without a renewal.
+/// With `on_store_loss keep` or `vrrp`, how long after the last etcd lease renewal the node extends the VIP's lifetime
+/// without etcd.
 const LOCAL_EXTENSION_INTERVAL: Duration = Duration::from_millis(1_200);
 /// Minimum lifetime of a VIP that is kept without etcd by `on_store_loss keep`. No other node can take over then, so the VIP
 /// should survive a stall of this host for a few seconds.
@@ -48,7 +49,7 @@ pub enum Intent {
     /// Acquire and hold the etcd lease. When it becomes free, first wait this long, so that higher-priority
     /// nodes can acquire it.
     Acquire(Duration),
-    /// Acquire the lease from a lower-priority master, after requesting through etcd that it step down.
+    /// Ask the lower-priority master, through etcd, to step down, and then acquire the etcd lease.
     Preempt(Duration, Challenge),
     /// Keep renewing the etcd lease while services are still running here, even after the VIP is gone, but do
     /// not acquire a new lease.
@@ -181,9 +182,8 @@ impl Lease {
         self.on_loss = on_loss;
     }
 
-    /// Adopts the etcd lease of a previous VRRP worker, which could hold the VIP until `until`. That time is
-    /// capped by the TTL, because the worker may have extended it without etcd. The next renewal reveals the
-    /// lease's real TTL.
+    /// Adopts the etcd lease of the previous VRRP process, which was allowed to hold the VIP until `until`. `until` is
+    /// capped at one TTL from now, because that process may have extended it without etcd.
     pub fn resume(&mut self, now: Instant, id: LeaseId, until: Option<Instant>) {
         self.granted_ttl = self.ttl.min(DEFAULT_TTL);
         let latest = now + self.ttl.saturating_sub(SAFETY_MARGIN);
@@ -238,7 +238,7 @@ impl Lease {
         self.wait.is_holder_alive && self.blocked_by().is_some()
     }
 
-    /// Whether a lower-priority node is MASTER although the lease is free.
+    /// Whether a lower-priority node is MASTER although no node holds the etcd lease.
     pub fn has_unleased_master(&self) -> bool {
         matches!(self.blocked_by(), Some((_, BlockedBy::UnleasedMaster(_))))
     }
@@ -276,8 +276,8 @@ impl Lease {
         }
     }
 
-    /// Accounts for a system suspend, during which etcd's clock advanced and the monotonic clock did not. The query in flight
-    /// is abandoned, because its reply would be counted from the wrong time.
+    /// Adjusts the etcd lease's deadlines after a system suspend, during which the monotonic clock stood still. The
+    /// query in flight is abandoned, because a renewal would be timed from before the suspend.
     pub fn account_for_suspend(&mut self, time: Duration) {
         if let Some(hold) = self.state.hold_mut() {
             hold.until = hold.until - time;
@@ -301,10 +301,10 @@ impl Lease {
         is_due
     }
 
-    /// Stops waiting for the etcd query in flight, so that the next query is sent at once.
+    /// Stops waiting for the reply to the current etcd query, so that the next query is sent at once.
     ///
-    /// At shutdown no more replies are read. The etcd client runs queries in order, so a release still
-    /// follows an acquisition that is under way.
+    /// This is used at shutdown, when no more replies are read. Queries still run in order, so a release of the lease
+    /// cannot overtake its acquisition.
     pub fn abandon_query(&mut self, now: Instant) {
         self.in_flight = None;
         self.next_query_at = now;
@@ -388,7 +388,7 @@ impl Lease {
         }
     }
 
-    /// Whether the node holds the VIP and `on_store_loss` lets it continue without etcd.
+    /// Whether the node holds the VIP and `on_store_loss` lets it keep the VIP while etcd is unavailable.
     fn may_continue_without_etcd(&self) -> bool {
         self.on_loss != StoreLoss::Release
             && self.state.hold().is_some()
@@ -537,8 +537,8 @@ impl Lease {
         }
     }
 
-    /// Schedules the acquisition of a free etcd lease, after a delay that lets higher-priority nodes go
-    /// first. The first query needs no such delay, because the VRRP skew time has just had the same effect.
+    /// Schedules the acquisition of a free etcd lease, after a delay that lets higher-priority nodes go first. There is
+    /// no delay on the first query to etcd, because the VRRP election has just ordered the nodes by priority.
     fn record_free(&mut self, now: Instant) {
         let delay = match self.intent {
             Intent::Acquire(delay) if self.wait.blocked_by != BlockedBy::FirstQuery => delay,

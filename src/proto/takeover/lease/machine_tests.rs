@@ -14,7 +14,7 @@ fn at(ms: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + ms)
 }
 
-/// A lease with its counters for query IDs and lease IDs.
+/// Test fixture: the etcd lease state machine, with counters that generate query IDs and lease IDs.
 #[derive(Clone)]
 struct Fixture {
     lease: Lease,
@@ -40,7 +40,8 @@ impl Fixture {
         })
     }
 
-    /// Polls the lease at time `ms`, expects an etcd query, and delivers the given response after 2 ms.
+    /// Polls the lease at time `ms`, expects an etcd query, and answers it with `response` 2 ms later. Returns the
+    /// query.
     fn respond(&mut self, ms: u64, intent: Intent, response: Response) -> Query {
         let (to, query) = self.step(ms, intent).unwrap_or_else(|| panic!("nothing is asked at {ms}"));
         self.lease.handle_reply(at(ms + 2), QueryReply { query_id: to, sent: at(ms), response });

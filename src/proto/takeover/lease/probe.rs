@@ -26,7 +26,7 @@ pub struct Probe {
     pending: Option<(QueryId, Instant)>,
     next_at: Instant,
     is_paused: bool,
-    /// The previous etcd health probe failed. Only a second consecutive failure is reported.
+    /// Whether the previous etcd health probe failed. A failure is reported only if it is the second in a row.
     has_failed: bool,
     error: Option<(Instant, String)>,
     /// The result of the latest etcd probe, unless [`Self::request`] has discarded it.
@@ -44,7 +44,7 @@ impl Probe {
         self.error.as_ref()
     }
 
-    /// Whether adverts from a master arrive while the etcd lease has been free for longer than a failover
+    /// Whether a master is advertising without holding the etcd lease, which has been free for longer than a failover
     /// takes.
     pub fn finds_unleased_master(&self) -> bool {
         self.is_master_present && self.free > 1
@@ -73,7 +73,7 @@ impl Probe {
         self.result.as_ref()
     }
 
-    /// Returns when [`Self::poll`] is due.
+    /// Returns when [`Self::poll`] must next send an etcd health probe or time one out; `None` while probing is paused.
     pub fn deadline(&self, lease: &Lease) -> Option<Instant> {
         may_probe(lease).then_some(self.pending.map_or(self.next_at, |(_, deadline)| deadline))
     }

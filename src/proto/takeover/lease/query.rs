@@ -73,8 +73,7 @@ pub enum Query {
 }
 
 impl Query {
-    /// Whether the etcd query concerns the records of nodes to fence. Lease renewals never wait behind such a
-    /// query.
+    /// Whether the etcd query reads or changes fencing records. Such queries never delay a lease renewal.
     pub fn is_about_records(self) -> bool {
         matches!(self, Self::ListRecords | Self::WriteRecord(_) | Self::DeleteRecord(_))
     }
@@ -85,7 +84,7 @@ impl Query {
 pub enum Response {
     /// No node holds the etcd lease.
     Free,
-    /// The named node holds the etcd lease, under a lease ID other than the queried ID.
+    /// The named node holds the etcd lease, and its lease ID is not the one in the query.
     HeldBy(String),
     /// This node holds the etcd lease for this long, counted from when the query was sent.
     Granted(Duration),
@@ -93,7 +92,7 @@ pub enum Response {
     Challenged(Duration, Challenger),
     /// The nodes that may be running the services of the `vrrp_takeover` block.
     Records(Vec<FencingRecord>),
-    /// The query failed with this error. It may have taken effect in etcd nevertheless, or may still do so.
+    /// The etcd query failed with this error. It may have taken effect nevertheless, or may still do so.
     Failed(String),
 }
 
@@ -101,8 +100,7 @@ pub enum Response {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct QueryReply {
     pub query_id: QueryId,
-    /// A time at or before which the etcd query had not yet been sent. Lease expiry is counted from this
-    /// time.
+    /// When the etcd query was sent, or slightly earlier. Lease expiry is counted from this time.
     pub sent: Instant,
     pub response: Response,
 }

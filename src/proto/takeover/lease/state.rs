@@ -16,7 +16,8 @@ pub(super) enum State {
     Held { hold: Hold, grant_expires: Instant },
     /// The node holds the VIP without a valid etcd lease, as `on_store_loss keep` and `vrrp` permit.
     HeldWithoutEtcd(Hold),
-    /// The lease was not renewed in time, so the VIP is gone. Renewals continue while services stop, to keep other nodes out.
+    /// The etcd lease was not renewed in time, so the node has given up the VIP. It keeps renewing while its services
+    /// stop, so that no other node starts them.
     Lapsed(LeaseId),
 }
 

@@ -52,7 +52,7 @@ impl Timeouts {
         self.total + Duration::from_millis(500)
     }
 
-    /// How much longer an etcd query may take than at the default lease TTL.
+    /// Returns by how much this etcd query timeout exceeds the timeout for the default lease TTL.
     pub fn extension(self) -> Duration {
         self.total.saturating_sub(MIN_TOTAL)
     }

@@ -62,7 +62,7 @@ impl Call {
         self.relaunch_at.is_some()
     }
 
-    /// When to call [`Self::poll`].
+    /// Returns when [`Self::poll`] must next enforce the resource agent's timeout or retry starting the agent.
     pub(super) fn deadline(&self) -> Instant {
         self.relaunch_at.unwrap_or(self.timeout.deadline())
     }
@@ -76,8 +76,8 @@ impl Call {
         }
     }
 
-    /// Enforces the resource agent's timeout, and retries an agent that could not be started. Returns a
-    /// result if the agent is no longer waited for.
+    /// Enforces the resource agent's timeout, and retries an agent that could not be started. Returns an outcome only
+    /// when vrrpd gives up waiting for the agent to exit.
     pub(super) fn poll(
         &mut self,
         now: Instant,

@@ -72,7 +72,7 @@ impl fmt::Display for Task {
 /// The result of a resource agent invocation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum CallResult {
-    /// The agent ended, with the exit reason that it wrote to its standard error.
+    /// The agent's process ended. The text is the exit reason that it wrote to standard error, if any.
     Ended(Outcome, Option<String>),
     /// The host lacks the processes, threads or descriptors to start the agent. The start is retried a second
     /// later.

@@ -23,7 +23,7 @@ pub enum Goal {
     /// Stop all services in reverse order while the node still advertises. A service that fails to stop
     /// blocks the switchover.
     Move,
-    /// Stop all services like [`Self::Move`], but continue if one fails to stop.
+    /// Stop all services in reverse order while the node still advertises, and continue even if one fails to stop.
     Leave,
     /// The node is not MASTER and its VIPs are gone: stop all services.
     Stop,
@@ -38,7 +38,7 @@ pub enum ServiceError {
     /// The service is not running on this node, or is being stopped for a failover.
     #[error("the service is not active on this node")]
     NotActive,
-    /// The restart would have to stop this unmanaged service.
+    /// A service cannot be restarted, because that would also stop the named service, which is unmanaged.
     #[error("service {0} is unmanaged")]
     Unmanaged(String),
 }
@@ -73,7 +73,7 @@ pub struct Takeover {
 #[derive(Clone, Debug)]
 struct Former {
     service: Service,
-    /// The service was listed before the `address` keyword, so the VIPs depend on it.
+    /// Whether the VIPs depend on the service, because `services` listed it before the `address` keyword.
     is_above: bool,
 }
 
@@ -170,8 +170,8 @@ impl Takeover {
         !self.ignores_failed_stops() && self.services.iter().any(Service::is_stuck)
     }
 
-    /// Whether the node leaves MASTER even if a service fails to stop: either it must, or the next master
-    /// will fence it.
+    /// Whether the node leaves MASTER even if a service fails to stop. It does when it cannot stay MASTER, or when the
+    /// next master will fence it.
     fn ignores_failed_stops(&self) -> bool {
         match self.goal {
             Goal::Leave | Goal::Stop => true,
@@ -180,10 +180,11 @@ impl Takeover {
         }
     }
 
-    /// Returns the settings hashes of the services that a reload removed or changed and that may still run,
-    /// to save for the next VRRP worker.
+    /// Returns the settings hashes of the services that a reload removed or changed and that may still run. They are
+    /// saved for the next VRRP process.
     ///
-    /// Services that are still stopping are included, because a worker of release 788821e cannot stop them.
+    /// Services that are still stopping are included, in case that process is of release 788821e, which cannot stop
+    /// them.
     pub fn left_running(&self) -> impl Iterator<Item = u64> {
         let former = self.former.iter().map(|former| &former.service).filter(|service| service.may_run());
         self.left_running.iter().copied().chain(former.map(|service| service.settings().number()))
@@ -608,8 +609,8 @@ enum Step {
     /// Run the resource agent of the service at this index of [`Takeover::all`].
     Call(usize, Task),
     PermitVips(bool),
-    /// Forget the last of the services that a reload removed or changed, because nothing of it is left to
-    /// stop.
+    /// Drop the last entry from the list of services that a reload removed or changed. It no longer needs to be
+    /// stopped.
     DropFormer,
 }
 

@@ -60,7 +60,7 @@ impl Node {
         Self { takeover, goal: Goal::Stop, now: 0, next: 0, calls: BTreeMap::new(), trace: String::new() }
     }
 
-    /// Polls the services and returns their commands as text.
+    /// Polls the service state machine and returns the agent calls and signals that it requests, as text.
     fn commands(&mut self) -> Vec<String> {
         let mut commands = Vec::new();
         self.takeover.poll(at(self.now), self.goal, &mut self.next, &mut commands);
@@ -116,8 +116,7 @@ impl Node {
         assert!(self.takeover.deadline().is_none_or(|deadline| deadline > at(self.now)), "{}", self.trace);
     }
 
-    /// Runs the event before the colon in each line, and compares the resulting commands with the text after
-    /// it.
+    /// Runs a test scenario of `EVENT: COMMANDS` lines, and asserts that each event causes exactly those commands.
     #[track_caller]
     fn expect(&mut self, scenario: &str) {
         self.trace.clear();
@@ -497,14 +496,14 @@ fn a_changed_service_whose_probe_finds_the_former_process_is_probed_again() {
     ");
 }
 
-/// Generates random sequences of goal changes, delays and agent results.
+/// Generates random test steps: a request to start or stop the services, a delay, or a resource agent's result.
 fn endings() -> impl Strategy<Value = Vec<(u8, u8)>> {
     prop::collection::vec((0..12_u8, 0..8_u8), 0..200)
 }
 
 proptest! {
-    /// Whatever the agents do, the VIP is assigned only while the services before it run, only one start or
-    /// stop runs at a time, and a node that leaves eventually stops.
+    /// Checks three invariants under random agent results: the VIP is assigned only while the services ordered before
+    /// it run; only one start or stop runs at a time; and a node that gives up its services eventually stops them.
     #[test]
     fn service_order_holds_and_leaving_always_completes(endings in endings()) {
         let mut node = Node::new(settings(&["a", "b"], &["c"]));

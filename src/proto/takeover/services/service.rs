@@ -69,9 +69,9 @@ pub(super) struct Service {
     call: Option<Call>,
     monitor_at: Option<Instant>,
     retry: Option<Retry>,
-    /// The service must be stopped once, even if a start or probe that is in progress finds it running.
+    /// Whether a restart is pending: the service must be stopped even if a start or probe in progress succeeds.
     needs_restart: bool,
-    /// The service is considered running because of a probe, not because of a start.
+    /// Whether a probe found the service already running, as opposed to vrrpd having started it.
     is_found_running: bool,
     /// The service is treated as stopped only so that it gets started. Its real state is unknown, because its
     /// resource agent may not implement `monitor`.
@@ -255,7 +255,7 @@ impl Service {
         }
     }
 
-    /// Discards the result of a probe that found the service running.
+    /// Marks the service's state as unknown if only a probe has found it running, so that it is probed again.
     pub(super) fn probe_again(&mut self) {
         if self.is_found_running && self.is_running() {
             self.set_condition(Condition::Unknown);

@@ -22,7 +22,7 @@ pub struct ServiceStatus {
     /// `vrrpd service NAME cleanup`.
     pub failure_count: u32,
     pub last_failure: Option<Failure>,
-    /// When a failed stop, or a service with `on_fail retry`, is attempted again.
+    /// When the next attempt is due to stop the service after a failed stop, or to start it under `on_fail retry`.
     pub retry_at: Option<Instant>,
 }
 

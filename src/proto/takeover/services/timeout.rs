@@ -23,7 +23,7 @@ impl CallTimeout {
         Self { deadline: until, signal: None }
     }
 
-    /// Returns when [`Self::enforce`] is due.
+    /// Returns when the agent call times out or its next signal is due. [`Self::enforce`] must be called then.
     pub(crate) fn deadline(&self) -> Instant {
         self.deadline
     }
@@ -33,7 +33,7 @@ impl CallTimeout {
         self.signal.is_some()
     }
 
-    /// Sends the signal `how` to the resource or fence agent by calling `send`.
+    /// Signals a resource or fence agent by calling `send(how)`, and starts the grace period for its exit.
     pub(crate) fn signal(&mut self, now: Instant, how: AgentSignal, send: impl FnOnce(AgentSignal)) {
         self.signal = Some(how);
         self.deadline = now + GRACE;

@@ -359,7 +359,7 @@ impl<W: Observer> Lan<W> {
     }
 }
 
-/// Returns the arrival of `response` at the VRRP process of generation `worker`, which sent `query` at `sent`.
+/// Returns the simulator event that delivers an etcd `response` to the VRRP process that sent `query`.
 fn etcd_response(worker: u32, query: &EtcdQuery, sent: Instant, response: Response) -> Scheduled {
     Scheduled::Input(Input::EtcdResponse(worker, QueryReply { query_id: query.id, sent, response }))
 }

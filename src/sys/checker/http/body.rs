@@ -12,11 +12,11 @@ const MAX_SIZE_LINE: usize = 256;
 pub(super) enum Body {
     /// This many bytes of a body with `Content-Length` remain.
     Length(u64),
-    /// Between two chunks, with the part of the size line that has been received.
+    /// The HTTP body decoder is between two chunks. Holds the part of the next size line that has been received.
     ChunkSize(Vec<u8>),
     /// This many bytes of the current HTTP chunk remain.
     Chunk(u64),
-    /// Everything up to the end of the connection is content. Also used for the rest of a body with malformed chunks,
+    /// The rest of the HTTP body is read as is, until the connection closes. This state also follows a malformed chunk,
     /// because keepalived does not reject those.
     Unframed,
 }

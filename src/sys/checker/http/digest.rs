@@ -37,7 +37,7 @@ impl Digest {
         self.length
     }
 
-    /// The MD5 so far, in lowercase hexadecimal.
+    /// Returns the MD5 of the HTTP body bytes received so far, in lowercase hexadecimal.
     pub(super) fn hex(&self) -> String {
         self.md5.clone().finalize().iter().map(|byte| format!("{byte:02x}")).collect()
     }

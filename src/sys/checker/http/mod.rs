@@ -116,8 +116,8 @@ struct Http<'p> {
     head: Vec<u8>,
     /// The final HTTP response, once its status code has been accepted.
     page: Option<Page<'p>>,
-    /// Why the HTTP body failed the health check at its declared length. keepalived also checks data beyond
-    /// that length, so reading continues until the connection is closed.
+    /// The error from checking the HTTP body up to its declared length, if that check failed. It is not final:
+    /// keepalived also checks data beyond that length, so reading continues until the connection closes.
     mismatch: Option<ProbeError>,
 }
 

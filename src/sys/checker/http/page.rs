@@ -28,7 +28,7 @@ impl<'u> Page<'u> {
         Self { url, body: Body::new(framing), digests, matcher }
     }
 
-    /// Whether the body has reached the end that its header declares.
+    /// Whether the whole HTTP response body has been received, according to the response headers.
     pub(super) fn is_complete(&self) -> bool {
         self.body.is_complete()
     }

@@ -10,12 +10,13 @@ use super::head::Framing;
 use crate::checker::error::ProbeError;
 use crate::checker::libraries::{Search, SearchError, is_pcre2_available};
 
-/// Bytes that are buffered for one search. A longer response is searched in overlapping windows.
+/// Bytes of an HTTP response that one regex search covers. A longer response is searched in overlapping windows.
 const WINDOW: usize = 1024 * 1024;
-/// Bytes that consecutive windows share, so that a match up to this length is always found. keepalived's limit is 4 KiB.
+/// Overlap in bytes between the windows in which a long HTTP response is searched for a regex. A match up to this
+/// length is always found; keepalived's limit is 4 KiB.
 const OVERLAP: usize = 64 * 1024;
 
-/// Memory limit of a search in KiB, unless `regex_stack` allows more.
+/// Memory limit of a regex search in KiB, unless `regex_stack` allows more.
 const MEMORY: u32 = 64 * 1024;
 
 /// The `regex_options` names and their PCRE2 option bits.
@@ -69,7 +70,7 @@ pub(super) struct Matcher<'u> {
 struct Subject {
     /// Whether the HTTP body is searched after chunked encoding has been removed.
     decoded: bool,
-    /// The part of the response that is buffered for the next search.
+    /// The part of the HTTP response that is buffered for the next regex search.
     text: Vec<u8>,
     /// Number of bytes that have been searched and dropped from the front of `text`.
     offset: usize,

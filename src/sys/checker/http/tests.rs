@@ -31,7 +31,7 @@ fn probe(url: Url) -> HttpProbe {
     }
 }
 
-/// The result for a response that arrives in pieces of `size` bytes, followed by a close.
+/// Returns the HTTP check's result when `response` arrives in pieces of `size` bytes and the server then closes.
 async fn outcome_of(url: &Url, response: &[u8], size: usize) -> Outcome {
     let (probe, endpoint) = (probe(url.clone()), target("192.0.2.1:80".parse().unwrap()));
     let mut http = Http::new(&probe, &endpoint);
@@ -146,7 +146,7 @@ async fn result_is_independent_of_how_the_response_is_split() {
     );
 }
 
-/// Reads the request, so that closing the socket sends a FIN and not a reset.
+/// Reads an HTTP request in the mock server, so that closing the socket sends a FIN and not a reset.
 async fn read_request(mut stream: TcpStream) -> TcpStream {
     let mut request = Vec::new();
     while !request.ends_with(b"\r\n\r\n") {

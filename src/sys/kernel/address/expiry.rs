@@ -25,7 +25,7 @@ struct Limit {
     /// When the virtual IPs of an instance expire; `None` means never.
     ends: Option<Instant>,
     addresses: VecDeque<Placed>,
-    /// Number of addresses at the front of `addresses` whose lifetime has yet to be updated.
+    /// Number of entries at the front of `addresses` whose lifetime (`valid_lft`) must still be updated in the kernel.
     pending: usize,
 }
 
@@ -73,15 +73,14 @@ impl Expiries {
         }
     }
 
-    /// Marks the lifetimes of all virtual IPs for renewal, because a retry may have added some without a
-    /// lifetime.
+    /// Queues a lifetime update for every virtual IP. A retried addition may have added some without their lifetime.
     pub(super) fn mark_all_pending(&mut self) {
         for limit in self.0.values_mut() {
             limit.pending = limit.addresses.len();
         }
     }
 
-    /// Sets when the addresses of `owner` expire, and marks them for renewal.
+    /// Sets when the virtual IPs of the instance `owner` expire, and queues an update of their lifetimes in the kernel.
     pub(super) fn set(&mut self, owner: OwnerId, ends: Option<Instant>) {
         let limit = self.0.entry(owner).or_default();
         limit.ends = ends;
@@ -95,8 +94,8 @@ impl Expiries {
         self.0.values().any(|limit| limit.pending > 0)
     }
 
-    /// Sends the lifetime of the next few pending addresses to the kernel. Returns the errors for addresses
-    /// whose previous update did not fail.
+    /// Updates the lifetime (`valid_lft`) of the next few virtual IPs that need it. Returns only new errors: an address
+    /// whose previous update also failed is not reported again.
     pub(super) fn renew(&mut self, now: Instant, requests: &mut Requests) -> Vec<NetlinkError> {
         let next = self.0.iter_mut().find(|(_, limit)| limit.pending > 0);
         let Some((owner, limit)) = next else { return Vec::new() };

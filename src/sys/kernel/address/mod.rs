@@ -97,8 +97,7 @@ impl Addresses {
         self.add_with_lifetime(addresses, None)
     }
 
-    /// Like [`Self::add`], but sets a lifetime in seconds if one is given, also on addresses that already
-    /// exist.
+    /// Adds IP addresses. If `left` is given, it becomes their lifetime in seconds, even for those that already exist.
     fn add_with_lifetime(&mut self, addresses: &[InterfaceAddress], left: Option<u32>) -> Failures {
         for placed in addresses {
             self.pending_removals.forget(placed);
@@ -192,8 +191,8 @@ impl Addresses {
         self.expiries.has_pending()
     }
 
-    /// Updates the lifetime of the next few addresses. Returns the errors for addresses whose previous update
-    /// did not fail.
+    /// Sends the kernel new lifetimes for the next batch of VIPs. Returns the errors, except for VIPs whose previous
+    /// update failed too.
     pub fn renew_lifetimes(&mut self, now: Instant) -> Vec<AddressError> {
         self.expiries.renew(now, &mut self.requests).into_iter().map(AddressError::Add).collect()
     }

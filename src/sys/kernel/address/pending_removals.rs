@@ -18,13 +18,13 @@ pub(super) struct PendingRemovals {
 }
 
 impl PendingRemovals {
-    /// Records an address that has just been removed.
+    /// Records an address that has just been removed, in order to verify later that it is gone.
     pub(super) fn push(&mut self, placed: &InterfaceAddress) {
         self.waiting.insert(key(placed), placed.clone());
         self.at = None;
     }
 
-    /// Stops tracking an address because it is being added again.
+    /// Stops verifying that an address has been removed, because it is being added again.
     pub(super) fn forget(&mut self, placed: &InterfaceAddress) {
         self.waiting.remove(&key(placed));
     }
@@ -37,7 +37,7 @@ impl PendingRemovals {
         std::mem::take(&mut self.waiting)
     }
 
-    /// Resets the backoff after all addresses were confirmed absent.
+    /// Resets the delay between verifications of address removals, once all removed addresses are confirmed gone.
     pub(super) fn reset_backoff(&mut self) {
         self.backoff.reset();
     }

@@ -18,11 +18,11 @@ use crate::kernel::netlink::{Requests, address_of, request_addresses};
 /// The prefix length of an IPv4 host address.
 const HOST: u8 = 32;
 
-/// An address together with the kernel's full message about it.
+/// An interface address with the netlink message in which the kernel reported it.
 type Dumped = (LinkAddress, AddressMessage);
 
-/// Removes those addresses in `gone` that are primary on one of `interfaces` and have secondaries that
-/// must stay.
+/// Removes primary addresses without losing the secondary addresses of their subnets. Handles only the addresses in
+/// `gone` that are on one of `interfaces` and have secondaries to keep.
 pub(super) fn remove_preserving_secondaries(
     requests: &mut Requests,
     own: &OwnRemovals,
@@ -90,7 +90,7 @@ fn dumped(entry: RouteNetlinkMessage) -> Option<Dumped> {
     Some((entry, message))
 }
 
-/// A copy of the address as a /32.
+/// Returns a copy of a netlink address message with the prefix length set to /32.
 fn as_host((entry, message): &Dumped) -> AddressMessage {
     let mut host = message.clone();
     host.header.prefix_len = HOST;

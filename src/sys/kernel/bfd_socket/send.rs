@@ -13,7 +13,7 @@ use crate::kernel::device;
 /// The range of allowed source ports (RFC 5881 §4).
 const FIRST_PORT: u16 = 49_152;
 const PORT_COUNT: u16 = u16::MAX - FIRST_PORT;
-/// Number of source ports to try before giving up.
+/// Number of UDP source ports that a BFD socket tries to bind before it fails.
 const ATTEMPTS: u16 = 1024;
 
 /// A UDP socket that sends to one BFD neighbor.

@@ -14,7 +14,7 @@ pub(super) enum Part {
     Vmacs,
 }
 
-/// An element of one of the firewall's sets.
+/// An element of one of the nftables sets that the firewall rules match against.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Entry {
     /// An IPv4 virtual IP whose packets are dropped in both directions.
@@ -29,7 +29,7 @@ pub(super) enum Entry {
     Reports(Family, IfName, u32),
     /// Drops the router solicitations of a VMAC.
     Solicitations(IfName),
-    /// Drops a VMAC's neighbour advertisements for this address of its parent.
+    /// Stops a VMAC (macvlan) interface from sending neighbour advertisements for this address of its parent.
     ParentsAddress(Ipv6Addr, IfName),
 }
 

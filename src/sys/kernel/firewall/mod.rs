@@ -55,8 +55,8 @@ pub struct Firewall {
     /// The number of batches of firewall changes submitted, and the number completed.
     submitted: u64,
     done: u64,
-    /// A batch of firewall changes has been postponed, which counts as completed, and [`Self::progress`] has
-    /// yet to wake its caller for that.
+    /// Whether [`Self::progress`] must still report that a batch of firewall changes was postponed. Instances that wait
+    /// for the batch treat it as completed.
     has_unreported_progress: bool,
 }
 
@@ -130,7 +130,8 @@ impl Firewall {
         self.enqueue(Change::Sweep);
     }
 
-    /// Like [`Self::sweep`], but blocking, for a process that has no other use for the firewall.
+    /// Deletes leftover nftables tables of an earlier vrrpd process. Unlike [`Self::sweep`], it blocks and needs no
+    /// thread.
     pub fn sweep_now(settings: &FirewallTable) {
         if may_have_tables() {
             Tables::new(settings.clone()).sweep();

@@ -18,7 +18,7 @@ use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Member, Messa
 const ADDRESSES: &str = "vips";
 const LINK_LOCAL: &str = "vips_link_local";
 const DISCOVERY: &str = "neighbor-discovery";
-/// Chain names. The last two see only packets from and to link-local addresses.
+/// Names of the nftables chains: input and output, then their variants for link-local addresses.
 const IN: &str = "in";
 const OUT: &str = "out";
 const IN_LINK_LOCAL: &str = "in_link_local";

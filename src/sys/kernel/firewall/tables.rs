@@ -80,7 +80,7 @@ impl Tables {
         })
     }
 
-    /// Marks the tables as changed by another process, so that the next [`Self::apply`] replaces them.
+    /// Records that another process changed the nftables tables, so that the next [`Self::apply`] replaces them.
     pub(super) fn invalidate(&mut self) {
         self.installed.values_mut().for_each(HashSet::clear);
     }
@@ -108,7 +108,7 @@ impl Tables {
         outcome
     }
 
-    /// Deletes unneeded tables that an earlier vrrpd process left behind.
+    /// Deletes the firewall tables that an earlier vrrpd process left in nftables and this one does not need.
     pub(super) fn sweep(&mut self) {
         for family in FAMILIES {
             if self.installed.contains_key(&family) || !self.exists(family) {

@@ -27,7 +27,7 @@ const STACK: usize = 256 * 1024;
 pub(super) enum Change {
     Block(InstanceId, Arc<[InterfaceAddress]>),
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
-    /// Replaces the set elements that belong to this VMAC.
+    /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
     Vmac(IfName, Vec<Entry>),
     Reconfigure(FirewallTable),
     Sweep,

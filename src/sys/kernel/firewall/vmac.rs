@@ -20,7 +20,7 @@ use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Message, Meta
 pub(super) const REPORTS: &str = "vmac_map";
 /// The set of VMAC names whose router solicitations are dropped.
 pub(super) const SOLICITATIONS: &str = "vmac_set";
-/// The set of pairs of a parent's link-local address and a VMAC name.
+/// Name of the nftables set that pairs each VMAC's name with the link-local address of its parent interface.
 pub(super) const PARENTS_ADDRESSES: &str = "parent_link_local";
 /// The set of the ICMPv6 types of MLD reports.
 const LISTENING: &str = "mld-report";
@@ -39,7 +39,7 @@ const NAME: DataType = DataType { bytes: 16, type_id: 41, native: true };
 const INDEX: DataType = DataType { bytes: 4, type_id: 20, native: true };
 const IPV6_ADDRESS_AND_NAME: DataType = DataType { bytes: 32, type_id: 8 << 6 | 41, native: false };
 
-/// The sets, chain and rules for one address family, without the elements for individual VMACs.
+/// Builds the nftables sets, chain and rules that filter VMAC output for one address family. No VMAC is listed yet.
 pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> {
     let chain = table.base_chain(CHAIN, Hook::Output, settings.priority);
     let rule = |rule: Expressions| table.rule(CHAIN, &ending(settings, rule, Verdict::Drop));
@@ -69,7 +69,7 @@ pub(super) fn rules(table: Table<'_>, settings: &FirewallTable) -> Vec<Message> 
     }
 }
 
-/// The set elements for one VMAC.
+/// Returns the nftables set elements that apply the VMAC output rules to one VMAC.
 pub(super) fn entries(own: &OwnInterface, link_local: Option<Ipv6Addr>) -> Vec<Entry> {
     let parent = if_nametoindex(own.parent.as_str()).unwrap_or(0);
     let name = || own.name.clone();
@@ -95,8 +95,8 @@ fn from_macvlan(packet: Expressions) -> Expressions {
     packet.append_meta(Meta::OutKind).second_is(&padded("macvlan"))
 }
 
-/// Duplicates a packet to the parent of its outgoing VMAC. The destination address must be in the first
-/// register.
+/// Appends nftables expressions that copy a packet leaving a VMAC to the VMAC's parent interface. The preceding
+/// expressions must have loaded the packet's destination address into the first register.
 fn by_parent(packet: Expressions) -> Expressions {
     from_macvlan(packet).append_meta(Meta::OutName).second_mapped_by(REPORTS).duplicate()
 }

@@ -1,4 +1,4 @@
-//! The desired elements of the firewall's sets, reference-counted by owner.
+//! The elements that the nftables sets should contain, reference-counted by the instances and VMACs that need them.
 
 use std::collections::{HashMap, HashSet};
 use std::mem;
@@ -8,7 +8,7 @@ use vrrpd_proto::engine::InstanceId;
 
 use super::entry::{Entry, Part};
 
-/// The owner of a set element. Two instances may block the same address.
+/// The instance or VMAC that needs an nftables set element. Several may need the same element.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Owner {
     Instance(InstanceId),
@@ -20,12 +20,11 @@ pub(super) enum Owner {
 #[derive(Debug, Default)]
 pub(super) struct Wanted {
     owners: HashMap<Entry, Vec<Owner>>,
-    /// For each nftables set element modified since the last [`Self::take_changes`], whether it was in the
-    /// set before.
+    /// For each nftables set element modified since the last [`Self::take_changes`], whether it was in the set before.
     touched: HashMap<Entry, bool>,
 }
 
-/// The set elements added and removed since the last transaction.
+/// The nftables set elements added and removed since the last firewall transaction.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Changes {
     pub(super) new: Vec<Entry>,
@@ -64,7 +63,7 @@ impl Wanted {
         self.touched.clear();
     }
 
-    /// The set elements added and removed since the last call, without changes that cancel out.
+    /// Returns the nftables set elements added and removed since the last call, omitting changes that cancel out.
     pub(super) fn take_changes(&mut self) -> Changes {
         let mut changes = Changes::default();
         for (entry, was_wanted) in mem::take(&mut self.touched) {

@@ -156,7 +156,7 @@ pub(super) fn text(attributes: &[u8], kind: u16) -> Option<String> {
     Some(String::from_utf8_lossy(bytes).into_owned())
 }
 
-/// The first `LENGTH` bytes of an attribute.
+/// Returns the first `LENGTH` bytes of the netlink attribute of type `kind`, or `None` if it is missing or shorter.
 pub(super) fn value<const LENGTH: usize>(attributes: &[u8], kind: u16) -> Option<[u8; LENGTH]> {
     attribute(attributes, kind)?.first_chunk().copied()
 }

@@ -17,8 +17,8 @@ pub enum IpvsError {
     Refused { refusal: NetlinkError, line: String },
 }
 
-/// An IPVS command. keepalived logs commands by the names and numbers of the old socket options
-/// (`IP_VS_SO_SET_*`); each variant's name in upper case completes that name.
+/// An IPVS command, with the number of its legacy `IP_VS_SO_SET_*` socket option. keepalived logs that option's name,
+/// which ends in the variant's name in upper case.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Operation {
     Add = 1154,

@@ -97,10 +97,10 @@ impl Ipvs {
             .collect()
     }
 
-    /// Whether a service is in the table.
+    /// Whether `service` is in the kernel's IPVS table.
     ///
     /// # Errors
-    /// The query failed, for example because the module was unloaded.
+    /// The query failed, for example because the `ip_vs` module was unloaded.
     pub fn has(&mut self, service: &ServiceId) -> io::Result<bool> {
         match self.requests.get(self.message(constants::CMD_GET_SERVICE, encode::service(service, None))) {
             Ok(_) => Ok(true),

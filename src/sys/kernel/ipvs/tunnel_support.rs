@@ -68,7 +68,8 @@ mod tests {
 
     use super::*;
 
-    /// Adds a destination with `wanted` on a kernel that stores `stored`. Returns the warning and whether it was read back.
+    /// Simulates adding an IPVS destination with the tunnel options `wanted`, which the kernel stores as `stored`.
+    /// Returns the resulting warning, and whether the destination was read back from the kernel.
     fn add(support: &mut TunnelSupport, wanted: Tunnel, stored: Tunnel) -> (Option<String>, bool) {
         let service = ServiceId { family: Family::V4, selector: Selector::Fwmark(1) };
         let id = DestinationId { address: [192, 0, 2, 1].into(), port: 0 };

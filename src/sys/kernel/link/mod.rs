@@ -111,7 +111,8 @@ impl LinkMonitor {
         }
     }
 
-    /// All addresses that exist now. Changes found while reading are still reported by [`Self::next`].
+    /// Returns the host's current IP addresses. Pending notifications are read first; [`Self::next`] still reports
+    /// them.
     pub fn addresses(&mut self) -> impl Iterator<Item = &LinkAddress> {
         while self.read() {}
         self.classify_removals();

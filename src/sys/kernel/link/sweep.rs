@@ -50,9 +50,9 @@ impl RecentRemovals {
         self.primaries.clear();
     }
 
-    /// Reports as `AddressSwept` each secondary address that the kernel removed together with its primary
-    /// address, after all other changes. An address that has been added again since is not reported, because
-    /// it would be considered missing from then on.
+    /// Appends an `AddressSwept` to `changes` for each secondary address that the kernel removed along with its
+    /// primary. An address that has since been added again is skipped, because it would be considered missing from then
+    /// on.
     pub(super) fn classify(&mut self, changes: &mut VecDeque<LinkChange>) {
         for change in &*changes {
             if let LinkChange::AddressGone(gone) = change

@@ -10,7 +10,7 @@ use vrrpd_proto::track::{Link, LinkAddress};
 use crate::kernel::address::{AddressKey, OwnRemovals, key_of};
 use crate::kernel::netlink::{address_of, link_of};
 
-/// The last reported state of all interfaces and addresses.
+/// A cache of all network interfaces and their addresses, as the kernel last reported them.
 #[derive(Default)]
 pub(super) struct Table {
     links: HashMap<IfIndex, Link>,
@@ -54,7 +54,8 @@ impl Table {
         self.addresses.values()
     }
 
-    /// Replaces the cache by a full dump and queues the differences, removals first.
+    /// Replaces the cached interfaces and addresses by a netlink dump. Adds the differences to `changes`, removals
+    /// first.
     pub(super) fn replace(
         &mut self,
         links: Vec<Link>,
@@ -90,7 +91,7 @@ impl Table {
         (before.as_ref() != Some(&link)).then_some(LinkChange::Link(link))
     }
 
-    /// Removes an interface, with any of its addresses whose removal the kernel has not notified.
+    /// Removes an interface and its remaining addresses from the cache, and adds these removals to `changes`.
     fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, changes: &mut VecDeque<LinkChange>) {
         let left: Vec<LinkAddress> =
             self.addresses.values().filter(|address| address.interface == index).copied().collect();

@@ -22,11 +22,11 @@ use super::filter::{arp_filter, na_filter};
 use crate::kernel::sys::{self, Watched};
 use crate::kernel::{now, sleep_until};
 
-/// Pause between two reads of the sockets. During a flood the kernel drops the excess.
+/// Pause between reads of the ARP and ICMPv6 sockets. It limits the cost of a flood, whose excess the kernel drops.
 const READ_PAUSE: Duration = Duration::from_millis(20);
 /// Maximum number of messages per socket in one read.
 const MAX_MESSAGES: usize = 256;
-/// Receive buffer size for one message; only options can be truncated.
+/// Buffer size for one ARP message or neighbour advertisement. A longer message loses only trailing options.
 const MESSAGE: usize = 512;
 
 /// Listens for conflicting address claims on the links where this node holds virtual IPs.
@@ -133,7 +133,7 @@ async fn readable(socket: &Option<Watched<OwnedFd>>) {
 /// Receives one message, and returns its interface and length.
 type Receive = fn(&OwnedFd, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
-/// A function that extracts the claimed address from an ARP message or a neighbour advertisement.
+/// A function that parses an ARP message or a neighbour advertisement, and returns the address that its sender claims.
 type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
 
 /// Reads up to [`MAX_MESSAGES`] queued ARP messages or neighbour advertisements.

@@ -8,7 +8,7 @@ const NESTED: u16 = 1 << 15;
 /// Length of an attribute header: length and type.
 const HEAD: usize = 4;
 
-/// Initial buffer capacity, enough for most messages.
+/// Initial capacity of a netlink attribute buffer in bytes, enough for most messages.
 const INITIAL_CAPACITY: usize = 128;
 
 /// Maximum size of a fixed-length value: an IPv6 address.
@@ -33,8 +33,8 @@ impl Attributes {
         self
     }
 
-    /// Appends an attribute of at most 16 bytes. A large IPVS table needs hundreds of thousands, and a
-    /// fixed-size copy is several times faster.
+    /// Appends a netlink attribute whose value has a fixed size of at most 16 bytes. The fixed size makes copying
+    /// several times faster, which matters for the hundreds of thousands of attributes of a large IPVS table.
     pub(crate) fn value<const BYTES: usize>(mut self, kind: u16, value: [u8; BYTES]) -> Self {
         let mut whole = [0; HEAD + MAX_FIXED_LEN];
         whole[..HEAD].copy_from_slice(&head((HEAD + BYTES) as u16, kind));

@@ -6,7 +6,7 @@ use nix::sys::socket::{getsockopt, setsockopt, sockopt};
 use tracing::warn;
 use vrrpd_model::config::ReceiveBuffer;
 
-/// The largest size that can be requested: the kernel doubles it in a C `int`.
+/// Maximum socket buffer size that can be requested. The kernel doubles the value, which must still fit a C `int`.
 const MAX_SIZE: u32 = i32::MAX.cast_unsigned() / 2;
 
 /// Sets the receive buffer of `socket`, unless the `wanted` size is 0.

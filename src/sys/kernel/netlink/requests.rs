@@ -85,7 +85,7 @@ impl<M: Message> Requests<M> {
         self.perform(std::iter::once(request), flags).pop().unwrap_or(Err(NetlinkError::NoAnswer))
     }
 
-    /// Like [`Self::perform`], with separate flags for each request.
+    /// Sends netlink requests in batches, each with its own flags, and returns their results in the same order.
     pub(crate) fn perform_each(
         &mut self,
         requests: impl Iterator<Item = (M, u16)>,
@@ -126,7 +126,7 @@ impl<M: Message> Requests<M> {
         }
     }
 
-    /// Sends the `count` buffered requests, numbered from `first`, and collects their results.
+    /// Sends `count` buffered netlink requests, whose sequence numbers start at `first`, and returns their results.
     fn exchange(&mut self, first: u32, count: usize) -> Vec<Result<(), NetlinkError>> {
         if let Err(error) = self.0.send() {
             return vec![Err(send_error(&error)); count];
@@ -169,7 +169,7 @@ impl Requests {
     }
 }
 
-/// Converts the error of a failed send.
+/// Converts the I/O error from sending a netlink request to a [`NetlinkError`].
 pub(crate) fn send_error(error: &io::Error) -> NetlinkError {
     error.raw_os_error().map_or(NetlinkError::NoAnswer, |errno| NetlinkError::Errno { errno, text: None })
 }

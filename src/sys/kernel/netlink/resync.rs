@@ -9,12 +9,12 @@ use vrrpd_model::units::{Backoff, Instant, LogLimit};
 
 use crate::kernel::{now, or_pending, sleep_until};
 
-/// Minimum interval between log lines about lost notifications.
+/// Minimum interval between log lines about lost netlink notifications.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Tracks whether and when a kernel table must be dumped again.
 pub(crate) struct Resync {
-    /// The name of the table in log messages.
+    /// What log messages call the kernel state that is being read again over netlink.
     what: &'static str,
     at: Option<Instant>,
     backoff: Backoff,
@@ -26,7 +26,7 @@ impl Resync {
         Self { what, at: None, backoff: Backoff::RETRY, log_limit: LogLimit::new(LOG_INTERVAL) }
     }
 
-    /// Schedules a dump, because the netlink socket's buffer overflowed and notifications were lost.
+    /// Schedules a new netlink dump of the kernel's state after a socket buffer overflow has lost notifications.
     pub(crate) fn lost(&mut self) {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
@@ -35,7 +35,7 @@ impl Resync {
         }
     }
 
-    /// Records the result of a dump, and schedules a retry if it failed.
+    /// Records the result of reading the kernel's state again over netlink, and schedules a retry if that failed.
     pub(crate) fn done(&mut self, outcome: io::Result<()>) {
         let Err(error) = outcome else {
             self.at = None;
@@ -55,7 +55,7 @@ impl Resync {
         self.at.is_some_and(|at| at <= now())
     }
 
-    /// Waits until a dump is due; forever if none is needed. Cancel-safe.
+    /// Waits until the kernel's state must be read again over netlink; forever if no read is scheduled. Cancel-safe.
     pub(crate) async fn due(&self) {
         or_pending(self.at.map(sleep_until)).await;
     }

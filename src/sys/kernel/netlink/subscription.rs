@@ -22,7 +22,7 @@ const MAX_DISCARD: usize = 100_000;
 /// The result of one read from a socket for netlink notifications.
 pub(crate) enum Notification<'a> {
     Datagram(&'a [u8]),
-    /// The socket buffer overflowed, and notifications were lost.
+    /// The netlink socket's buffer overflowed, and kernel notifications were lost.
     Lost,
     Nothing,
 }

@@ -9,7 +9,7 @@ pub(crate) const MEMBER: u16 = 1;
 const VALUE: u16 = 1;
 /// `NFTA_DATA_VERDICT`: a verdict value.
 const VERDICT: u16 = 2;
-/// The verdict register, and the first two 16-byte data registers.
+/// The nftables register that holds a rule's verdict.
 const VERDICT_REGISTER: u32 = 0;
 const FIRST: u32 = 1;
 const SECOND: u32 = 2;
@@ -23,7 +23,7 @@ pub(crate) enum Header {
     Transport = 2,
 }
 
-/// A key for packet metadata (`NFT_META_*`).
+/// The kinds of packet metadata that an nftables rule can read (`NFT_META_*`).
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Meta {
     Mark = 3,
@@ -59,8 +59,8 @@ impl Expressions {
         self.load_into(FIRST, header, offset, length)
     }
 
-    /// Loads part of a packet header into the nftables registers at byte offset `behind`, a multiple of four.
-    /// Used to build concatenated keys.
+    /// Appends part of a packet header to a concatenated nftables lookup key. `behind` is the length of the key so far
+    /// in bytes, a multiple of four.
     pub(crate) fn append(self, behind: u32, header: Header, offset: u32, length: u32) -> Self {
         self.load_into(SMALL + behind / 4, header, offset, length)
     }
@@ -74,21 +74,21 @@ impl Expressions {
         self.expression("payload", |data| data.number(nfta::PAYLOAD_DREG, register).numbers(&source))
     }
 
-    /// Loads packet metadata into the first register.
+    /// Loads packet metadata into the first nftables register.
     pub(crate) fn load_meta(self, meta: Meta) -> Self {
         self.expression("meta", |data| {
             data.number(nfta::META_KEY, meta as u32).number(nfta::META_DREG, FIRST)
         })
     }
 
-    /// Loads packet metadata into the second register, which follows the 16 bytes of the first.
+    /// Loads packet metadata into the second nftables register, which follows the 16 bytes of the first.
     pub(crate) fn append_meta(self, meta: Meta) -> Self {
         self.expression("meta", |data| {
             data.number(nfta::META_KEY, meta as u32).number(nfta::META_DREG, SECOND)
         })
     }
 
-    /// ANDs the first register with `mask`.
+    /// ANDs the first nftables register with `mask`.
     pub(crate) fn mask(self, mask: &[u8]) -> Self {
         let length = u32::try_from(mask.len()).unwrap_or(u32::MAX);
         self.expression("bitwise", |data| {
@@ -118,18 +118,18 @@ impl Expressions {
         self.expression("cmp", |data| data.numbers(&operands).nested(nfta::CMP_DATA, &constant(value)))
     }
 
-    /// Matches if `set` contains the key that starts in the first register.
+    /// Matches if `set` contains the key that starts in the first nftables register.
     pub(crate) fn looked_up_in(self, set: &str) -> Self {
         self.expression("lookup", |data| data.number(nfta::LOOKUP_SREG, FIRST).text(nfta::LOOKUP_SET, set))
     }
 
-    /// Matches if `map` contains the key in the second register, and replaces it by the mapped value.
+    /// Replaces the key in the second nftables register by its value in `map`. The rule does not match without one.
     pub(crate) fn second_mapped_by(self, map: &str) -> Self {
         self.map(SECOND, map)
     }
 
-    /// Matches if `map` contains the key that starts in the first register, and stores the mapped value
-    /// there.
+    /// Looks up the key in the first nftables register in `map`, and replaces it by the mapped value. The rule does not
+    /// match if the key is absent.
     pub(crate) fn mapped_by(self, map: &str) -> Self {
         self.map(FIRST, map)
     }
@@ -142,13 +142,13 @@ impl Expressions {
         })
     }
 
-    /// Sets the packet's firewall mark to the first register.
+    /// Sets the packet's firewall mark to the value in the first nftables register.
     pub(crate) fn set_mark(self) -> Self {
         let mark = Meta::Mark as u32;
         self.expression("meta", |data| data.number(nfta::META_KEY, mark).number(nfta::META_SREG, FIRST))
     }
 
-    /// Sends a copy of the packet to the address in the first register, through the interface in the second.
+    /// Copies the packet to the address in the first nftables register, through the interface in the second.
     pub(crate) fn duplicate(self) -> Self {
         self.expression("dup", |data| {
             data.number(nfta::DUP_SREG_ADDR, FIRST).number(nfta::DUP_SREG_DEV, SECOND)

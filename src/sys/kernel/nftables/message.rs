@@ -67,7 +67,7 @@ impl DataType {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Member {
     pub(crate) key: Vec<u8>,
-    /// The last key of a range that begins with `key`.
+    /// The end of the key range if this set element is a range. `key` is its start.
     pub(crate) last: Option<Vec<u8>>,
     pub(crate) value: Option<Vec<u8>>,
 }
@@ -94,7 +94,7 @@ impl Table<'_> {
         Message { kind, flags, family: u8::try_from(family).unwrap_or_default(), attributes }
     }
 
-    /// The table name attribute, with which every message begins.
+    /// Returns the netlink attribute with the nftables table's name, which is the first attribute of every message.
     fn named(self) -> Attributes {
         Attributes::default().text(nfta::TABLE_NAME, self.name)
     }
@@ -195,7 +195,7 @@ impl Table<'_> {
     }
 }
 
-/// The user data in which `nft` records the byte order of a set's keys (0) or values (1).
+/// Encodes the user data from which `nft` learns the byte order of a set's keys (`tag` 0) or values (`tag` 1).
 fn byte_order(tag: u8, of: DataType) -> Vec<u8> {
     const NATIVE: u32 = 1;
     const NETWORK: u32 = 2;

@@ -16,7 +16,7 @@ const GROUPS: u32 = 1 << (7 - 1);
 const REMOVALS: [u16; 5] = [2, 5, 8, 11, 14];
 /// `NFT_MSG_NEWGEN`, which ends a transaction and names the process that made it.
 const END: u16 = 15;
-/// The attribute types of the table name and of the process name.
+/// The netlink attribute types that hold the table name and the process name in nftables notifications.
 const TABLE: u16 = 1;
 const PROCESS: u16 = 3;
 
@@ -69,7 +69,7 @@ fn kind(message: &[u8]) -> Option<u16> {
     (kind >> 8 == NFTABLES).then_some(kind & 0xff)
 }
 
-/// The string attribute of this type.
+/// Returns the string value of the attribute of type `wanted` in an nftables netlink message.
 fn text(message: &[u8], wanted: u16) -> Option<&str> {
     let value = attribute(message.get(HEADER + FAMILY_HEADER..)?, wanted)?;
     str::from_utf8(value).ok()?.split('\0').next()

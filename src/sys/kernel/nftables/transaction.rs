@@ -20,7 +20,7 @@ const END: u16 = 17;
 pub(crate) const FAMILY_HEADER: usize = 4;
 /// Send buffer size. A transaction is one datagram, which takes 400 kB for 10,000 addresses.
 const SEND_BUFFER: usize = 8 << 20;
-/// Size of the read buffer. A reply has only a header, an errno and an error text.
+/// Size of the buffer for nftables replies, each of which has only a header, an errno and an error text.
 const BUFFER: usize = 64 * 1024;
 
 /// A netlink socket for nftables transactions.
@@ -33,7 +33,7 @@ pub(crate) struct Transactions {
 }
 
 impl Transactions {
-    /// Opens the socket. Fails if the kernel has no netfilter.
+    /// Opens a netlink socket for nftables transactions. Fails if the kernel has no netfilter.
     pub(crate) fn new() -> io::Result<Self> {
         let mut socket = Socket::new(NETLINK_NETFILTER)?;
         let port = socket.bind_auto()?.port_number();
@@ -51,7 +51,7 @@ impl Transactions {
         self.port
     }
 
-    /// Applies the changes in order and atomically.
+    /// Applies `changes` in order, as one atomic nftables transaction.
     ///
     /// # Errors
     /// The first error that the kernel reports.

@@ -14,7 +14,7 @@ pub(super) fn get_by_name(name: &IfName) -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name.as_str()).build())
 }
 
-/// Creates the interface in the down state.
+/// Builds the netlink request that creates a VMAC or ipvlan interface in the down state.
 pub(super) fn create(make: &InterfaceRequest, group: u32) -> RouteNetlinkMessage {
     let own = &make.interface;
     let mut message = LinkMessage::default();

@@ -34,22 +34,21 @@ pub enum OwnInterfaceError {
     Make(#[source] NetlinkError),
     #[error("changing it: {0}")]
     Change(#[source] NetlinkError),
-    /// An interface of another type has the same name.
+    /// The name of the VMAC or ipvlan is already used by an interface of another type.
     #[error("its name is that of another interface")]
     NameTaken,
     #[error("asking the kernel: {0}")]
     Ask(#[from] io::Error),
-    /// An address that the interface needs could not be added.
+    /// An IP address that the VMAC or ipvlan interface needs could not be added.
     #[error("its address: {0}")]
     Address(#[source] AddressError),
-    /// The interface disappeared during setup.
+    /// The VMAC or ipvlan interface disappeared while it was being set up.
     #[error("it is gone again")]
     Gone,
 }
 
 impl OwnInterfaceError {
-    /// Whether the creation failed because the parent interface has just been deleted, which netlink has not
-    /// reported yet.
+    /// Whether a VMAC or ipvlan could not be created because its parent was just deleted, before netlink reported that.
     pub fn is_parent_missing(&self) -> bool {
         matches!(self, Self::Make(error) if error.is(Errno::ENODEV))
     }
@@ -83,8 +82,8 @@ impl OwnInterfaces {
         self.requests.set_receive_buffer(wanted);
     }
 
-    /// The changed sysctls, if the list differs from the last call. A successor process needs it to restore
-    /// them.
+    /// Returns the sysctls that vrrpd has changed, or `None` if they are the same as at the last call. A restarted
+    /// process needs this list to restore them.
     pub fn changed_settings(&mut self) -> Option<Vec<ChangedSetting>> {
         self.settings.take_update()
     }
@@ -119,11 +118,11 @@ impl OwnInterfaces {
         promote_secondaries::demote(of, &mut self.settings);
     }
 
-    /// Creates the interface or repairs an existing one. An interface with the same parent and MAC address is
-    /// adopted under any name. Any other macvlan or ipvlan with the name is replaced.
+    /// Creates a VMAC or ipvlan interface, or repairs an existing one. An interface with the same parent and MAC
+    /// address is adopted under any name. Any other macvlan or ipvlan with the configured name is replaced.
     ///
     /// # Errors
-    /// The step that failed. A later call continues from the state that it finds.
+    /// The interface could not be set up completely. A later call continues from the state that it finds.
     pub fn make(
         &mut self,
         make: &InterfaceRequest,
@@ -153,8 +152,8 @@ impl OwnInterfaces {
         }
     }
 
-    /// Deletes the interface, unless a reload has given its name to another one, and restores the sysctls
-    /// that only it needed.
+    /// Deletes a VMAC or ipvlan interface, and restores the sysctls that no other interface needs. Does nothing if a
+    /// reload has given its name to another interface.
     ///
     /// # Errors
     /// The kernel rejected the deletion; the sysctls are restored anyway.
@@ -209,7 +208,7 @@ impl OwnInterfaces {
         self.named(&make.interface)?.ok_or(OwnInterfaceError::Gone)
     }
 
-    /// The configured interface group, or else that of the parent.
+    /// Returns the link group for a VMAC or ipvlan: the configured one, or else that of its parent interface.
     fn group(&mut self, make: &InterfaceRequest) -> io::Result<u32> {
         if let Some(group) = make.interface.group {
             return Ok(group);
@@ -220,7 +219,7 @@ impl OwnInterfaces {
         Ok(attributes.into_iter().find_map(group).unwrap_or(0))
     }
 
-    /// Finds an interface that we created and that has been renamed since, and restores its name.
+    /// Finds a VMAC that vrrpd created and another program has renamed, and restores its name.
     fn renamed(&mut self, make: &InterfaceRequest) -> Result<Option<Link>, OwnInterfaceError> {
         let own = &make.interface;
         if !self.settings.has_user(own.name.as_str()) {
@@ -257,7 +256,7 @@ impl OwnInterfaces {
     }
 }
 
-/// Whether `link` has the configured type and MAC address, regardless of its parent.
+/// Whether the existing interface `link` has the type and MAC address configured in `own`. Its parent is ignored.
 fn is_kind(own: &OwnInterface, link: &Link) -> bool {
     let kind = link.stacking.map(|over| over.kind);
     match own.kind {
@@ -266,10 +265,10 @@ fn is_kind(own: &OwnInterface, link: &Link) -> bool {
     }
 }
 
-/// The addresses that the interface needs: an ipvlan's own address, and a copy of the parent's link-local
-/// address, deprecated so that it is not selected as a source.
+/// Returns the addresses that a VMAC or ipvlan needs: an ipvlan's own address, and a copy of the parent's link-local
+/// address. The copy is marked deprecated, so that the kernel does not select it as a source address.
 fn needed_addresses(make: &InterfaceRequest) -> impl Iterator<Item = VirtualAddress> {
-    /// The prefix length of the parent's link-local address.
+    /// The prefix length of the link-local address that is copied from the parent interface.
     const LINK_LOCAL_LENGTH: u8 = 64;
     const LINK_SCOPE: u8 = 253;
     let copy = make.link_local.and_then(|address| Prefix::new(IpAddr::V6(address), LINK_LOCAL_LENGTH));

@@ -65,7 +65,7 @@ fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance
     name
 }
 
-/// Whether `link` has the configured type, regardless of its MAC address.
+/// Whether the existing `link` is of the same type as the configured VMAC or ipvlan. MAC addresses are not compared.
 fn same_kind(own: &OwnInterface, link: &Link) -> bool {
     let is_private_macvlan = link.stacking.is_some_and(|over| over.kind == StackingKind::PrivateMacvlan);
     match own.kind {

@@ -10,8 +10,8 @@ use vrrpd_model::units::{Family, Instant};
 
 use crate::kernel::sysctl::{self, SettingError, Settings};
 
-/// Applies the sysctls before the interface is set up. Failures are logged and skipped: a VMAC that answers
-/// too many ARP requests is better than none.
+/// Sets the sysctls of a VMAC or ipvlan interface and of its parent, before it is brought up. Failures are logged and
+/// skipped: a VMAC that answers too many ARP requests is better than none.
 pub(super) fn apply(own: &OwnInterface, settings: &mut Settings) {
     let wanted = of_interface(own).into_iter().chain(of_parent(own));
     for (path, value) in wanted {
@@ -75,7 +75,7 @@ fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
     log_failure(settings.require(FILTER_OF_ALL, "0", user));
 }
 
-/// Raises each interface's `rp_filter` to at least the former global value `all`.
+/// Raises each interface's `rp_filter` sysctl to at least `all`, the value that the global sysctl had.
 fn spread_reverse_path_filter(all: &str, user: &str, settings: &mut Settings) {
     let level = |text: &str| text.parse::<u8>().unwrap_or(0);
     for name in &interface_names() {
@@ -105,7 +105,7 @@ fn is_filter_of_others(path: &str) -> bool {
     path.ends_with("/rp_filter")
 }
 
-/// The names of all interfaces, and `default` for future ones.
+/// Returns the interface names in `/proc/sys/net/ipv4/conf`, including `default` but not `all`.
 fn interface_names() -> Vec<String> {
     let directory = fs::read_dir("/proc/sys/net/ipv4/conf").into_iter().flatten().flatten();
     directory.filter_map(|entry| entry.file_name().into_string().ok()).filter(|name| name != "all").collect()

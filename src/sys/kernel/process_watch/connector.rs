@@ -14,11 +14,11 @@ use crate::kernel::{clock, netlink::set_receive_buffer};
 
 /// The netlink protocol `NETLINK_CONNECTOR`.
 const CONNECTOR: i32 = 11;
-/// `CN_IDX_PROC` and `CN_VAL_PROC`, and the multicast group of the former.
+/// The process connector's ID (`CN_IDX_PROC` and `CN_VAL_PROC` are equal), which is also its multicast group.
 const PROCESSES: u32 = 1;
 /// `PROC_CN_MCAST_LISTEN`: the operation that subscribes to process events.
 const LISTEN: u32 = 1;
-/// Lengths of `nlmsghdr`, `cn_msg` and of what precedes the data in `proc_event`.
+/// Combined length of the `nlmsghdr` and `cn_msg` headers that start a process connector message.
 const HEADERS: usize = 16 + 20;
 const EVENT: usize = 16;
 /// Offset of the `ack` field of `cn_msg`.
@@ -42,16 +42,16 @@ pub(super) enum ProcessEvent {
         number: u32,
         error: i32,
     },
-    /// The socket buffer overflowed, and notifications were lost.
+    /// The socket buffer overflowed, and process events were lost.
     Lost,
-    /// An irrelevant event, such as one about a thread.
+    /// A process connector event that does not affect process counts, such as one about a thread.
     Other,
 }
 
 /// A subscription to the process connector.
 pub(super) struct Connector {
     socket: Socket,
-    /// Distinguishes the reply to our subscription from replies to other subscribers.
+    /// The number that identifies our process connector subscription, to tell its reply from other subscribers'.
     number: u32,
 }
 
@@ -104,7 +104,7 @@ impl Connector {
         }
     }
 
-    /// Reads the next notification without blocking.
+    /// Reads the next event from the kernel's process connector without blocking.
     pub(super) fn receive(&self) -> Option<ProcessEvent> {
         let mut buffer = [0; 4096];
         match recv(self.socket.as_raw_fd(), &mut buffer, MsgFlags::empty()) {

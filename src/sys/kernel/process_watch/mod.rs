@@ -24,27 +24,27 @@ use crate::kernel::{now, sleep_until};
 /// Interval for scanning `/proc` without the process connector, and for checking whether the thread should
 /// end.
 const SCAN_INTERVAL: Duration = Duration::from_secs(1);
-/// Timeout for the kernel's acknowledgement of the subscription, which normally arrives at once.
+/// How long the kernel may take to acknowledge a process connector subscription. It normally does so at once.
 const ACK_TIMEOUT: Duration = Duration::from_secs(1);
 /// Capacity of the channel that carries counts to the VRRP event loop.
 const CHANNEL_CAPACITY: usize = 256;
-/// Stack size of the thread, which only reads small files.
+/// Stack size of the process tracking thread, which only reads small files in `/proc`.
 const STACK: usize = 256 * 1024;
 
-/// Tracks the process counts for one configuration. Dropping it ends the thread.
+/// Counts the processes that match each `vrrp_track_process` block, on a thread that ends when this is dropped.
 pub struct ProcessWatch {
     counts: mpsc::Receiver<ProcessCount>,
-    /// The work of the process tracking thread while that thread cannot be created, and when to try again.
+    /// If the process tracking thread could not be created: when to try again, and the job that it must run.
     postponed: Option<(Instant, Job)>,
 }
 
 type Job = Box<dyn FnOnce() + Send>;
 
 impl ProcessWatch {
-    /// Subscribes to the kernel's process connector and returns the initial counts. Without the connector,
-    /// which works only in the initial namespaces, `/proc` is scanned each second.
+    /// Starts the thread that counts processes for `blocks`, and returns the initial counts. It uses the kernel's
+    /// process connector, or scans `/proc` each second outside the initial namespaces, where that is unavailable.
     ///
-    /// While the thread cannot be created, the counts stay as they are returned here.
+    /// If the thread cannot be created, the counts are not updated until a retry succeeds.
     pub fn start(blocks: &[TrackProcess], buffer_size: ReceiveBuffer) -> (Self, Vec<ProcessCount>) {
         let (sender, receiver) = mpsc::channel(CHANNEL_CAPACITY);
         let mut watch = Self { counts: receiver, postponed: None };

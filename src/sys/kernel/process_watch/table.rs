@@ -135,7 +135,8 @@ impl Table {
     }
 }
 
-/// Keeps only the errors of a resource shortage. Any other error means that the process has exited or is hidden.
+/// Turns an error from reading `/proc/PID` into `None`, since the process has exited or is hidden. Only a resource
+/// shortage stays an error.
 fn unless_gone<T>(read: io::Result<T>) -> io::Result<Option<T>> {
     match read {
         Err(error) if shortage::is_shortage(&error) => Err(error),

@@ -86,7 +86,7 @@ fn attribute(kind: u16, value: &[u8]) -> Vec<u8> {
 mod tests {
     use super::*;
 
-    /// The expected bytes are the `RTA_ENCAP` that keepalived 2.4.3 sent for the same configuration.
+    /// Checks that route tunnels encode to the same `RTA_ENCAP` bytes that keepalived 2.4.3 sent for them.
     #[test]
     fn tunnels_are_keepalived_s_byte_by_byte() {
         let ip = |text: &str| Some(text.parse().unwrap());

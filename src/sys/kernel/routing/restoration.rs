@@ -30,7 +30,7 @@ pub enum AddressChange {
 pub(super) struct Missing {
     pub(super) owner: OwnerId,
     pub(super) routing: Routing,
-    /// The route was installed until an address was removed.
+    /// Whether the missing route was installed before, and disappeared when an IP address was removed.
     pub(super) was_installed: bool,
 }
 
@@ -39,9 +39,9 @@ pub(super) struct Missing {
 pub(super) struct Restoration {
     /// When to check the routes next.
     at: Option<Instant>,
-    /// An address was removed, so routes may be missing.
+    /// Whether an IP address has been removed since the last route check, so that routes may be missing.
     may_have_lost_routes: bool,
-    /// Backoff between checks while the route dump fails.
+    /// Backoff between failed attempts to read the kernel's routes.
     backoff: Backoff,
     /// Routes and rules that are missing, or were rejected and may succeed now.
     missing: VecDeque<Missing>,

@@ -126,8 +126,8 @@ impl RoutingTables {
         failed
     }
 
-    /// Releases routes and rules like [`Self::remove`], during a reload. A route that a new route in
-    /// `to_come` will replace stays until [`Self::add`] replaces it atomically, so that no packet is lost.
+    /// Removes the routes and rules that a reload has dropped, as [`Self::remove`] does. A route with a replacement in
+    /// `to_come` stays until [`Self::add`] replaces it atomically, so that no packet is lost.
     pub fn remove_or_replace<'a>(
         &mut self,
         owner: OwnerId,
@@ -161,7 +161,7 @@ impl RoutingTables {
         failed.into_iter().map(|(index, error)| (indices[index], error)).collect()
     }
 
-    /// Records an address change by this process. Routes are checked at the next [`Self::retry`].
+    /// Records that vrrpd changed an address, so that the next [`Self::retry`] checks for routes lost as a result.
     pub fn record_own_address_change(&mut self, change: AddressChange) {
         self.restoration.schedule(Instant::ZERO, change);
     }
@@ -421,7 +421,7 @@ impl RoutingTables {
         self.restoration.record_check(now, missing);
     }
 
-    /// Dumps the kernel's routes and marks those that vrrpd installed as seen.
+    /// Reads the kernel's routes, and records which of the routes that vrrpd installed are still present.
     fn read_routes(&mut self) -> io::Result<()> {
         let routes = self.installed.all().filter_map(|routing| match routing {
             Routing::Route(placed) => Some((placed.route.family(), placed.route.protocol)),
@@ -457,7 +457,7 @@ impl RoutingTables {
         }
     }
 
-    /// Dumps the kernel's routes that have this key and the protocol of `placed`.
+    /// Returns the kernel's routes that match `key` and have the same routing protocol number as the route `placed`.
     fn dump_by_key(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
         let request = route::request(placed.route.family(), placed.route.protocol);
         let entries = self.requests.dump(&RouteNetlinkMessage::GetRoute(request))?;
@@ -469,7 +469,8 @@ impl RoutingTables {
     }
 }
 
-/// Whether `NLM_F_REPLACE` makes the kernel replace `old` by `new`, given that they have the same key.
+/// Whether adding the route `new` with `NLM_F_REPLACE` would replace `old` in the kernel. The caller must have checked
+/// that both have the same [`Key`].
 fn may_replace(new: &Routing, old: &Routing) -> bool {
     match (new, old) {
         (Routing::Route(new), Routing::Route(old)) => new != old && new.route.from == old.route.from,
@@ -494,8 +495,8 @@ fn is_absence(error: &NetlinkError) -> bool {
     [Errno::ESRCH, Errno::ENOENT, Errno::ENODEV].iter().any(|errno| error.is(*errno))
 }
 
-/// The requests that remove a rule. The kernel removes the first rule that matches the request, which may be
-/// one of `others`, so those are removed too and added again.
+/// Returns the netlink requests that remove the policy rule `rule`. The kernel removes the first matching rule, so any
+/// rules in `others` that also match are removed too and then added again.
 fn removal_of_rule(rule: &Rule, others: &[Routing]) -> Vec<Request> {
     let others = others.iter().filter_map(|other| match other {
         Routing::Rule(other) => Some(&**other),

@@ -59,7 +59,8 @@ impl Watch {
         Ok(())
     }
 
-    /// Sets the receive buffer size of the current and any later subscription.
+    /// Sets the receive buffer size of the netlink socket for route and rule notifications, now and whenever it is
+    /// reopened.
     pub(super) fn set_receive_buffer(&mut self, wanted: ReceiveBuffer) {
         self.buffer_size = wanted;
         if let Some(subscription) = &self.subscription {
@@ -130,9 +131,9 @@ impl Watch {
     }
 }
 
-/// Whether the kernel may have dropped a route because an address or interface changed. Such a route is
-/// restored instead of being reported as removed. Netlink port 0 alone does not prove that cause, since
-/// `route del` uses an ioctl and has no port either.
+/// Whether a route deletion may be the kernel's reaction to an address or interface change. Such a route is restored
+/// instead of being reported as removed. A notification from netlink port 0 is not enough to tell, because `route del`
+/// uses an ioctl and also appears as port 0.
 fn is_side_effect(payload: &RouteNetlinkMessage) -> bool {
     let RouteNetlinkMessage::DelRoute(payload) = payload else { return false };
     payload.header.address_family == AddressFamily::Inet6 || route::source(payload).is_some()

@@ -144,8 +144,8 @@ impl Settings {
         found
     }
 
-    /// Adds `user` to the owners of each changed sysctl that is not enforced and whose path satisfies
-    /// `which`. Such a sysctl is then not restored before `user` releases it.
+    /// Makes `user` a co-owner of the changed sysctls whose path satisfies `which`, so that they are not restored until
+    /// `user` releases them. Sysctls whose value vrrpd enforces are skipped.
     pub(super) fn share(&mut self, user: &str, which: impl Fn(&str) -> bool) {
         for setting in self.changed.iter_mut().filter(|setting| !setting.needed && which(&setting.path)) {
             self.is_modified |= setting.users.insert(user.to_owned());

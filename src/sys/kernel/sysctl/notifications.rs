@@ -13,8 +13,8 @@ const FAMILY_HEADER: usize = 4;
 /// `NETCONFA_RP_FILTER`: the netlink attribute with the value of `rp_filter`.
 const RP_FILTER: u16 = 3;
 
-/// A subscription to `rp_filter` changes, opened on first use. A failed open is not retried, because the
-/// event loop waits on it in every iteration.
+/// A netlink subscription to changes of the `rp_filter` sysctl, opened on first use. If opening fails it is not
+/// retried, because that would happen in every iteration of the event loop.
 #[derive(Default)]
 pub(crate) struct RpFilterWatch(Option<io::Result<Subscription>>);
 

@@ -10,16 +10,16 @@ use crate::kernel::retry::Retry;
 /// The interval between sysctl checks: short after vrrpd has changed a sysctl, growing to one minute.
 const CHECK_INTERVALS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 
-/// The time of the next sysctl check, and the progress of the current one.
+/// The time of the next pass over the required sysctls, and the progress of the current pass.
 #[derive(Debug)]
 pub(super) struct Schedule {
     intervals: Backoff,
     at: Option<Instant>,
-    /// Schedules checks after kernel notifications, with backoff if another process keeps changing the value.
+    /// Schedules sysctl checks after kernel notifications, with backoff if another process keeps changing a sysctl.
     retry: Retry,
-    /// Number of sysctls that the current check has read.
+    /// Number of sysctls read so far in the current pass over all required sysctls.
     seen: usize,
-    /// The current check has reset a sysctl that another process had changed.
+    /// The current pass over the required sysctls has reset one that another process had changed.
     changed: bool,
 }
 
@@ -30,14 +30,13 @@ impl Default for Schedule {
 }
 
 impl Schedule {
-    /// Restarts the check schedule after vrrpd has changed a sysctl, which other processes such as udev may
-    /// react to.
+    /// Restarts the periodic sysctl checks after vrrpd has changed a sysctl, since udev or others may change it again.
     pub(super) fn begin(&mut self, now: Instant) {
         self.intervals.reset();
         self.at = Some(now + self.intervals.next_pause());
     }
 
-    /// Schedules a sysctl check, because the kernel reported a change.
+    /// Schedules a check of the required sysctls after the kernel has reported a change.
     pub(super) fn hint(&mut self, now: Instant) {
         self.retry.lost(now);
     }
@@ -46,7 +45,8 @@ impl Schedule {
         self.at.into_iter().chain(self.retry.deadline()).min()
     }
 
-    /// The indices of the next few of `count` sysctls to check. After the last one, schedules the next check.
+    /// Returns the indices of the next batch of sysctls to check, out of `count`. The last batch schedules the next
+    /// pass.
     pub(super) fn slice(&mut self, now: Instant, count: usize) -> std::ops::Range<usize> {
         /// Number of sysctls read in one step, at about 4 µs each, so that adverts can be sent between steps.
         const SLICE: usize = 64;
@@ -60,7 +60,7 @@ impl Schedule {
         from..to
     }
 
-    /// Records whether the last step of a check had to reset a sysctl.
+    /// Records whether a batch of sysctl checks had to reset a value. If any did, the last batch schedules a retry.
     pub(super) fn record_step(&mut self, now: Instant, changed: bool) {
         self.changed |= changed;
         if self.seen > 0 {

@@ -2,10 +2,10 @@
 
 /// Size of `struct cmsghdr`: a `size_t` length, the level and the type.
 const HEADER: usize = size_of::<usize>() + 2 * size_of::<i32>();
-/// Buffer size, enough for an `in6_pktinfo` and one integer.
+/// Size of the buffer for `sendmsg` control messages: enough for an `in6_pktinfo` and one integer.
 const CAPACITY: usize = 2 * HEADER + 24 + 8;
 
-/// The control messages of one outgoing packet.
+/// The `sendmsg` control messages (ancillary data) of one outgoing packet.
 pub(super) struct Control {
     bytes: [u8; CAPACITY],
     used: usize,

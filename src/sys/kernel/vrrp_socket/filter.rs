@@ -70,10 +70,10 @@ fn drop_multicast() -> [SockFilter; 3] {
 fn drop_wrong_checksum() -> Vec<SockFilter> {
     /// Length of an IPv4 header without options.
     const HEADER: u32 = 20;
-    /// Length of an advert with 20 addresses. Classic BPF has no loops, and a conditional jump spans at most
-    /// 255 instructions.
+    /// Length of the longest advert (20 addresses) whose checksum the socket filter verifies. There is a limit because
+    /// classic BPF has no loops, and a conditional jump spans at most 255 instructions.
     const LONGEST: u32 = 96;
-    /// A sum of 16-bit words that includes a correct checksum is a multiple of this value (RFC 1071).
+    /// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
     const ONES: u32 = 0xffff;
     let step = |code, value| SockFilter::new(code, 0, 0, value);
     let add_word = |at| {

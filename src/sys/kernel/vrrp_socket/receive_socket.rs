@@ -47,7 +47,7 @@ pub(super) struct Arrival {
 /// Where the IP header fields of a received packet are found.
 #[derive(Clone, Copy)]
 pub(super) enum Header {
-    /// The received bytes start with the IPv4 header.
+    /// The packet is IPv4, so its IP header is at the start of the received bytes.
     Ipv4,
     /// The IPv6 header fields, taken from control messages.
     Ipv6 { source: Ipv6Addr, destination: Ipv6Addr, hop_limit: Option<u8> },

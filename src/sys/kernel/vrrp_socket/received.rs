@@ -24,10 +24,10 @@ pub enum Contents<'a> {
 }
 
 impl<'a> Received<'a> {
-    /// Returns the VRRP message with its IP header fields.
+    /// Returns the received VRRP message with the fields of its IP header.
     ///
     /// # Errors
-    /// See [`ipv4_datagram`].
+    /// The IPv4 header is invalid; see [`ipv4_datagram`].
     #[inline]
     pub fn datagram(&self) -> Result<Datagram<'a>, DecodeError> {
         let datagram = match self.contents {

@@ -22,7 +22,7 @@ pub(super) struct SendIpv4 {
     socket: Socket,
     /// The socket's current `IP_MULTICAST_IF`. Consecutive adverts usually leave by the same interface.
     multicast_interface: Option<IfIndex>,
-    /// The last destination, with its cached socket address.
+    /// The destination of the previous advert, with its socket address cached for reuse.
     to: (Ipv4Addr, SockAddr),
     packet: Vec<u8>,
 }

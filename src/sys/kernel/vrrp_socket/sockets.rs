@@ -30,7 +30,8 @@ use crate::kernel::sys::Watched;
 const BUFFER_SIZE: usize = 64 * 1024;
 /// Maximum number of ready sockets that one `epoll_wait` returns. The next call returns the others.
 const MAX_EVENTS: usize = 64;
-/// Number of packets read from the only ready socket without another `epoll_wait`, once its adverts arrive in a burst.
+/// Number of packets that may be read from a socket without calling `epoll_wait` again. It applies during a burst of
+/// adverts, if no other socket is ready.
 const BURST_READS: u8 = 32;
 /// Number of consecutive errors after which a socket is closed, because it would keep the process busy forever.
 const MAX_ERRORS: u32 = 16;
@@ -43,7 +44,7 @@ pub struct VrrpSockets {
     epoll: Watched<Epoll>,
     sockets: FxHashMap<u64, ReceiveSocket>,
     tokens: FxHashMap<Listen, u64>,
-    /// Epoll tokens are never reused, so a stale event cannot refer to another socket.
+    /// The epoll token for the next socket. Tokens are never reused, so a stale event cannot refer to another socket.
     next_token: u64,
     /// The VRIDs configured on this host; `None` while they may change, which disables the flood filters.
     wanted: Option<Wanted>,
@@ -52,7 +53,7 @@ pub struct VrrpSockets {
     /// Sockets that were closed after errors and have not been reported yet.
     broken: Vec<Listen>,
     events: [EpollEvent; MAX_EVENTS],
-    /// The entries of `events` whose sockets have not been read yet.
+    /// Index range of the events from the last `epoll_wait` whose sockets have not been read yet.
     unread: Range<usize>,
     /// How many more packets may be read from the only ready socket before the next `epoll_wait`; see
     /// [`BURST_READS`].
@@ -145,7 +146,7 @@ impl VrrpSockets {
         }
     }
 
-    /// When [`Self::try_receive`] must be called even without a packet, so that it removes the flood filters.
+    /// Returns when the socket filters against a packet flood expire. Call [`Self::try_receive`] then to remove them.
     pub fn deadline(&self) -> Option<Instant> {
         self.filtered_until
     }
@@ -155,7 +156,7 @@ impl VrrpSockets {
         self.broken.pop()
     }
 
-    /// Waits until a packet may be queued. Completes at once until [`Self::try_receive`] has returned `None`.
+    /// Waits until a VRRP socket may be readable. Readiness is cleared only when [`Self::try_receive`] returns `None`.
     /// Cancel-safe.
     ///
     /// # Errors

@@ -14,10 +14,10 @@ use super::received::Received;
 /// Number of unwanted packets per [`WINDOW`] that counts as a flood: more than all 255 virtual routers of a
 /// link send at the default interval.
 const FLOOD_THRESHOLD: u32 = 1_000;
-/// The period over which unwanted packets are counted, and for which the flood filter then stays attached.
+/// Period over which flood detection counts unwanted VRRP packets. A flood is then filtered for the same time.
 pub(super) const WINDOW: Duration = Duration::from_secs(1);
-/// The checksum is verified for one packet in this many. Nearly all are correct, and a flood shows in a
-/// sample too.
+/// Flood detection verifies the checksum of one VRRP packet in this many. A sample suffices to reveal a flood of
+/// corrupt packets.
 const SAMPLE: u32 = 16;
 
 /// The set of VRIDs that are configured on this host.
@@ -60,7 +60,7 @@ impl FloodDetector {
         if self.unsampled == 0 && is_one(packet()) { SAMPLE } else { 0 }
     }
 
-    /// Adds `more` to the count of unwanted packets. Returns whether the count now indicates a flood.
+    /// Counts `more` VRRP packets with an unknown VRID or bad checksum. Returns whether they now amount to a flood.
     pub(super) fn record(&mut self, now: Instant, more: u32) -> bool {
         if now.since(self.since) >= WINDOW {
             self.since = now;
@@ -74,9 +74,9 @@ impl FloodDetector {
     }
 }
 
-/// Whether the BPF flood filter of a receive socket can verify VRRP checksums. That works only for IPv4
-/// multicast. The checksum of a unicast advert may cover a multicast group that only its instance knows, and
-/// IPv6 addresses are too long to sum without a loop.
+/// Whether a socket's BPF flood filter can verify VRRP checksums, which is true only for IPv4 multicast. With unicast,
+/// the checksum may cover a multicast group that the filter does not know. With IPv6, the addresses are too long to sum
+/// without a loop.
 pub(super) fn verifies_checksums(listen: Listen) -> bool {
     listen.family == Family::V4 && listen.to != ListenTo::Unicast
 }

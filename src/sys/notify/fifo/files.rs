@@ -22,17 +22,17 @@ use vrrpd_model::units::any_bytes::path_of;
 use super::reader::Reader;
 use crate::script::{AccountError, Identity, ScriptPermissions};
 
-/// Why a FIFO is not used.
+/// Why a configured notify FIFO cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FifoError {
     #[error("Unable to create notify fifo {0}: {1}")]
     NotMade(String, io::Error),
     #[error("Unable to open notify fifo {0}: {1}")]
     NotOpened(String, io::Error),
-    /// The path is not a FIFO, or belongs to another user.
+    /// The configured path of a notify FIFO is not a FIFO, or belongs to another user.
     #[error("notify fifo {0} is not a fifo we own - not using")]
     NotOurs(String),
-    /// The configured owner cannot be resolved.
+    /// The user or group configured as the owner of a notify FIFO cannot be resolved.
     #[error("notify fifo {0} is not used: {1}")]
     Account(String, AccountError),
 }
@@ -41,11 +41,11 @@ pub(super) enum FifoError {
 #[derive(Debug)]
 pub struct FifoFiles {
     held: Vec<Held>,
-    /// The tasks of reader scripts that are being terminated.
+    /// The tasks that are terminating the scripts which read the notify FIFOs.
     ending: Vec<JoinHandle<()>>,
     /// The umask for new FIFOs.
     umask: u32,
-    /// The daemon is stopping, so a reader script may exit after reading the STOP lines.
+    /// Whether the daemon is stopping. A script that reads a notify FIFO may then exit without being reported.
     stops: Arc<AtomicBool>,
 }
 
@@ -54,11 +54,10 @@ struct Held {
     fifo: Fifo,
     /// The notify FIFO, held open so that no line is lost while no other process has it open.
     file: File,
-    /// vrrpd created the FIFO and therefore removes it.
+    /// Whether vrrpd created the notify FIFO, and must therefore remove it.
     made: bool,
     reader: Option<Reader>,
-    /// The notify FIFO belongs to the newest configuration. Other FIFOs are removed when that configuration
-    /// is committed.
+    /// Whether the newest configuration uses this notify FIFO. If not, it is removed once that configuration applies.
     wanted: bool,
 }
 
@@ -67,8 +66,7 @@ impl FifoFiles {
     const UMASK: u32 = 0o077;
     /// The mode with which keepalived creates a FIFO, before the umask.
     const MODE: u32 = 0o644;
-    /// How long a reader script may take to read the remaining lines and exit, after the last writer has
-    /// closed.
+    /// How long a script that reads a notify FIFO may take to exit after the last writer has closed the FIFO.
     const DRAIN_TIMEOUT: Duration = Duration::from_secs(1);
 
     /// Creates an empty set of notify FIFOs. `umask` is the configured umask, if any.
@@ -154,15 +152,15 @@ impl FifoFiles {
         Ok(Held { fifo: fifo.clone(), file, made, reader: None, wanted: true })
     }
 
-    /// Terminates the FIFO reader scripts before any line is written for a new configuration. keepalived
-    /// restarts them on a reload, and an exiting script must not consume lines meant for its successor.
-    /// Unread lines stay in the FIFO.
+    /// Terminates the scripts that read the notify FIFOs, so that a reload can restart them as keepalived does. Call
+    /// this before writing any line for the new configuration, or an exiting script could consume it. Unread lines stay
+    /// in the FIFO.
     pub fn end_readers(&mut self) {
         let readers = self.held.iter_mut().filter_map(|held| held.reader.take());
         self.ending.extend(readers.map(|reader| reader.end_after(Duration::ZERO)));
     }
 
-    /// Waits until the terminated reader scripts have exited. Cancel-safe.
+    /// Waits until the scripts that read the notify FIFOs have exited after being terminated. Cancel-safe.
     pub async fn wait_for_readers(&mut self) {
         while let Some(reader) = self.ending.last_mut() {
             // A task that failed has ended too.
@@ -184,8 +182,8 @@ impl FifoFiles {
         }
     }
 
-    /// Removes the FIFOs that vrrpd created, lets the scripts read to the end, and terminates those that do
-    /// not exit.
+    /// Closes the notify FIFOs and removes those that vrrpd created. The scripts that read them get time to read the
+    /// remaining lines, and are then terminated.
     pub async fn finish(&mut self) {
         let mut readers = Vec::new();
         for mut held in self.held.drain(..) {
@@ -205,7 +203,7 @@ impl Drop for FifoFiles {
 }
 
 impl Held {
-    /// Whether the path still refers to the open FIFO.
+    /// Whether the notify FIFO that is held open is still the file at its configured path.
     fn is_in_place(&self) -> bool {
         let (Ok(ours), Ok(there)) = (self.file.metadata(), fs::symlink_metadata(path_of(&self.fifo.path)))
         else {

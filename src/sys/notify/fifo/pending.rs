@@ -13,7 +13,8 @@ pub(super) struct Pending {
 }
 
 impl Pending {
-    /// Capacity in bytes, in addition to the kernel's 64 KiB: two state changes of 10,000 instances.
+    /// Size limit in bytes of a notify FIFO's queue, on top of the kernel's 64 KiB: two state changes of 10,000
+    /// instances.
     pub(super) const MAX_BYTES: usize = 1 << 20;
 
     /// Queues a line for a full FIFO, and drops the oldest lines if the queue overflows. Returns whether
@@ -58,7 +59,7 @@ impl Pending {
         self.lines.len()
     }
 
-    /// Once the queue has drained, returns and resets the number of lost lines.
+    /// Returns and resets the number of lines dropped from the FIFO's queue. `None` until that queue is empty.
     pub(super) fn take_lost(&mut self) -> Option<u64> {
         (self.is_empty() && self.lost > 0).then(|| std::mem::take(&mut self.lost))
     }

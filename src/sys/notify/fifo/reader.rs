@@ -16,7 +16,7 @@ use crate::script::{Leader, ScriptPermission, ScriptPermissions};
 /// The handle of a running FIFO reader script.
 #[derive(Debug)]
 pub(super) struct Reader {
-    /// The channel that requests termination. It carries the time that the script gets to exit by itself.
+    /// The channel for stopping the FIFO reader script. The value is how long the script may take to exit by itself.
     end: oneshot::Sender<Duration>,
     task: JoinHandle<()>,
 }

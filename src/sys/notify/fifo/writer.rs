@@ -18,8 +18,8 @@ pub struct FifoWriters {
 }
 
 impl FifoWriters {
-    /// Opens the FIFOs at `paths`; one that cannot be opened is logged and skipped. Lines queued for the same
-    /// path are kept. Needs a tokio runtime.
+    /// Opens the notify FIFOs at `paths`, and logs and skips any that fail. A FIFO that was open before keeps its
+    /// queued lines. Needs a tokio runtime.
     pub fn reopen(&mut self, paths: &[String]) {
         let mut before = std::mem::take(&mut self.writers);
         for path in paths {
@@ -43,7 +43,7 @@ impl FifoWriters {
         }
     }
 
-    /// Writes as many queued lines as fit.
+    /// Writes as many queued lines to each notify FIFO as it accepts without blocking.
     pub fn flush(&mut self) {
         self.writers.iter_mut().for_each(Writer::flush);
     }
@@ -65,7 +65,7 @@ impl FifoWriters {
         }
     }
 
-    /// Flushes the queued lines for at most `limit`, then logs how many were not read.
+    /// Writes the lines queued for the notify FIFOs, waiting at most `limit`. Logs how many remain unwritten.
     pub async fn finish(&mut self, limit: Duration) {
         let read = async {
             while self.has_pending() {
@@ -89,10 +89,10 @@ struct Writer {
 }
 
 impl Writer {
-    /// Maximum number of lines per flush, at about 1 µs each. The FIFO stays ready for the rest.
+    /// Maximum number of lines written to a notify FIFO in one flush, at about 1 µs each. The next flush continues.
     const BURST: usize = 256;
 
-    /// Opens the FIFO for reading too, as keepalived does, so that no reader is required.
+    /// Opens a notify FIFO in read-write mode, as keepalived does, so that opening succeeds while it has no reader.
     fn open(path: &str) -> io::Result<Self> {
         let pipe = OpenOptions::new().read_write(true).open_sender(path_of(path))?;
         Ok(Self { path: path.to_owned(), pipe, pending: Pending::default() })

@@ -23,7 +23,7 @@ fn reader(path: &str) -> File {
     File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path).unwrap()
 }
 
-/// Reads what is available without blocking.
+/// Returns the text that is waiting in a FIFO, without blocking.
 fn read(file: &mut File) -> String {
     let mut text = Vec::new();
     // The read ends with `WouldBlock`, because the FIFO still has a writer.
@@ -31,7 +31,7 @@ fn read(file: &mut File) -> String {
     String::from_utf8(text).unwrap()
 }
 
-/// Flushes as the worker's event loop does.
+/// Writes all buffered lines to the FIFOs, waiting whenever they are full.
 async fn drain(writers: &mut FifoWriters) {
     while writers.has_pending() {
         timeout(LIMIT, writers.writable()).await.expect("there is room");

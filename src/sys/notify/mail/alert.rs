@@ -7,7 +7,7 @@ use vrrpd_proto::vrrp::{Notice, NoticeKind, State, Subject};
 /// An email alert, without the sender and recipients.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Alert {
-    /// The subject, without the `router_id` prefix.
+    /// The email's subject line, without the `router_id` prefix.
     pub subject: String,
     /// The body of the email, a single line.
     pub body: String,

@@ -31,9 +31,9 @@ impl Step {
 /// What the SMTP client does after a reply.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Next {
-    /// Send this text and wait for a reply.
+    /// Send this text to the SMTP server and wait for its reply.
     Write(String),
-    /// The server rejected one recipient permanently. Send this text and continue with the others.
+    /// The SMTP server rejected one recipient permanently. Send the given command and continue without that recipient.
     Without(String, Rejection),
     /// The server has accepted the mail for the recipients that it did not reject. Send `QUIT`.
     Done,
@@ -65,7 +65,7 @@ pub(super) struct Dialogue<'m> {
     accepted: usize,
     /// Recipients that were rejected temporarily.
     deferred: Vec<String>,
-    /// The first temporary rejection of a recipient.
+    /// The SMTP server's first temporary rejection of a recipient of this mail.
     deferral: Option<Rejection>,
     /// Recipients that were rejected permanently.
     refused: Vec<String>,
@@ -77,7 +77,7 @@ impl<'m> Dialogue<'m> {
         Self { mail, step: Step::Greeting, accepted: 0, deferred, deferral: None, refused }
     }
 
-    /// Handles the code of a complete reply.
+    /// Handles the status code of an SMTP reply, and returns what the client must do next.
     pub(super) fn reply(&mut self, code: u16) -> Next {
         let rejection = Rejection { step: self.step, code };
         let ok = match self.step {

@@ -22,10 +22,10 @@ pub struct Envelope {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Mail {
     pub(super) helo: String,
-    /// Bare addresses for `MAIL FROM` and `RCPT TO`.
+    /// The sender's address for SMTP `MAIL FROM`. Like those in `recipients`, it has no display name.
     pub(super) sender: String,
     pub(super) recipients: Vec<String>,
-    /// The headers and body, including the terminating dot line.
+    /// The email's headers and body, including the line with a single dot that ends SMTP `DATA`.
     pub(super) text: String,
 }
 

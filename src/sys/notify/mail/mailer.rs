@@ -23,7 +23,7 @@ pub struct Mailer {
     queue: mpsc::Sender<Waiting>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
-    /// Rate limit for warnings that the queue is full.
+    /// Rate limit for warnings that the email alert queue is full.
     full: LogLimit<()>,
     started: Instant,
 }
@@ -37,9 +37,9 @@ struct Waiting {
 }
 
 impl Mailer {
-    /// Capacity of the queue; further alerts are dropped.
+    /// Maximum number of queued email alerts. Further alerts are dropped.
     const MAX_WAITING: usize = 1024;
-    /// Minimum interval between warnings that the queue is full.
+    /// Minimum interval between warnings that the email alert queue is full.
     const FULL_LOG_INTERVAL: Duration = Duration::from_secs(60);
     /// How long the delivery of one alert is retried.
     const MAX_AGE: Duration = Duration::from_secs(3600);

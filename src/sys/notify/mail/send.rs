@@ -16,13 +16,13 @@ use super::envelope::Mail;
 
 /// Maximum length of a reply line. RFC 5321 §4.5.3.1.5 allows 512.
 const MAX_LINE: u64 = 4096;
-/// Maximum number of lines in one reply.
+/// Maximum number of lines in one SMTP reply.
 const MAX_LINES: usize = 128;
 
 /// Why a mail was not accepted.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum SendError {
-    /// The server is unreachable, or the connection failed.
+    /// The SMTP server is unreachable, or the connection failed.
     #[error("{0}")]
     Io(#[from] io::Error),
     /// Connecting to the SMTP server, sending a command or reading a reply timed out.
@@ -33,7 +33,7 @@ pub(super) enum SendError {
 }
 
 impl SendError {
-    /// Whether another attempt may succeed.
+    /// Whether another attempt to send the mail may succeed.
     pub(super) fn is_temporary(&self) -> bool {
         match self {
             Self::Io(_) | Self::Timeout(_) => true,

@@ -14,7 +14,7 @@ const FILE_NAME: &str = "50-vrrpd.conf";
 /// The unit name that is assumed when vrrpd does not run as a service.
 const PACKAGED_UNIT: &str = "vrrpd.service";
 
-/// Creates the drop-in of a running unit, unless it exists.
+/// Creates the systemd drop-in that keeps `unit` running at shutdown until vrrpd stops it, unless it exists.
 pub(super) fn install(unit: &str) -> Result<(), Error> {
     let path = path(unit);
     if path.exists() {

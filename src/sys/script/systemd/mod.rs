@@ -26,10 +26,10 @@ use super::starter::Starter;
 /// The first argument that makes vrrpd act as the resource agent for a systemd unit.
 pub const SYSTEMD_ROLE: &str = "__systemd";
 
-/// Time between queries while a unit changes state.
+/// Interval at which systemd is polled while a unit is starting or stopping.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
-/// The program and arguments that perform `task` on `unit`.
+/// Returns the command line with which vrrpd runs itself to start, stop or monitor the systemd `unit`.
 pub(super) fn command(unit: &str, task: Task) -> (PathBuf, Vec<String>) {
     let action = match task {
         Task::Start => "start",

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use super::Error;
 
 const SYSTEMCTL: &str = "/usr/bin/systemctl";
-/// The properties from which a [`State`] is derived.
+/// The `systemctl` option that selects the unit properties needed to determine a unit's [`State`].
 const STATE_PROPERTIES: &str = "--property=LoadState,ActiveState,SubState,Result,Job,Type,RemainAfterExit";
 
 /// The state of a systemd unit that is neither starting nor stopping. Each string lists systemd's properties,

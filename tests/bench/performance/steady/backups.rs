@@ -11,7 +11,7 @@ use super::load::{GROUP, Load, WINDOW, cpu_time_during, every, micros};
 use super::{IDLE, masters};
 use crate::contestant::{Contestant, advert_frame};
 
-/// Time allowed for startup.
+/// Time that the daemon gets to start before the measurement begins.
 const STARTUP_TIME: Duration = Duration::from_secs(4);
 
 /// Simulates the MASTER of every virtual router, at the far end of each interface of the second host.

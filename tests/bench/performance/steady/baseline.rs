@@ -73,7 +73,7 @@ fn listen(load: Load) -> io::Result<Socket> {
     Ok(socket)
 }
 
-/// Returns the milliseconds needed to add `count` addresses without sending gratuitous ARP.
+/// Measures how many milliseconds the kernel needs to add `count` IP addresses, without gratuitous ARP.
 pub(crate) fn add(host: &Host, count: u16) -> io::Result<f64> {
     let (socket, link) =
         host.inside(|| Ok((rtnetlink::sys::Socket::new(NETLINK_ROUTE)?, if_nametoindex("eth0")?)))?;

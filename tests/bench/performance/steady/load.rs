@@ -9,7 +9,7 @@ use vrrpd_test_support::lan::Host;
 
 use crate::contestant::advert_frame;
 
-/// Timeout for a single step.
+/// Timeout for each wait in the steady-state benchmark.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// Duration of a steady-state measurement.
 pub(crate) const WINDOW: Duration = Duration::from_secs(10);

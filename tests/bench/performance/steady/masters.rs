@@ -17,7 +17,7 @@ use super::load::{
 use crate::contestant::Contestant;
 
 pub(crate) const PRIORITY: u8 = 200;
-/// Delay before a measurement. It covers both bursts of gratuitous ARP and ends between two adverts.
+/// Delay before a benchmark measurement. It outlasts a new master's two gratuitous ARP bursts and ends between adverts.
 const SETTLE_TIME: Duration = Duration::from_millis(7_450);
 /// Interval at which a condition is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -28,7 +28,7 @@ pub(crate) struct Cost {
     pub(crate) advert: f64,
     /// Wake-ups per second.
     pub(crate) wake_ups: f64,
-    /// PSS in megabytes.
+    /// The daemon's memory use (proportional set size) in megabytes.
     pub(crate) memory: f64,
 }
 
@@ -74,7 +74,7 @@ pub(crate) fn cost(contestant: &Contestant, load: Load) -> io::Result<Cost> {
 
 /// Returns the 99th percentile of the advert jitter in microseconds.
 ///
-/// It is measured on the last full interface, whose adverts are sent after most others.
+/// It is measured on the last interface that has all its VRIDs in use, because its adverts are sent after most others.
 pub(crate) fn jitter(contestant: &Contestant, load: Load) -> io::Result<f64> {
     let tap = Tap::on(&contestant.hosts[1], &format!("eth{}", load.routers / VRIDS_PER_LINK - 1))?;
     // The kernel enables timestamps with a delay.

@@ -23,16 +23,16 @@ use crate::table::{self, compare, compare_with_baseline};
 /// Time limit for the whole run in the guest.
 const GUEST_TIMEOUT: Duration = Duration::from_secs(1_800);
 
-/// Rounds on real CPUs for the rows that are dominated by wake-ups, whose cost depends on other load on the
-/// hardware.
+/// How often the measurements that are dominated by wake-ups are repeated on real CPUs, where their results vary with
+/// the machine's other load.
 const ROUNDS: usize = 3;
-/// The machine is reported as noisy if the baseline varies by more than this factor between rounds.
+/// The benchmark reports a noisy machine if its baseline measurement varies between rounds by more than this factor.
 const NOISE: f64 = 1.2;
 
 const IDLE: Load = Load { routers: 1, interval: 100 };
 const ONE: Load = Load { routers: 1, interval: 10 };
 const BUSIEST: Load = Load { routers: 4_000, interval: 10 };
-/// Numbers of instances with a 1 s interval.
+/// The numbers of VRRP instances to benchmark with an advert interval of 1 s.
 const SIZES: [u32; 3] = [255, 1_000, 4_000];
 /// Target ratio of the CPU time per advert for a single instance.
 const SINGLE_INSTANCE_BOUND: f64 = 1.25;
@@ -96,7 +96,7 @@ struct Pair {
 }
 
 impl Pair {
-    /// Measures vrrpd, then keepalived.
+    /// Runs the measurement `of` on vrrpd and then on keepalived, and returns both results.
     fn both<T>(&self, of: impl Fn(&Contestant) -> io::Result<T>) -> io::Result<[T; 2]> {
         Ok([of(&self.contestants[0])?, of(&self.contestants[1])?])
     }

@@ -14,10 +14,10 @@ use super::masters::{PRIORITY, gaps};
 use crate::contestant::{Contestant, median};
 
 const RELOADS: u8 = 3;
-/// Time for the work that a reload does after the VIP has been added.
+/// Time that the benchmark allows a reload to finish its remaining work after the new VIP has appeared.
 const AFTERMATH: Duration = Duration::from_secs(2);
-/// vrrpd delays a reload while the file may still be being written. The odd value also shifts each reload
-/// relative to the adverts.
+/// Pause between writing the configuration file and reloading, because vrrpd waits for a file that has just changed. It
+/// is not a round number, so that each reload falls at a different point between adverts.
 const WRITE_DELAY: Duration = Duration::from_millis(330);
 
 #[derive(Clone, Copy)]
@@ -26,7 +26,7 @@ pub(crate) struct Cost {
     pub(crate) duration: f64,
     /// Longest gap between two adverts on the first interface, in milliseconds.
     pub(crate) longest_gap: f64,
-    /// Adverts on the first interface that were late by half an interval or more.
+    /// Number of adverts that were at least half an interval late, measured on the benchmark's first interface.
     pub(crate) missed: f64,
     /// Peak PSS in megabytes.
     pub(crate) peak: f64,

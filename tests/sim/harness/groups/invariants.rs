@@ -69,7 +69,7 @@ pub(super) struct Step<'a> {
     pub(super) cause: Cause,
     pub(super) after: [State; LINKS],
     pub(super) actions: &'a [Action],
-    /// The host in its state after the event.
+    /// The simulated host, after it has handled the event that is being checked.
     pub(super) host: &'a Host,
 }
 
@@ -81,13 +81,13 @@ type CheckResult = Result<(), String>;
 /// The state that the invariant checks keep for one host between events.
 #[derive(Debug)]
 pub(super) struct Record {
-    /// The state of each link's instance after the last event. For a new worker, the states it inherits.
+    /// The state of the VRRP instance on each interface after the last event, or as inherited by a new VRRP process.
     before: [State; LINKS],
     /// Each instance's last VRRP state other than INIT, which is never reported to the supervisor.
     reported: [State; LINKS],
-    /// Whether each link is up, as far as the engine has been informed.
+    /// Whether each simulated interface is up, according to the link events that the VRRP engine has received.
     links: [bool; LINKS],
-    /// The link of each instance, by its ID in the engine.
+    /// Maps the ID of each VRRP instance to the number of its simulated interface.
     links_by_id: HashMap<InstanceId, usize>,
     /// The last state that was notified for each instance. `notified_groups` has the same for each sync
     /// group.
@@ -123,15 +123,15 @@ impl Record {
         *self = Self::default();
     }
 
-    /// Starts tracking a new worker, which inherits the last reported states.
+    /// Resets the invariant checks for a new VRRP process, which inherits the last reported instance states.
     pub(super) fn begin(&mut self, engine: &Engine) {
         self.before = self.reported;
         let names = engine.instances().map(|instance| number_in(&instance.settings().name));
         self.links_by_id = engine.ids().zip(names).collect();
     }
 
-    /// Tracks the link states that the worker knows: it reads all of them at its start, and then receives
-    /// changes.
+    /// Updates the record of which interfaces the VRRP process knows to be up. That process reads all link states at
+    /// its start, and then receives changes.
     pub(super) fn follow_links(&mut self, cause: &lan::Cause<'_>, host: &Host) {
         match cause {
             lan::Cause::Start | lan::Cause::Resume => {
@@ -226,8 +226,8 @@ impl Record {
         Ok(())
     }
 
-    /// Whether `timer_expired_backup` applies, because the master has been silent for longer than its peers
-    /// wait.
+    /// Whether a MASTER must fall back to BACKUP because of `timer_expired_backup`: it has sent no advert for so long
+    /// that its peers have taken over.
     fn gives_up(&self, step: &Step<'_>, link: usize, model: &Model) -> bool {
         let silent = self.last_advertised[link].map(|at| step.now.since(at));
         settings_of(model, link).timer_expired_backup.is_some()

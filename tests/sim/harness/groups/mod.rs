@@ -49,7 +49,7 @@ pub(crate) fn run(default_seeds: u64) {
     assert!(faults >= seeds * 100, "{faults} faults");
 }
 
-/// Runs one LAN. Returns the number of faults injected and of events handled.
+/// Simulates a LAN with random faults from `seed`. Returns the number of faults injected and of events handled.
 fn run_seed(seed: u64) -> (u64, u64) {
     let mut rng = Random::new(seed ^ 0x5eed);
     let nodes = 2 + rng.below(3);
@@ -209,7 +209,7 @@ fn virtual_address(link: usize) -> IpAddr {
     IpAddr::from([10, u8::try_from(link).unwrap(), 0, 100])
 }
 
-/// Whether a route or a rule belongs to the virtual router on this link.
+/// Whether a route or rule belongs to the virtual router on the simulated link with the number `link`.
 fn is_on(routing: &Routing, link: usize) -> bool {
     match routing {
         Routing::Route(placed) => placed.interface.is_some_and(|index| link_of(index) == link),

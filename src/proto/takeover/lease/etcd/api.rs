@@ -251,8 +251,8 @@ pub(super) struct Header {
 
 #[derive(Deserialize)]
 pub(super) struct RangeResponse {
-    /// The response header. It is required, so that an arbitrary JSON object is not mistaken for an empty
-    /// range and thus for a free lease.
+    /// The header of etcd's response. It is required, so that an arbitrary JSON object is not read as "no such key",
+    /// which would mean that the lease is free.
     #[serde(rename = "header")]
     _header: Header,
     #[serde(default)]

@@ -150,7 +150,7 @@ mod tests {
         }
     }
 
-    /// The queries in this test are sent by node 10.0.0.2.
+    /// Checks that node 10.0.0.2 treats a free lease as taken if only another node has requested preemption.
     #[test]
     fn a_free_lease_is_reserved_for_challengers() {
         let request =
@@ -165,8 +165,8 @@ mod tests {
         }
     }
 
-    /// An etcd role with access to only `/vrrpd/web/holder` was sufficient before preemption requests
-    /// existed, and must keep working.
+    /// Checks that a node can hold the lease if its etcd role grants only the key `/vrrpd/web/holder`. Roles that were
+    /// set up before vrrpd used further keys for preemption must keep working.
     #[test]
     fn a_role_for_the_holder_key_is_enough_to_hold_the_lease() {
         let denied = || (403, r#"{"error":"etcdserver: permission denied","code":7}"#.to_owned());

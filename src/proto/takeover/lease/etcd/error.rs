@@ -17,7 +17,7 @@ const MAX_MESSAGE_LENGTH: usize = 200;
 /// Why a request to etcd failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The caller's HTTP client got no usable response, or could not log in.
+    /// The request did not reach etcd or got no usable HTTP response, or the login failed.
     #[error(transparent)]
     Transport(Box<dyn std::error::Error + Send + Sync>),
     /// etcd responded with an error.
@@ -108,7 +108,7 @@ fn message(body: &Value) -> Option<&str> {
     status["error"].as_str().or_else(|| status["message"].as_str())
 }
 
-/// Classifies the error in `body`, if there is one.
+/// Returns the kind of error that an etcd response body reports, if it reports one.
 pub(super) fn kind(body: &Value) -> Option<Kind> {
     let (status, message) = (status(body), message(body));
     let entry = MESSAGES.iter().find(|(text, _)| message.is_some_and(|message| message.contains(text)));

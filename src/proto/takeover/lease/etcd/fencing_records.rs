@@ -36,7 +36,8 @@ pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Re
     parse(&api.txn(&txn)?.into_range()?, subject)
 }
 
-/// Deletes this node's fencing record before lease `id` is released. Its services have stopped by then.
+/// Deletes the etcd record that marks this node as possibly running services under lease `id`. Called after the
+/// services have stopped and before the lease is released.
 pub(super) fn delete_own(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<()> {
     subject.fence_name.map_or(Ok(()), |node| api.txn(&deletion(subject, node, id)).map(drop))
 }

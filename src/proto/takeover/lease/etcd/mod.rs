@@ -20,7 +20,7 @@ pub use api::{Reply, check_response, is_write};
 pub use error::Error;
 pub use query::run;
 
-/// The `vrrp_takeover` block and node that an etcd query is for.
+/// The parameters common to all etcd queries of one node for one `vrrp_takeover` block.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
     /// Name of the `vrrp_takeover` block, which is part of every etcd key.

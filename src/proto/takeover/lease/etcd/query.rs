@@ -79,8 +79,8 @@ fn renew(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome
     })
 }
 
-/// Returns [`Response::Granted`] if the etcd lease `id` is alive and the lease holder's key in `range` is
-/// attached to it. Otherwise returns which node holds the lease, if any.
+/// Determines who holds the etcd lease from the keys in `range`. Returns [`Response::Granted`] if the holder's key is
+/// attached to our lease `id` and that lease has not expired.
 fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option<Duration>) -> Outcome {
     match (holder::entry(range, subject), ttl) {
         (Some(entry), Some(ttl)) if entry.lease.get() == Some(id.0) => {
