@@ -26,7 +26,7 @@ pub struct Model {
     /// `vrrp_track_process` blocks, in file order; names are unique.
     pub track_processes: Vec<TrackProcess>,
     /// `interface_up_down_delays`: the debounce times for link state changes, one entry per interface. They are capped
-    /// at the time for which instances may miss adverts.
+    /// so that they stay below the master down interval of the interface's instances.
     pub link_delays: Vec<UpDownDelay>,
     /// Interfaces whose link state is polled every second: `linkbeat_interfaces`, and those of instances with
     /// `linkbeat_use_polling`. Names are unique.

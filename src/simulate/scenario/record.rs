@@ -71,7 +71,7 @@ impl Record {
         nodes.iter().map(|node| self.nodes[*node].clone()).collect()
     }
 
-    /// Returns the periods during which the same nodes held a VIP, for a scenario that ends at `end`.
+    /// Splits the scenario, which ends at `end`, into periods in which the set of nodes with this VIP did not change.
     pub(super) fn spans(&self, address: IpAddr, end: Time) -> Vec<Span> {
         let periods = periods(self.owners.get(&address).map_or(&[], Vec::as_slice), end);
         periods.map(|(from, to, owners)| Span { from, to, owners: self.names(owners) }).collect()

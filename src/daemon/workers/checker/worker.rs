@@ -340,7 +340,7 @@ impl Worker {
         self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop });
     }
 
-    /// Passes the results of completed health check probes to the balancer, then its expired timers.
+    /// Passes the results of completed health check probes to the balancer, and then lets it handle its expired timers.
     fn handle_due(&mut self) {
         for (id, outcome) in self.probes.take_results() {
             self.handle(Event::Checked(id, outcome));

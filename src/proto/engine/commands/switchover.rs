@@ -41,7 +41,7 @@ pub(in crate::engine) struct Switchover {
     final_state: AdminOverride,
     /// `maintenance --force`: the VIPs are released even if no peer takes over.
     is_final: bool,
-    /// Whether one of the instances may have changed state since the switchover was last advanced.
+    /// Whether an instance that is being switched over may have changed state since the last check of its progress.
     is_touched: bool,
     /// The results of the operator's command for its other targets, by instance or sync group name.
     outcomes: Vec<(Arc<str>, TargetOutcome)>,

@@ -75,7 +75,7 @@ impl Alerts {
 }
 
 impl Alert {
-    /// Returns when to raise or clear the alert.
+    /// Returns the time at which this etcd or fencing alert will be raised or cleared, if its condition stays as it is.
     fn deadline(&self) -> Option<Instant> {
         let delay =
             if self.kind == TakeoverAlert::Fence && !self.is_present { FENCE_CLEAR_DELAY } else { DEBOUNCE };

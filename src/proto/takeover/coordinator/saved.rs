@@ -79,8 +79,8 @@ impl SavedTakeover {
         self.above.iter().chain(&self.below).chain(self.former.iter().map(|(service, _)| service))
     }
 
-    /// Whether the VRRP instance `member` is still MASTER for its peers after a restart of the VRRP process. That is
-    /// the case if it advertised within the master down interval, while its VIPs waited for services to start.
+    /// Whether the VRRP instance `member` was advertising but withholding its VIPs when the VRRP process died. Its
+    /// last advert must be more recent than the master down interval, so that its peers still regard it as MASTER.
     pub(super) fn was_withheld(&self, now: Instant, member: &VrrpInstance, saved: &ResumeState) -> bool {
         let master_down = member.advert_interval.duration() * u32::from(member.down_timer_adverts.max(2));
         self.is_master

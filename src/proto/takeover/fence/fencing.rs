@@ -96,7 +96,7 @@ pub struct Fencing {
     attempt: Option<Attempt>,
     /// A fence agent that is still running although its result is no longer needed.
     abandoned: Option<Call>,
-    /// The IDs of the etcd leases that the nodes fenced so far last held.
+    /// For each node that has been fenced, the ID of its last etcd lease.
     fenced: Vec<LeaseId>,
     /// Until when this node refrains from acquiring the etcd lease, because it failed to fence a peer.
     backoff_until: Option<Instant>,

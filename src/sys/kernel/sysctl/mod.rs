@@ -72,7 +72,7 @@ impl Settings {
         std::mem::take(&mut self.is_modified).then(|| self.changed.clone())
     }
 
-    /// Whether any sysctl has been changed for the owner `user`, such as a VMAC interface.
+    /// Whether any sysctl has been changed on behalf of `user`, which names an object such as a VMAC interface.
     pub(super) fn has_user(&self, user: &str) -> bool {
         self.changed.iter().any(|setting| setting.users.contains(user))
     }
