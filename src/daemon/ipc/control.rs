@@ -67,7 +67,7 @@ pub(crate) enum ToControl {
     /// The current problems of all BFD sessions.
     BfdProblems(Vec<BfdProblem>),
     /// The result of a request to connect to SNMP or D-Bus ([`FromControl::Connect`]). On success, the connected socket
-    /// has been passed over the Unix socket that is the control process's standard output.
+    /// has been sent through the Unix socket that is the control process's standard output.
     Connection(Peer, Result<(), ConnectError>),
     /// The last status of the virtual servers before the shutdown removed them.
     ServersRemoved(StatusPage),

@@ -10,16 +10,16 @@ use crate::kernel::retry::Retry;
 /// The interval between sysctl checks: short after vrrpd has changed a sysctl, growing to one minute.
 const CHECK_INTERVALS: Backoff = Backoff::new(Duration::from_millis(250), Duration::from_secs(60));
 
-/// The time of the next pass over the required sysctls, and the progress of the current pass.
+/// The time of the next scan of the required sysctls, and the progress of the current scan.
 #[derive(Debug)]
 pub(super) struct Schedule {
     intervals: Backoff,
     at: Option<Instant>,
     /// Schedules sysctl checks after kernel notifications, with backoff if another process keeps changing a sysctl.
     retry: Retry,
-    /// Number of sysctls read so far in the current pass over all required sysctls.
+    /// Number of sysctls read so far in the current scan of all required sysctls.
     seen: usize,
-    /// The current pass over the required sysctls has reset one that another process had changed.
+    /// The current scan of the required sysctls has reset one that another process had changed.
     changed: bool,
 }
 
