@@ -19,6 +19,8 @@ if [ ! -x "$directory/vrrpd" ]; then
     rm -rf "$directory"
     mkdir -p "$directory/source"
     git archive "$commit" | tar -x -C "$directory/source"
+    # The default target directory is inside this workspace, and cargo rejects a package there that is not a member.
+    printf '\n[workspace]\n' >> "$directory/source/Cargo.toml"
     # Unoptimised, which takes a third of the time. The stored formats do not depend on the profile.
     CARGO_PROFILE_DEV_DEBUG=0 CARGO_INCREMENTAL=0 cargo build --quiet --locked --bin vrrpd \
         --manifest-path "$directory/source/Cargo.toml" --target-dir "$directory/source/target" >&2
