@@ -1,0 +1,350 @@
+//! The stable codes of health problems, each with its title, usual severity and remedy.
+
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+
+/// How serious a health problem is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Severity {
+    /// Traffic still flows, but with less redundancy or capacity than is configured.
+    Warning,
+    /// Traffic is lost or misdirected, or an instance on this node is in FAULT.
+    Critical,
+}
+
+impl Severity {
+    /// Returns the name used in JSON and in metric labels.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::Critical => "critical",
+        }
+    }
+}
+
+/// The kind of a health problem. [`Code::title`] describes each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Code {
+    InterfaceDown,
+    InstanceFault,
+    CheckFailed,
+    CheckDisabled,
+    TrackFileFailed,
+    TrackProcessFailed,
+    BfdDown,
+    SplitBrain,
+    AdvertsBlocked,
+    AdvertSendFailed,
+    DuplicateAddress,
+    VridMismatch,
+    ConfigMismatch,
+    VipMissing,
+    Maintenance,
+    SwitchoverHold,
+    EtcdUnavailable,
+    LeaseMissing,
+    FencingPending,
+    FencingUnavailable,
+    ServiceFailed,
+    ServiceStopFailed,
+    ServiceUnmanaged,
+    RealServerDown,
+    RealServerDrained,
+    QuorumLost,
+    IpvsRejected,
+    ConfigError,
+    ReloadRejected,
+    ProcessRestarting,
+    ProcessUnresponsive,
+    HistoryUnavailable,
+}
+
+/// The fixed properties of a [`Code`].
+struct Definition {
+    name: &'static str,
+    severity: Severity,
+    title: &'static str,
+    remedy: &'static str,
+}
+
+impl Code {
+    pub const ALL: &[Self] = &[
+        Self::InterfaceDown,
+        Self::InstanceFault,
+        Self::CheckFailed,
+        Self::CheckDisabled,
+        Self::TrackFileFailed,
+        Self::TrackProcessFailed,
+        Self::BfdDown,
+        Self::SplitBrain,
+        Self::AdvertsBlocked,
+        Self::AdvertSendFailed,
+        Self::DuplicateAddress,
+        Self::VridMismatch,
+        Self::ConfigMismatch,
+        Self::VipMissing,
+        Self::Maintenance,
+        Self::SwitchoverHold,
+        Self::EtcdUnavailable,
+        Self::LeaseMissing,
+        Self::FencingPending,
+        Self::FencingUnavailable,
+        Self::ServiceFailed,
+        Self::ServiceStopFailed,
+        Self::ServiceUnmanaged,
+        Self::RealServerDown,
+        Self::RealServerDrained,
+        Self::QuorumLost,
+        Self::IpvsRejected,
+        Self::ConfigError,
+        Self::ReloadRejected,
+        Self::ProcessRestarting,
+        Self::ProcessUnresponsive,
+        Self::HistoryUnavailable,
+    ];
+
+    /// Returns the name used in JSON, metric labels and alert rules. It never changes.
+    pub fn as_str(self) -> &'static str {
+        self.definition().name
+    }
+
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|code| code.as_str() == name)
+    }
+
+    /// Returns the usual severity. A single problem may have another, depending on its effect.
+    pub fn severity(self) -> Severity {
+        self.definition().severity
+    }
+
+    /// Returns a few words that name the kind of problem.
+    pub fn title(self) -> &'static str {
+        self.definition().title
+    }
+
+    /// Returns what the operator should do, in full sentences.
+    pub fn remedy(self) -> &'static str {
+        self.definition().remedy
+    }
+
+    fn definition(self) -> Definition {
+        use Severity::{Critical, Warning};
+        let (name, severity, title, remedy) = match self {
+            Self::InterfaceDown => (
+                "interface_down",
+                Critical,
+                "Interface down",
+                "Check the link with `ip link`, then the cable and the switch port.",
+            ),
+            Self::InstanceFault => (
+                "instance_fault",
+                Critical,
+                "VRRP instance in FAULT",
+                "Remove the cause. The instance then rejoins the election by itself.",
+            ),
+            Self::CheckFailed => (
+                "check_failed",
+                Warning,
+                "Health check failing",
+                "Repair the service that the `vrrp_script` checks. Run the script by hand to see its full \
+                 output.",
+            ),
+            Self::CheckDisabled => (
+                "check_disabled",
+                Warning,
+                "Health check not in effect",
+                "Correct the script's path, permissions or user, then run `vrrpd reload`. Until then this \
+                 check cannot cause a failover.",
+            ),
+            Self::TrackFileFailed => (
+                "track_file_failed",
+                Warning,
+                "Tracked file reports a failure",
+                "Find the program that wrote the value to the `track_file`, and repair what it monitors.",
+            ),
+            Self::TrackProcessFailed => (
+                "track_process_failed",
+                Warning,
+                "Tracked process not running",
+                "Start the process, or correct its `vrrp_track_process` block.",
+            ),
+            Self::BfdDown => (
+                "bfd_down",
+                Warning,
+                "BFD session down",
+                "Check the path to the BFD neighbor, and that both sides have the same BFD settings.",
+            ),
+            Self::SplitBrain => (
+                "split_brain",
+                Critical,
+                "Split brain",
+                "Allow VRRP (IP protocol 112) between the nodes in both directions, and compare their \
+                 configurations with `vrrpd check --cluster`.",
+            ),
+            Self::AdvertsBlocked => (
+                "adverts_blocked",
+                Critical,
+                "Adverts dropped by this host",
+                "Allow VRRP (IP protocol 112) in this host's firewall, and check the `rp_filter` sysctl.",
+            ),
+            Self::AdvertSendFailed => (
+                "advert_send_failed",
+                Critical,
+                "Cannot send adverts",
+                "Allow outgoing VRRP (IP protocol 112) in this host's firewall, and check the route to \
+                 each `unicast_peer`.",
+            ),
+            Self::DuplicateAddress => (
+                "duplicate_address",
+                Critical,
+                "Duplicate address",
+                "Find the other host by its MAC address, and remove the VIP from it.",
+            ),
+            Self::VridMismatch => (
+                "vrid_mismatch",
+                Critical,
+                "VRID mismatch",
+                "Use the same `virtual_router_id` on all nodes that share the VIP.",
+            ),
+            Self::ConfigMismatch => (
+                "config_mismatch",
+                Critical,
+                "Configuration mismatch",
+                "Compare the nodes' configurations with `vrrpd check --cluster`, correct the difference \
+                 and reload.",
+            ),
+            Self::VipMissing => (
+                "vip_missing",
+                Critical,
+                "VIP or route missing on the MASTER",
+                "Correct the address, route or rule that the kernel rejects, then run `vrrpd reload`.",
+            ),
+            Self::Maintenance => (
+                "maintenance",
+                Warning,
+                "In maintenance",
+                "Run `vrrpd maintenance off` when the work is done. Until then this node does not take \
+                 over.",
+            ),
+            Self::SwitchoverHold => (
+                "switchover_hold",
+                Warning,
+                "Preemption suspended after a switchover",
+                "Run `vrrpd switchover --back` to end the hold.",
+            ),
+            Self::EtcdUnavailable => (
+                "etcd_unavailable",
+                Warning,
+                "etcd unavailable",
+                "Check etcd with `etcdctl endpoint health`, then the `lease` block's endpoints and \
+                 credentials. No node can take over without etcd.",
+            ),
+            Self::LeaseMissing => (
+                "lease_missing",
+                Warning,
+                "Lease missing",
+                "Check that the lease holder's adverts reach this node, and that all nodes have the same \
+                 `lease` block.",
+            ),
+            Self::FencingPending => (
+                "fencing_pending",
+                Critical,
+                "Waiting for fencing",
+                "Check the fence agent and the BMC. If you have verified that the node is powered off, \
+                 run `vrrpd fenced NODE`.",
+            ),
+            Self::FencingUnavailable => (
+                "fencing_unavailable",
+                Warning,
+                "Fencing unavailable",
+                "Check the BMC and the parameters in the `fence` block.",
+            ),
+            Self::ServiceFailed => (
+                "service_failed",
+                Warning,
+                "Service failed",
+                "Repair the service, then run `vrrpd service NAME cleanup`.",
+            ),
+            Self::ServiceStopFailed => (
+                "service_stop_failed",
+                Critical,
+                "Service failed to stop",
+                "Stop the service by hand, then run `vrrpd service NAME cleanup`. Until then it may run \
+                 on two nodes.",
+            ),
+            Self::ServiceUnmanaged => (
+                "service_unmanaged",
+                Warning,
+                "Service unmanaged",
+                "Run `vrrpd service NAME manage` when the work is done.",
+            ),
+            Self::RealServerDown => (
+                "real_server_down",
+                Warning,
+                "Real server down",
+                "Repair the real server. It receives traffic again when its health checks pass.",
+            ),
+            Self::RealServerDrained => (
+                "real_server_drained",
+                Warning,
+                "Real server drained",
+                "Run `vrrpd server VIRTUAL REAL ready` when the work is done.",
+            ),
+            Self::QuorumLost => (
+                "quorum_lost",
+                Critical,
+                "Virtual server without quorum",
+                "Repair enough real servers to reach the virtual server's `quorum`.",
+            ),
+            Self::IpvsRejected => (
+                "ipvs_rejected",
+                Warning,
+                "IPVS service rejected",
+                "Check that the `ip_vs` module and the scheduler's module can be loaded, then run `vrrpd \
+                 reload`.",
+            ),
+            Self::ConfigError => (
+                "config_error",
+                Warning,
+                "Error in the running configuration",
+                "Correct the errors that `vrrpd check` lists, then run `vrrpd reload`.",
+            ),
+            Self::ReloadRejected => (
+                "reload_rejected",
+                Warning,
+                "Reload rejected",
+                "Correct the errors that `vrrpd check` lists, then run `vrrpd reload`. The previous \
+                 configuration is still running.",
+            ),
+            Self::ProcessRestarting => (
+                "process_restarting",
+                Warning,
+                "vrrpd process restarting",
+                "Look for the cause of the exit in the daemon's log and in the kernel log.",
+            ),
+            Self::ProcessUnresponsive => (
+                "process_unresponsive",
+                Critical,
+                "vrrpd process not responding",
+                "Check the host for overload, swapping or a stopped process. vrrpd replaces a process \
+                 that stays unresponsive.",
+            ),
+            Self::HistoryUnavailable => (
+                "history_unavailable",
+                Warning,
+                "History not saved",
+                "Free disk space or correct the permissions of the history file. Failover is not \
+                 affected.",
+            ),
+        };
+        Definition { name, severity, title, remedy }
+    }
+}
+
+impl fmt::Display for Code {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.as_str())
+    }
+}

@@ -1,0 +1,194 @@
+//! One current health problem, and the merging of the problems that several instances or processes report.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::fmt;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::text::visible;
+use vrrpd_model::units::Instant;
+
+use super::{Code, Severity};
+
+/// Limit on the length of a problem's cause, in bytes. The cause may quote the output of a script.
+const MAX_CAUSE_LEN: usize = 1024;
+
+/// The type of object that a health problem concerns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum ObjectKind {
+    Instance,
+    Interface,
+    Check,
+    TrackFile,
+    TrackProcess,
+    BfdSession,
+    Takeover,
+    Service,
+    /// Another node, as named in a `fence` block.
+    Node,
+    VirtualServer,
+    RealServer,
+    /// A configuration file, or the history file.
+    File,
+    /// One of vrrpd's own processes: `vrrp`, `checker`, `bfd` or `control`.
+    Process,
+}
+
+impl ObjectKind {
+    /// Returns the name used in JSON and in metric labels.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Instance => "instance",
+            Self::Interface => "interface",
+            Self::Check => "check",
+            Self::TrackFile => "track_file",
+            Self::TrackProcess => "track_process",
+            Self::BfdSession => "bfd_session",
+            Self::Takeover => "takeover",
+            Self::Service => "service",
+            Self::Node => "node",
+            Self::VirtualServer => "virtual_server",
+            Self::RealServer => "real_server",
+            Self::File => "file",
+            Self::Process => "process",
+        }
+    }
+}
+
+/// The object that a health problem concerns.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Object {
+    pub kind: ObjectKind,
+    /// The name as in the configuration, not escaped.
+    pub name: String,
+}
+
+/// A current health problem. A node has at most one for each code and object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Problem {
+    code: Code,
+    severity: Severity,
+    object: Object,
+    affects: Vec<String>,
+    since: Instant,
+    cause: String,
+}
+
+impl Problem {
+    /// Creates a problem with the usual severity of `code`. `cause` is one line that names the object and is clear by
+    /// itself, such as "Interface eth0 is down". It is escaped and truncated here.
+    pub fn new(
+        code: Code,
+        kind: ObjectKind,
+        name: impl fmt::Display,
+        since: Instant,
+        cause: impl fmt::Display,
+    ) -> Self {
+        let mut cause = visible(&cause.to_string()).into_owned();
+        if cause.len() > MAX_CAUSE_LEN {
+            let end = (0..=MAX_CAUSE_LEN).rfind(|index| cause.is_char_boundary(*index));
+            cause.replace_range(end.unwrap_or(0).., "...");
+        }
+        let object = Object { kind, name: name.to_string() };
+        Self { code, severity: code.severity(), object, affects: Vec::new(), since, cause }
+    }
+
+    #[must_use]
+    pub fn with_severity(self, severity: Severity) -> Self {
+        Self { severity, ..self }
+    }
+
+    /// Adds the names of instances or virtual servers that the problem affects.
+    #[must_use]
+    pub fn affecting(mut self, names: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.affects.extend(names.into_iter().map(Into::into));
+        self
+    }
+
+    pub fn code(&self) -> Code {
+        self.code
+    }
+
+    pub fn severity(&self) -> Severity {
+        self.severity
+    }
+
+    pub fn object(&self) -> &Object {
+        &self.object
+    }
+
+    /// Returns the names of the affected instances and virtual servers. None means that the whole node is affected.
+    pub fn affects(&self) -> &[String] {
+        &self.affects
+    }
+
+    pub fn since(&self) -> Instant {
+        self.since
+    }
+
+    /// Returns the cause as one line without control characters.
+    pub fn cause(&self) -> &str {
+        &self.cause
+    }
+
+    /// Combines two reports of the same problem. The more severe one provides the cause.
+    fn absorb(&mut self, other: Self) {
+        if other.severity > self.severity {
+            self.severity = other.severity;
+            self.cause = other.cause;
+        }
+        self.since = self.since.min(other.since);
+        self.affects.extend(other.affects);
+    }
+}
+
+/// Combines the problems with the same code and object, and sorts them: the most severe first, then the oldest.
+pub fn merge(problems: impl IntoIterator<Item = Problem>) -> Vec<Problem> {
+    let mut merged = BTreeMap::new();
+    for problem in problems {
+        match merged.entry((problem.code, problem.object.clone())) {
+            Entry::Vacant(entry) => drop(entry.insert(problem)),
+            Entry::Occupied(entry) => entry.into_mut().absorb(problem),
+        }
+    }
+    let mut problems: Vec<Problem> = merged.into_values().collect();
+    for problem in &mut problems {
+        problem.affects.sort();
+        problem.affects.dedup();
+    }
+    problems.sort_by_key(|problem| (Reverse(problem.severity), problem.since));
+    problems
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn failed_check(name: &str, since: u64, instance: &str) -> Problem {
+        let cause = format!("Check {name} fails for {instance}");
+        Problem::new(Code::CheckFailed, ObjectKind::Check, name, Instant::from_nanos(since), cause)
+            .affecting([instance])
+    }
+
+    #[test]
+    fn reports_of_one_problem_are_merged_and_the_most_severe_comes_first() {
+        let problems = merge([
+            failed_check("disk", 1, "web"),
+            failed_check("haproxy", 2, "web"),
+            failed_check("haproxy", 3, "db").with_severity(Severity::Critical),
+        ]);
+        let [first, second] = &problems[..] else { panic!("{problems:?}") };
+        assert_eq!((first.severity(), first.since()), (Severity::Critical, Instant::from_nanos(2)));
+        assert_eq!(first.cause(), "Check haproxy fails for db");
+        assert_eq!(first.affects(), ["db", "web"]);
+        assert_eq!(second.object().name, "disk");
+    }
+
+    #[test]
+    fn a_cause_is_escaped_and_bounded() {
+        let problem = failed_check(&format!("\u{1b}[2J\n{}", "é".repeat(5000)), 1, "web");
+        assert!(problem.cause().starts_with("Check \\x1b[2J\\x0aé"));
+        assert!(problem.cause().len() <= MAX_CAUSE_LEN + 3);
+    }
+}
