@@ -17,15 +17,20 @@ const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Runs `query` against the daemon at `socket`. `watch` and `metrics` print their output directly.
 pub fn run_query(query: &Query, socket: &Path) -> Outcome {
-    let table =
-        |reply: Reply<Node>, json| if json { reply.json } else { text::table(&reply.value, Utc::now()) };
+    let table = |reply: Reply<Node>, json| {
+        if json { reply.json } else { text::table(&reply.value, Utc::now(), text::Style::PLAIN) }
+    };
     let outcome = match query {
         Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
         Query::Status { names, json, .. } => {
             client::status(socket, names).map(|reply| Outcome::output(table(reply, *json)))
         }
-        Query::Why { name, json } => client::why(socket, name).map(|reply| {
-            Outcome::output(if *json { reply.json } else { text::explanation(&reply.value, Utc::now()) })
+        Query::Why { name, json } => client::why(socket, Some(name)).map(|reply| {
+            Outcome::output(if *json {
+                reply.json
+            } else {
+                text::explanation(&reply.value, Utc::now(), text::Style::PLAIN)
+            })
         }),
         Query::Wait { name, state, timeout, json } => {
             client::wait(socket, name, state, *timeout).map(|reply| {
@@ -98,7 +103,7 @@ fn format_event(line: &str, names: &[String], json: bool) -> Option<String> {
     let is_wanted =
         |name: &String| names.is_empty() || names.iter().any(|wanted| matches_server_name(name, wanted));
     if let Ok(change) = serde_json::from_str::<Change>(line) {
-        let format = || if json { line.to_owned() } else { text::change(&change) + "\n" };
+        let format = || if json { line.to_owned() } else { text::change(&change, text::Style::PLAIN) + "\n" };
         return is_wanted(&change.name).then(format);
     }
     let Ok(mut node) = serde_json::from_str::<Node>(line) else { return json.then(|| line.to_owned()) };
@@ -106,5 +111,5 @@ fn format_event(line: &str, names: &[String], json: bool) -> Option<String> {
         is_wanted(&instance.name) || instance.group.as_ref().is_some_and(|group| names.contains(group))
     });
     node.virtual_servers.retain(|server| is_wanted(&server.name));
-    Some(if json { api::json_line(&node) } else { text::table(&node, Utc::now()) })
+    Some(if json { api::json_line(&node) } else { text::table(&node, Utc::now(), text::Style::PLAIN) })
 }

@@ -104,13 +104,13 @@ fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
 fn every_output_shows_state_failure_count_and_exit_reason() {
     let cache = cache(failed(ServiceState::Failed, Task::Start, "no disk"), |_| {});
     let node = cache.node(None).unwrap();
-    let table = text::table(&node, Utc::now());
+    let table = text::table(&node, Utc::now(), text::Style::PLAIN);
     let rows: Vec<&str> = table.lines().filter(|line| line.starts_with("db ")).collect();
     let [row] = rows[..] else { panic!("{table}") };
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::explanation(&cache.explain("wan").unwrap(), Utc::now());
+    let why = text::explanation(&cache.explain("wan").unwrap(), Utc::now(), text::Style::PLAIN);
     for expected in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
         assert!(why.contains(expected), "{why}");
     }
@@ -150,9 +150,9 @@ fn an_exit_reason_cannot_break_out_of_any_output() {
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::render(&cache, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::explanation(&cache.explain("web").unwrap(), Utc::now());
+    let why = text::explanation(&cache.explain("web").unwrap(), Utc::now(), text::Style::PLAIN);
     let json = serde_json::to_string(&node).unwrap();
-    for output in [line, page, metrics, why, json, text::table(&node, Utc::now())] {
+    for output in [line, page, metrics, why, json, text::table(&node, Utc::now(), text::Style::PLAIN)] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");
         assert!(!output.contains("\nOK"), "{output}");
     }

@@ -2,6 +2,7 @@
 
 mod command;
 mod common;
+mod health;
 mod reply;
 mod services;
 mod status;
@@ -11,6 +12,7 @@ mod wait;
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
+pub use health::{Health, Object, Problem, Verdict};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
 pub use services::{Failure, Service, ServicePenalty, Takeover};

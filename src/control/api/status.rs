@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::Tracked;
 
 use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
+use super::health::Health;
 use super::services::Takeover;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
@@ -19,6 +20,9 @@ pub struct Node {
     /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
     pub version: String,
+    /// The verdict and the current problems. `None` only from a daemon that predates the health model.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub health: Option<Health>,
     /// The result of the last reload, or `None` if there has been none.
     pub reload: Option<Reload>,
     /// The VRRP instances in configuration order.

@@ -23,8 +23,8 @@ pub fn status(socket: &Path, names: &[String]) -> Result<Reply<Node>, ClientErro
 }
 
 /// Returns the status and recent state changes of an instance or virtual server.
-pub fn why(socket: &Path, name: &str) -> Result<Reply<Explanation>, ClientError> {
-    get(socket, &format!("/v1/why/{}", percent_encode(name)), Duration::ZERO)?.parse()
+pub fn why(socket: &Path, name: Option<&str>) -> Result<Reply<Explanation>, ClientError> {
+    get(socket, &format!("/v1/why/{}", percent_encode(name.unwrap_or_default())), Duration::ZERO)?.parse()
 }
 
 /// Waits until the instance or sync group `name` meets `condition`. The reply has status 200 if it does, and 408 on timeout.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{self, Family, master_down};
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::takeover::fence::FenceProblem;
 use vrrpd_proto::vrrp::{AdminState, Reason, State};
 
@@ -16,9 +17,9 @@ use super::identity::Identity;
 use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    Address, AdminStatus, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus, Instance,
-    InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation, Takeover,
-    Timestamp, VirtualServer, WallClock, Weight,
+    self, Address, AdminStatus, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus, Health,
+    Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation,
+    Takeover, Timestamp, VirtualServer, WallClock, Weight,
 };
 use crate::snmp::{Links, Objects, Oid};
 
@@ -38,6 +39,8 @@ pub struct StateCache {
     /// State changes of instances that a reload has added in the VRRP process. They wait here until the
     /// control process receives the new configuration.
     deferred: Vec<InstanceTransition>,
+    /// The node's current health problems, as merged by the supervisor.
+    problems: Vec<Problem>,
     daemon: DaemonStatus,
     global: GlobalStatus,
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
@@ -148,6 +151,11 @@ impl StateCache {
         (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
     }
 
+    /// Replaces the list of the node's health problems.
+    pub fn set_problems(&mut self, problems: Vec<Problem>) {
+        self.problems = problems;
+    }
+
     pub fn set_daemon_status(&mut self, daemon: DaemonStatus) {
         self.daemon = daemon;
     }
@@ -227,6 +235,9 @@ impl StateCache {
             schema: SCHEMA,
             node: self.description.node.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            health: Some(Health::new(
+                self.problems.iter().map(|one| api::Problem::of(one, self.clock)).collect(),
+            )),
             reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.clock.at(at), applied }),
             instances,
             virtual_servers,

@@ -2,6 +2,7 @@
 
 use chrono::TimeDelta;
 
+use super::style::{Style, Tone};
 use crate::api::{BfdProblem, Change, Timestamp};
 
 /// Exit statuses of a monitoring plugin.
@@ -21,17 +22,18 @@ pub(crate) fn columns<const N: usize>(header: [&str; N], rows: impl Iterator<Ite
 }
 
 /// Formats a state change as one line.
-pub fn change(change: &Change) -> String {
+pub fn change(change: &Change, style: Style) -> String {
     let Change { at, name, real_server, from, to, reason, detail } = change;
     let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", escape(real)));
     let from = from.as_ref().map_or(String::new(), |from| format!("{} -> ", from.to_ascii_uppercase()));
     let (name, to, detail) = (escape(name), to.to_ascii_uppercase(), escape(detail));
+    let to = style.paint(Tone::Heading, &to);
     format!("{at}  {name}{real}  {from}{to}  {reason}  {detail}").trim_end().to_owned()
 }
 
 /// Formats one indented line for each state change.
 pub(super) fn history(changes: &[Change]) -> String {
-    changes.iter().map(|one| format!("  {}\n", change(one))).collect()
+    changes.iter().map(|one| format!("  {}\n", change(one, Style::PLAIN))).collect()
 }
 
 /// Formats a BFD problem as a line, including the newline.

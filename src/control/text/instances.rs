@@ -4,13 +4,14 @@ use chrono::{DateTime, Utc};
 use vrrpd_proto::engine::Tracked;
 
 use super::format::{CRITICAL, WARNING, bfd_problem, columns, duration, escape, history};
+use super::style::Style;
 use super::{admin, services, virtual_servers};
 use crate::api::{
     Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, NoLease, Node, PendingService, Weight,
 };
 
 /// Formats the output of `vrrpd status`: the tables of instances, services and virtual servers.
-pub fn table(node: &Node, now: DateTime<Utc>) -> String {
+pub fn table(node: &Node, now: DateTime<Utc>, _style: Style) -> String {
     let servers = virtual_servers::table(node, now);
     if node.instances.is_empty() && !servers.is_empty() {
         return servers;
@@ -101,7 +102,7 @@ fn tracked(tracked: &Tracked) -> String {
 }
 
 /// Formats the output of `vrrpd why` for an instance or a virtual server.
-pub fn explanation(explanation: &Explanation, now: DateTime<Utc>) -> String {
+pub fn explanation(explanation: &Explanation, now: DateTime<Utc>, _style: Style) -> String {
     match explanation {
         Explanation::Instance(instance) => why(instance),
         Explanation::Server(server) => virtual_servers::why(server, now),

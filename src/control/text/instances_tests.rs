@@ -42,6 +42,7 @@ fn node(instances: Vec<Instance>) -> Node {
         schema: 1,
         node: "node1".to_owned(),
         version: "0".to_owned(),
+        health: None,
         reload: None,
         instances,
         virtual_servers: Vec::new(),
@@ -96,7 +97,7 @@ fn the_table_shows_the_master_and_any_problems() {
         faults: vec!["interface eth1 is down".to_owned()],
         ..instance("lan")
     };
-    insta::assert_snapshot!(table(&node(vec![lowered(), broken]), now), @r"
+    insta::assert_snapshot!(table(&node(vec![lowered(), broken]), now, Style::PLAIN), @r"
     NAME  STATE   SINCE     PRIORITY  MASTER          ADDRESS        INTERFACE  VRID
     db    BACKUP  3d 04:12  90 (150)  10.0.0.2 (200)  10.0.0.101/24  eth0       52    check nginx: -60
     lan   FAULT   3d 04:12  150       -               10.0.0.101/24  eth0       52    interface eth1 is down
@@ -106,7 +107,7 @@ fn the_table_shows_the_master_and_any_problems() {
 #[test]
 fn names_do_not_move_the_cursor() {
     let odd = Instance { name: "a\x1b[31mb\n".to_owned(), ..instance("") };
-    let shown = table(&node(vec![odd]), Utc::now());
+    let shown = table(&node(vec![odd]), Utc::now(), Style::PLAIN);
     assert!(shown.contains(r"a\u{1b}[31mb\n"), "{shown}");
     assert_eq!(shown.lines().count(), 2);
 }
