@@ -66,6 +66,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         schema: SCHEMA,
         node: "node1".to_owned(),
         version: "0".to_owned(),
+        health: None,
         reload: None,
         instances: Vec::new(),
         virtual_servers: servers.to_api(name, CLOCK),
