@@ -10,6 +10,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
 
+use crate::health::Code;
 use crate::packet::DecodeError;
 
 /// Minimum time that a conflict with another host must last to be reported, however short the advert interval.
@@ -34,6 +35,9 @@ pub enum Conflict {
     ForeignRouter(IpAddr, Vrid, IpAddr),
     /// The adverts of the given router do not match the instance's configuration.
     Disagreement(IpAddr, Difference),
+    /// Split brain: the adverts of another master reach the interface, but this host drops them. The fields are
+    /// that master's address and priority.
+    AdvertsBlocked(IpAddr, Priority),
 }
 
 /// The setting in which two routers with the same VRID differ.
@@ -72,22 +76,39 @@ impl Conflict {
             Self::Claimed(..) => "address_claimed",
             Self::ForeignRouter(..) => "foreign_router",
             Self::Disagreement(..) => "disagreement",
+            Self::AdvertsBlocked(..) => "adverts_blocked",
+        }
+    }
+
+    /// Returns the health problems that this conflict amounts to, on an instance that is MASTER or not.
+    pub fn problem_codes(self, is_master: bool) -> &'static [Code] {
+        match self {
+            Self::SecondMaster(..) => &[Code::SplitBrain],
+            Self::AdvertsBlocked(..) => &[Code::SplitBrain, Code::AdvertsBlocked],
+            Self::Claimed(..) => &[Code::DuplicateAddress],
+            Self::ForeignRouter(..) if is_master => &[Code::SplitBrain, Code::VridMismatch],
+            Self::ForeignRouter(..) => &[Code::VridMismatch],
+            // Adverts with other addresses are accepted, so the election still works.
+            Self::Disagreement(_, Difference::Addresses) => &[Code::ConfigMismatch],
+            Self::Disagreement(..) if is_master => &[Code::SplitBrain, Code::ConfigMismatch],
+            Self::Disagreement(..) => &[Code::ConfigMismatch],
         }
     }
 
     /// Returns the other party: the IP address of a router, or the MAC address of a host.
     pub fn peer(self) -> String {
         match self {
-            Self::SecondMaster(from, _) | Self::ForeignRouter(from, ..) | Self::Disagreement(from, _) => {
-                from.to_string()
-            }
+            Self::SecondMaster(from, _)
+            | Self::ForeignRouter(from, ..)
+            | Self::Disagreement(from, _)
+            | Self::AdvertsBlocked(from, _) => from.to_string(),
             Self::Claimed(_, mac) => mac.to_string(),
         }
     }
 
     /// Whether this conflict with another host ends when the instance leaves MASTER.
     pub(super) fn needs_master(self) -> bool {
-        matches!(self, Self::SecondMaster(..) | Self::Claimed(..))
+        matches!(self, Self::SecondMaster(..) | Self::Claimed(..) | Self::AdvertsBlocked(..))
     }
 
     fn timeout(self) -> Duration {
@@ -101,6 +122,10 @@ impl fmt::Display for Conflict {
             Self::SecondMaster(from, priority) => {
                 write!(f, "{from} stays MASTER too, with priority {priority}")
             }
+            Self::AdvertsBlocked(from, priority) => write!(
+                f,
+                "Split brain: {from} is also MASTER (priority {priority}), and its adverts are dropped by this host"
+            ),
             Self::Claimed(address, mac) => write!(f, "{mac} claims {address} too"),
             Self::ForeignRouter(from, vrid, address) => {
                 write!(f, "{from} serves {address} too, as virtual router {vrid}")
