@@ -21,9 +21,14 @@ pub use problem_codes::READING;
 pub use servers::name as name_of_service;
 use vrrpd_model::config::Model;
 
+/// Returns the documentation of every lint code and problem code, lints first. [`Lint::title`] is a one-line summary.
+pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
+    ALL.iter().chain(READING)
+}
+
 /// Looks up the documentation of a lint code or a problem code.
 pub fn find(code: &str) -> Option<&'static Lint> {
-    ALL.iter().chain(READING).find(|lint| lint.code == code)
+    all().find(|lint| lint.code == code)
 }
 
 /// Runs all single-node lints on a configuration.
