@@ -5,6 +5,7 @@
 
 pub mod any_bytes;
 mod backoff;
+mod duration;
 mod instant;
 mod interface;
 mod interval;
@@ -16,6 +17,7 @@ mod vrid;
 mod weight;
 
 pub use backoff::Backoff;
+pub use duration::parse_duration;
 pub use instant::Instant;
 pub use interface::{IfIndex, IfName, MacAddr};
 pub use interval::{AdvertInterval, Centiseconds, Seconds};

@@ -4,6 +4,7 @@ use std::fmt;
 use std::time::Duration;
 
 use serde::{Serialize, Serializer};
+use vrrpd_model::units::parse_duration;
 
 /// Longest time that a scenario may specify. It is limited because every advert in that time is simulated.
 const MAX_TIME: Duration = Duration::from_secs(30 * 86_400);
@@ -24,8 +25,7 @@ pub enum ParseTimeError {
 impl Time {
     /// Parses a time such as `1m30s`.
     pub(super) fn parse(text: &str) -> Result<Self, ParseTimeError> {
-        let sum = if text.contains(char::is_alphabetic) { sum(text) } else { part(text, "s") };
-        match sum {
+        match parse_duration(text) {
             Some(time) if time <= MAX_TIME => Ok(Self(time)),
             Some(_) => Err(ParseTimeError::TooLong(text.to_owned())),
             None => Err(ParseTimeError::Invalid(text.to_owned())),
@@ -43,32 +43,6 @@ impl Time {
 pub(super) fn periods<T>(timeline: &[(Time, T)], end: Time) -> impl Iterator<Item = (Time, Time, &T)> {
     let ends = timeline.iter().skip(1).map(|(at, _)| *at).chain([end]);
     timeline.iter().zip(ends).map(|((from, value), to)| (*from, to, value)).filter(|(from, to, _)| from < to)
-}
-
-fn sum(text: &str) -> Option<Duration> {
-    let (mut sum, mut rest) = (Duration::ZERO, text);
-    while !rest.is_empty() {
-        let (number, unit) = rest.split_at(rest.find(char::is_alphabetic)?);
-        let end = unit.find(|letter: char| !letter.is_alphabetic()).unwrap_or(unit.len());
-        sum = sum.checked_add(part(number, &unit[..end])?)?;
-        rest = &unit[end..];
-    }
-    Some(sum)
-}
-
-fn part(number: &str, unit: &str) -> Option<Duration> {
-    let seconds = match unit {
-        "ms" => 0.001,
-        "s" => 1.0,
-        "m" => 60.0,
-        "h" => 3_600.0,
-        "d" => 86_400.0,
-        _ => return None,
-    };
-    // Reject `inf` and `1e9`, which `f64` would parse.
-    let is_plain = number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    let number: f64 = number.parse().ok().filter(|_| is_plain)?;
-    Duration::try_from_secs_f64(number * seconds).ok()
 }
 
 impl fmt::Display for Time {
