@@ -155,10 +155,12 @@ fn the_network_may_read_metrics_and_nothing_else() {
         for (request, status) in [
             ("POST /metrics HTTP/1.1\r\nContent-Length: 2\r\n\r\n{}", "405"),
             ("GET /metrics?names=other HTTP/1.1\r\n\r\n", "400"),
+            ("GET http://10.0.0.1:9165/metrics HTTP/1.1\r\n\r\n", "200"),
             ("nonsense\r\n\r\n", "400"),
         ] {
             let (head, _) = send_request(here, "10.0.0.1:9165", request);
             assert!(head.starts_with(&format!("HTTP/1.1 {status} ")), "{request}: {head}");
+            assert_eq!(head.contains("\r\nAllow: GET, HEAD\r\n"), status == "405", "{head}");
         }
         own.ip("address add 10.0.0.77/24 dev eth0");
         assert!(

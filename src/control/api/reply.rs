@@ -67,6 +67,8 @@ pub enum Outcome {
 pub enum RefusalReason {
     /// The request to the daemon is malformed.
     Malformed,
+    /// The HTTP method of the request is not POST.
+    WrongMethod,
     /// The user is not permitted to run this command.
     NotPermitted,
     /// No instance, sync group, server or service has the given name.

@@ -5,7 +5,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
 
-use super::http::{self, MAX_HEADERS, REQUEST_TIMEOUT, Response};
+use super::http::{self, MALFORMED, MAX_HEADERS, REQUEST_TIMEOUT, Response, TIMED_OUT};
 use crate::api::{ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
 
 /// File name of the command socket, which is in the same directory as the read-only socket.
@@ -18,35 +18,48 @@ const MAX_BODY_LEN: usize = 65_536;
 /// # Errors
 /// The request is invalid or too slow. The error is the outcome to send back.
 pub async fn read_command(stream: &mut UnixStream) -> Result<ControlCommand, Outcome> {
-    let refused = |message: &str| Outcome::refused(RefusalReason::Malformed, message);
-    let request = timeout(REQUEST_TIMEOUT, read(stream)).await.unwrap_or(Err("the request took too long"));
-    let (subcommand, body) = request.map_err(refused)?;
-    ControlCommand::from_request(&subcommand, &body).map_err(|error| refused(&error.to_string()))
+    let request = timeout(REQUEST_TIMEOUT, read(stream)).await.map_err(|_| malformed(TIMED_OUT))?;
+    let (subcommand, body) = request?;
+    ControlCommand::from_request(&subcommand, &body).map_err(|error| malformed(&error.to_string()))
+}
+
+fn malformed(message: &str) -> Outcome {
+    Outcome::refused(RefusalReason::Malformed, message)
 }
 
 /// Reads a POST request, and returns the command name from its path and its body.
-async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), &'static str> {
-    const NO_REQUEST: &str = "this is no request of HTTP";
-    let text = http::read_head(stream).await.map_err(|_| NO_REQUEST)?;
+async fn read(stream: &mut UnixStream) -> Result<(String, Vec<u8>), Outcome> {
+    let text = http::read_head(stream).await.map_err(|_| malformed(MALFORMED))?;
     let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
     let mut request = httparse::Request::new(&mut headers);
-    let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(NO_REQUEST) };
-    let subcommand = request.path.and_then(|path| path.strip_prefix("/v1/")).unwrap_or_default().to_owned();
+    let Ok(httparse::Status::Complete(head)) = request.parse(&text) else { return Err(malformed(MALFORMED)) };
     if request.method != Some("POST") {
-        return Err("orders are given by POST");
+        return Err(Outcome::refused(
+            RefusalReason::WrongMethod,
+            "method not allowed; send commands with POST",
+        ));
     }
+    let (path, query) = request.path.and_then(http::split_target).ok_or_else(|| malformed(MALFORMED))?;
+    if !query.is_empty() {
+        return Err(malformed("commands take no query parameters; send the arguments as a JSON body"));
+    }
+    let subcommand = path.strip_prefix("/v1/").unwrap_or_default().to_owned();
     let header = |name: &str| request.headers.iter().find(|header| header.name.eq_ignore_ascii_case(name));
     if header("transfer-encoding").is_some() {
-        return Err("a request says how long it is, by Content-Length");
+        return Err(malformed("Transfer-Encoding is not supported; send Content-Length"));
     }
     let length =
         header("content-length").map_or(Some(0), |header| str::from_utf8(header.value).ok()?.parse().ok());
-    let length: usize =
-        length.filter(|length| *length <= MAX_BODY_LEN).ok_or("an order has at most 65536 bytes")?;
+    let length: usize = length
+        .filter(|length| *length <= MAX_BODY_LEN)
+        .ok_or_else(|| malformed("Content-Length must be a number from 0 to 65536"))?;
     let mut body = text.get(head..).unwrap_or_default().to_vec();
     let received = body.len().min(length);
     body.resize(length, 0);
-    stream.read_exact(&mut body[received..]).await.map_err(|_| "the request has an end before its end")?;
+    stream
+        .read_exact(&mut body[received..])
+        .await
+        .map_err(|_| malformed("the request body is shorter than its Content-Length"))?;
     Ok((subcommand, body))
 }
 
@@ -63,12 +76,50 @@ fn response_for(outcome: Outcome) -> Response {
         Outcome::Refused { why, message, did_you_mean } => {
             let (status, code) = match why {
                 RefusalReason::Malformed => (400, "bad_request"),
+                RefusalReason::WrongMethod => (405, "method"),
                 RefusalReason::NotPermitted => (403, "not_permitted"),
                 RefusalReason::UnknownName => (404, "unknown_name"),
                 RefusalReason::Busy => (409, "busy"),
                 RefusalReason::Unavailable => (503, "worker_silent"),
             };
-            http::json(status, &ErrorBody::new(code, message, did_you_mean))
+            let extra_headers = if why == RefusalReason::WrongMethod { "Allow: POST\r\n" } else { "" };
+            Response { extra_headers, ..http::json(status, &ErrorBody::new(code, message, did_you_mean)) }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt;
+
+    use super::*;
+
+    /// Sends `request`, and returns the response to it if a valid command has the outcome `outcome`.
+    async fn exchange(request: &str, outcome: Outcome) -> String {
+        let (mut client, mut server) = UnixStream::pair().unwrap();
+        client.write_all(request.as_bytes()).await.unwrap();
+        let outcome = read_command(&mut server).await.err().unwrap_or(outcome);
+        write_outcome(&mut server, outcome).await;
+        drop(server);
+        let mut response = String::new();
+        client.read_to_string(&mut response).await.unwrap();
+        response
+    }
+
+    #[tokio::test(flavor = "current_thread")]
+    async fn responses_have_the_status_line_and_headers_that_http_requires() {
+        let done = || Outcome::Done(String::new());
+        let refused = |why| Outcome::refused(why, "");
+        for (line, outcome, expected) in [
+            ("POST http://vrrpd/v1/reload", done(), "HTTP/1.1 200 OK\r\n"),
+            ("POST /v1/reload?force=1", done(), "HTTP/1.1 400 Bad Request\r\n"),
+            ("POST /v1/reload", refused(RefusalReason::NotPermitted), "HTTP/1.1 403 Forbidden\r\n"),
+            ("POST /v1/reload", refused(RefusalReason::Busy), "HTTP/1.1 409 Conflict\r\n"),
+            ("GET /v1/reload", done(), "HTTP/1.1 405 Method Not Allowed\r\n"),
+            ("GET /v1/reload", done(), "\r\nAllow: POST\r\n"),
+        ] {
+            let response = exchange(&format!("{line} HTTP/1.1\r\n\r\n"), outcome).await;
+            assert!(response.contains(expected), "{line}: {response}");
         }
     }
 }

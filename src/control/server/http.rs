@@ -19,6 +19,9 @@ pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 /// A client that accepts no bytes of a response for this long is disconnected.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 
+pub(super) const MALFORMED: &str = "malformed HTTP request";
+pub(super) const TIMED_OUT: &str = "the HTTP request was not complete within 5 s";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Request {
     pub(crate) method: String,
@@ -45,12 +48,12 @@ pub(crate) async fn read(
 ) -> Result<Request, Response> {
     let refused = |status, message: &str| error_response(status, "bad_request", message);
     match timeout(within, read_head(stream)).await {
-        Err(_) => Err(refused(408, "the request took too long")),
+        Err(_) => Err(refused(408, TIMED_OUT)),
         Ok(Err(error)) if error.kind() == io::ErrorKind::FileTooLarge => {
-            Err(refused(431, "the head of a request has at most 8192 bytes"))
+            Err(refused(431, "the request line and headers exceed 8192 bytes"))
         }
-        Ok(Err(_)) => Err(refused(400, "this is no request of HTTP")),
-        Ok(Ok(head)) => parse(&head).ok_or_else(|| refused(400, "this is no request of HTTP")),
+        Ok(Err(_)) => Err(refused(400, MALFORMED)),
+        Ok(Ok(head)) => parse(&head).ok_or_else(|| refused(400, MALFORMED)),
     }
 }
 
@@ -76,8 +79,7 @@ fn parse(head: &[u8]) -> Option<Request> {
     if !request.parse(head).ok()?.is_complete() {
         return None;
     }
-    let (path, query) = request.path?.split_once('?').unwrap_or((request.path?, ""));
-    let path = path.strip_prefix('/')?;
+    let (path, query) = split_target(request.path?)?;
     let parts = path.split('/').filter(|part| !part.is_empty()).map(percent_decode).collect::<Option<_>>()?;
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -85,6 +87,19 @@ fn parse(head: &[u8]) -> Option<Request> {
     };
     let query = query.split('&').filter(|pair| !pair.is_empty()).map(pair).collect::<Option<_>>()?;
     Some(Request { method: request.method?.to_owned(), path: parts, query })
+}
+
+/// Returns the path and query of a request target in origin form (`/metrics`) or in absolute form
+/// (`http://host/metrics`), which RFC 9112 3.2.2 requires servers to accept.
+pub(super) fn split_target(target: &str) -> Option<(&str, &str)> {
+    let (target, query) = target.split_once('?').unwrap_or((target, ""));
+    if target.starts_with('/') {
+        return Some((target, query));
+    }
+    let (scheme, rest) = target.split_once("://")?;
+    let (authority, path) = rest.split_at(rest.find('/').unwrap_or(rest.len()));
+    let is_http = scheme.eq_ignore_ascii_case("http") || scheme.eq_ignore_ascii_case("https");
+    (is_http && !authority.is_empty()).then_some((path, query))
 }
 
 /// Percent-decodes a path segment or query part. Returns `None` for an invalid escape or invalid UTF-8.
@@ -147,9 +162,11 @@ fn format_head(status: u16, content_type: &str, extra_headers: &str, length: Opt
     let phrase = match status {
         200 => "OK",
         400 => "Bad Request",
+        403 => "Forbidden",
         404 => "Not Found",
         405 => "Method Not Allowed",
         408 => "Request Timeout",
+        409 => "Conflict",
         429 => "Too Many Requests",
         431 => "Request Header Fields Too Large",
         503 => "Service Unavailable",
@@ -187,6 +204,22 @@ mod tests {
         }
         let parsed = request("GET /v1/wait/web/master?timeout=3&x HTTP/1.1\r\nHost: x\r\n\r\n").unwrap();
         assert_eq!(parsed.query, [("timeout".to_owned(), "3".to_owned()), ("x".to_owned(), String::new())]);
+    }
+
+    #[test]
+    fn a_target_in_absolute_form_equals_its_origin_form() {
+        let get = |target: &str| request(&format!("GET {target} HTTP/1.1\r\n\r\n"));
+        for (absolute, origin) in [
+            ("http://node1:9165/metrics?names=vrrpd", "/metrics?names=vrrpd"),
+            ("HTTP://[::1]:9165/v1/status/web", "/v1/status/web"),
+            ("https://node1", "/"),
+            ("http://node1?next=/metrics", "/?next=/metrics"),
+        ] {
+            assert_eq!(get(absolute).unwrap(), get(origin).unwrap());
+        }
+        for invalid in ["ftp://node1/metrics", "http:///metrics", "metrics"] {
+            assert_eq!(get(invalid), None, "{invalid}");
+        }
     }
 
     #[test]

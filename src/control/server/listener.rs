@@ -87,7 +87,7 @@ async fn retry_accept<T>(accept: impl AsyncFn() -> io::Result<T>) -> T {
 }
 
 fn busy() -> Response {
-    http::error_response(429, "busy", "too many connections")
+    http::error_response(429, "busy", "too many connections to vrrpd; try again later")
 }
 
 async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
@@ -131,7 +131,7 @@ async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) 
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
         Err(response) if response.status != 404 => response,
-        _ => http::error_response(404, "unknown_path", "there are / and /metrics"),
+        _ => http::error_response(404, "unknown_path", "unknown path; this port serves only / and /metrics"),
     };
     if request.method == "HEAD" {
         return http::write_head(stream, &response).await;

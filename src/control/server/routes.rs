@@ -32,7 +32,8 @@ const DEFAULT_WAIT_SECONDS: f64 = 30.0;
 /// Returns the route for an HTTP request, or the error response to send.
 pub(crate) fn route(request: &Request) -> Result<Route, Response> {
     if !["GET", "HEAD"].contains(&request.method.as_str()) {
-        return Err(error_response(405, "method", "there are only GET and HEAD here"));
+        let response = error_response(405, "method", "method not allowed; use GET or HEAD");
+        return Err(Response { extra_headers: "Allow: GET, HEAD\r\n", ..response });
     }
     let path: Vec<&str> = request.path.iter().map(String::as_str).collect();
     match path[..] {
@@ -45,7 +46,11 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
         ["v1", "wait", name, condition] => {
             let Some(condition) = WaitCondition::from_name(condition) else {
                 let names = WaitCondition::NAMES.join(", ");
-                return Err(error_response(400, "unknown_state", &format!("one can wait for {names}")));
+                return Err(error_response(
+                    400,
+                    "unknown_state",
+                    &format!("unknown state; expected one of {names}"),
+                ));
             };
             let timeout =
                 request.query.iter().find(|(name, _)| name == "timeout").map(|(_, value)| value.parse());
@@ -53,11 +58,11 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
                 Ok(seconds) if (0.0..=MAX_WAIT_SECONDS).contains(&seconds) => {
                     Ok(Route::Wait(name.to_owned(), condition, Duration::from_secs_f64(seconds)))
                 }
-                _ => Err(error_response(400, "timeout", "the timeout is a number of seconds, at most a day")),
+                _ => Err(error_response(400, "timeout", "invalid timeout; expected 0 to 86400 seconds")),
             }
         }
         _ => {
-            let message = "there are /, /metrics, /v1/status, /v1/why, /v1/events and /v1/wait";
+            let message = "unknown path; use /, /metrics, /v1/status, /v1/why, /v1/events or /v1/wait";
             Err(error_response(404, "unknown_path", message))
         }
     }
@@ -70,7 +75,8 @@ fn metrics(request: &Request) -> Result<Option<Vec<MetricNames>>, Response> {
     let names = values.flat_map(|(_, value)| value.split([',', ' ', '+'])).filter(|name| !name.is_empty());
     let names: Option<Vec<MetricNames>> = names.map(MetricNames::named).collect();
     let known = MetricNames::WORDS.map(|(name, _)| name).join(", ");
-    let names =
-        names.ok_or_else(|| error_response(400, "unknown_names", &format!("there are the names {known}")))?;
+    let names = names.ok_or_else(|| {
+        error_response(400, "unknown_names", &format!("invalid `names` parameter; expected any of {known}"))
+    })?;
     Ok(Some(names).filter(|names| !names.is_empty()))
 }
