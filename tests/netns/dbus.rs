@@ -151,14 +151,14 @@ fn a_late_or_restarted_bus_shows_instances_as_keepalived_does() {
         let (lab, mut bus) = (Lab::new(1), Bus::new());
         let node = bus.start(&lab, 1, &configuration("enable_dbus\n"));
         lab.wait(LIMIT, "the node holds the VIP without a bus", || node.has_address("10.0.0.100/24"));
-        lab.wait(LIMIT, "the event is logged", || node.count_log("not on D-Bus, trying again") == 1);
+        lab.wait(LIMIT, "the event is logged", || node.count_log("Cannot connect to D-Bus, retrying") == 1);
         bus.start_bus(&lab);
         let is_shown = |state: &str| state.contains("uint32 2") && state.contains("Master");
         lab.wait(LIMIT, "the node finds the bus", || is_shown(&bus.state()));
         let below = bus.call(NOBODY_UID, "/", "org.freedesktop.DBus.Introspectable.Introspect", &[]);
         assert!(below.contains("<node name=\"org\"/>"), "{below}");
         bus.kill();
-        lab.wait(LIMIT, "the bus is missed", || node.count_log("not on D-Bus, trying again") == 2);
+        lab.wait(LIMIT, "the bus is missed", || node.count_log("Cannot connect to D-Bus, retrying") == 2);
         bus.start_bus(&lab);
         lab.wait(LIMIT, "the daemon reconnects", || is_shown(&bus.state()));
         node.write_configuration(&configuration("enable_dbus\n").replace("priority 100", "priority 200"));

@@ -31,8 +31,10 @@ pub(super) const LAST_SETUP_SERIAL: u32 = 2;
 /// The bus is unreachable, or it rejects the connection or the name.
 pub async fn connect(name: &str) -> io::Result<(UnixStream, bool)> {
     let address = std::env::var("DBUS_SYSTEM_BUS_ADDRESS").unwrap_or_else(|_| DEFAULT_ADDRESS.to_owned());
-    let mut last_error =
-        io::Error::new(io::ErrorKind::Unsupported, format!("no socket of this host: {address}"));
+    let mut last_error = io::Error::new(
+        io::ErrorKind::Unsupported,
+        format!("D-Bus address {address} is not a local Unix socket"),
+    );
     for path in address.split(';').filter_map(socket_path) {
         match UnixStream::connect(path).await {
             Ok(stream) => return handshake(stream, name).await,
@@ -63,7 +65,10 @@ async fn handshake(mut stream: UnixStream, name: &str) -> io::Result<(UnixStream
         }
     }
     if !line.starts_with(b"OK ") {
-        return Err(io::Error::new(io::ErrorKind::PermissionDenied, "the bus rejected the authentication"));
+        return Err(io::Error::new(
+            io::ErrorKind::PermissionDenied,
+            "the D-Bus daemon rejected the authentication",
+        ));
     }
     stream.write_all(b"BEGIN\r\n").await?;
     call_bus(&mut stream, Message { serial: 1, ..Message::to_bus("Hello") }).await?;

@@ -145,7 +145,7 @@ fn machine_id(call: &Message) -> Message {
     let paths = ["/etc/machine-id", "/var/lib/dbus/machine-id"];
     match paths.into_iter().find_map(|file| fs::read_to_string(file).ok()) {
         Some(id) => Message::reply(call).with_body("s", |body| body.string(id.trim())),
-        None => Message::error(call, "Failed", "this machine has no id"),
+        None => Message::error(call, "Failed", "Cannot read the machine ID"),
     }
 }
 

@@ -79,7 +79,7 @@ pub async fn serve_bus(
             }
         };
         if error != last_error && !error.is_empty() {
-            warn!("not on D-Bus, trying again: {error}");
+            warn!("Cannot connect to D-Bus, retrying: {error}");
         }
         last_error = error;
         tokio::select! {
@@ -178,7 +178,7 @@ impl Connection<'_> {
                 let is_ours = message.body_reader().string() == Some(&*self.settings.name);
                 match message.member.as_str() {
                     "NameAcquired" if is_ours => info!("Acquired DBus bus {}", self.settings.name),
-                    "NameLost" if is_ours => warn!("Lost the name {} on D-Bus", self.settings.name),
+                    "NameLost" if is_ours => warn!("Lost the D-Bus name {}", self.settings.name),
                     _ => {}
                 }
                 Ok(())

@@ -80,7 +80,11 @@ impl ConnectionLimits {
         }
         if self.warned_at.get().is_none_or(|warned_at| warned_at.elapsed() > WARNING_INTERVAL) {
             self.warned_at.set(Some(Instant::now()));
-            warn!("more connections than are answered at a time, the last one of {peer:?}");
+            let client = match peer {
+                Peer::User(uid) => format!("uid {uid}"),
+                Peer::Host(address) => address.to_string(),
+            };
+            warn!("Too many status connections are open; rejecting a connection from {client}");
         }
         None
     }

@@ -246,8 +246,8 @@ impl Session {
 
 fn agentx_error(error: u16) -> io::Error {
     let reason = match error {
-        257 => "it does not know us any more".to_owned(),
-        263 => "somebody else has registered the same".to_owned(),
+        257 => "the master agent has closed the AgentX session".to_owned(),
+        263 => "another subagent has already registered the same MIB".to_owned(),
         other => format!("AgentX error {other}"),
     };
     io::Error::other(reason)
