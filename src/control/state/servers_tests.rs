@@ -89,7 +89,7 @@ fn the_table_shows_real_servers_and_check_results() {
         server("fwmark:3", false),
         real("10.0.0.7:0", false, "no answer \x1b[2J"),
     ]);
-    insta::assert_snapshot!(text::table(&node(&servers, None), now()), @r"
+    insta::assert_snapshot!(text::table(&node(&servers, None), now(), text::Style::PLAIN), @r"
     VIRTUAL SERVER     STATE  SINCE     WEIGHT
     10.0.0.100:80/tcp  UP     00:08:23  1 of 1  rr nat, sorry server 10.0.0.9:80 not in use
       10.0.0.5:80      UP     00:01:43  1       TCP_CHECK 10.0.0.5:80: passed, 3 s ago
@@ -157,7 +157,7 @@ fn why_explains_the_state_of_a_virtual_server() {
         transition(None, Cause::Quorum, "weight 0 is up, quorum 1"),
     ]);
     let why = servers.explain("fwmark:3", CLOCK).unwrap();
-    let shown = text::explanation(&crate::api::Explanation::Server(why), now());
+    let shown = text::explanation(&crate::api::Explanation::Server(why), now(), text::Style::PLAIN);
     // Mask the times, which depend on the local time zone.
     let shown =
         [500, 900].iter().fold(shown, |shown, second| shown.replace(&CLOCK.at(at(*second)).to_string(), "X"));
@@ -223,7 +223,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     };
     cache.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
     let why = cache.explain("fwmark:3").unwrap();
-    let text = text::explanation(&why, now());
+    let text = text::explanation(&why, now(), text::Style::PLAIN);
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([
         { "session": "backend", "reason": "ttl", "detail": "the TTL is too low", "at": "1970-01-01T00:16:40.000Z" }
