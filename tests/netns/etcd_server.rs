@@ -5,6 +5,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -51,6 +53,10 @@ impl Etcd {
             host.output(&format!("curl --silent --max-time 5 {URL}/health")).contains("true")
         });
         Self { process, host, has_auth: Cell::new(false), _data: data }
+    }
+
+    pub(crate) fn signal(&self, signal: Signal) {
+        kill(Pid::from_raw(self.process.id().cast_signed()), signal).unwrap();
     }
 
     /// Sends a request to etcd as its user `root` and returns the response. The request must succeed.

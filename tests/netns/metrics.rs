@@ -41,7 +41,7 @@ fn send_request(from: &Namespace, to: &str, request: &str) -> (String, String) {
     (head.to_owned(), body.to_owned())
 }
 
-fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
+pub(crate) fn get(from: &Namespace, to: &str, path: &str) -> (String, String) {
     send_request(from, to, &format!("GET {path} HTTP/1.1\r\nHost: {to}\r\n\r\n"))
 }
 

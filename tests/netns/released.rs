@@ -18,12 +18,11 @@ use tempfile::TempDir;
 use crate::cli::run_command;
 use crate::cluster::{self, ADDRESS};
 use crate::etcd_server::{self, Etcd};
+use crate::guest;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
 
-/// Environment variable that is set when the test runs under user-mode Linux.
-const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
 /// Time limit for each wait in a test. It is long because the user-mode Linux guest has one slow CPU.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// How long the test watches for an interrupted BFD session. It exceeds the BFD detection time of 5 s.
@@ -42,8 +41,8 @@ const TABLE: [&str; 5] = [
 #[test]
 fn an_upgrade_from_the_released_version_and_a_rollback_preserve_all_state() {
     let released = released_binary();
-    if env::var_os(IN_GUEST).is_none() {
-        return run_in_guest(&released);
+    if !guest::is_inside() {
+        return guest::run_test("released::an_upgrade", &[format!("RELEASED_VRRPD={}", released.display())]);
     }
     let site = Site::start(&released);
     let current = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
@@ -131,15 +130,6 @@ fn find_or_build() -> PathBuf {
     let output = Command::new(script).stderr(Stdio::inherit()).output().unwrap();
     assert!(output.status.success(), "{script} failed");
     String::from_utf8(output.stdout).unwrap().trim_end().into()
-}
-
-fn run_in_guest(released: &Path) {
-    let mut guest = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/uml.sh"));
-    guest.args(["env", &format!("{IN_GUEST}=1"), "PEER=vrrpd"]);
-    guest.arg(format!("RELEASED_VRRPD={}", released.display()));
-    let output = guest.arg(env::current_exe().unwrap()).arg("released::an_upgrade").output().unwrap();
-    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
-    assert!(output.status.success() && text.contains("1 passed"), "{text}");
 }
 
 /// The daemon under test on node 1. Node 2 has its BFD neighbor and its real servers, node 3 etcd.

@@ -78,11 +78,11 @@ impl Agents {
     }
 
     /// Creates a flag file such as `fs.hang-start`, which makes the agent hang or fail.
-    fn set_flag(&self, number: usize, what: &str) {
+    pub(crate) fn set_flag(&self, number: usize, what: &str) {
         fs::write(self.directory.path().join(format!("{number}/{what}")), "").unwrap();
     }
 
-    fn remove_file(&self, number: usize, what: &str) {
+    pub(crate) fn remove_file(&self, number: usize, what: &str) {
         fs::remove_file(self.directory.path().join(format!("{number}/{what}"))).unwrap();
     }
 
