@@ -19,7 +19,7 @@ mod test_support;
 pub mod text;
 mod web;
 
-pub use api::{BfdProblem, ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason};
+pub use api::{ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason};
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
     COMMAND_SOCKET, ControlService, StatusQuery, outcome_of, read_command, serve, serve_privileged,

@@ -99,10 +99,9 @@ impl From<&CommandInfo> for AdminStatus {
     }
 }
 
-/// A problem that keeps a BFD session from coming up. `Time` is an [`Instant`] in messages from the BFD
-/// process, and a [`Timestamp`] in JSON output.
+/// A problem that keeps a BFD session from coming up.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BfdProblem<Time = Instant> {
+pub struct BfdProblem {
     /// The name of the `bfd_instance`.
     pub session: String,
     /// The reason code, such as `ttl` or `authentication`.
@@ -110,5 +109,5 @@ pub struct BfdProblem<Time = Instant> {
     /// A description of the BFD problem and its remedy, for the operator.
     pub detail: String,
     /// When the last BFD packet was dropped, or when the problem with the session's interface was detected.
-    pub at: Time,
+    pub at: Timestamp,
 }

@@ -1,5 +1,6 @@
 //! The types of the HTTP API on the Unix sockets: JSON replies and operator commands. Their field names must not change.
 
+mod bfd;
 mod command;
 mod common;
 mod health;
@@ -9,6 +10,7 @@ mod status;
 mod virtual_servers;
 mod wait;
 
+pub use bfd::BfdSession;
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};

@@ -202,7 +202,7 @@ pub struct InstanceExplanation {
     pub changes: Vec<Change>,
     /// Why BFD sessions that the instance tracks are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub bfd_problems: Vec<BfdProblem<Timestamp>>,
+    pub bfd_problems: Vec<BfdProblem>,
 }
 
 /// The reply to `vrrpd why`.

@@ -124,5 +124,5 @@ pub struct ServerExplanation {
     pub changes: Vec<Change>,
     /// Why the BFD sessions that the real servers use in `BFD_CHECK` are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub bfd_problems: Vec<BfdProblem<Timestamp>>,
+    pub bfd_problems: Vec<BfdProblem>,
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{self, Family, master_down};
+use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::takeover::fence::FenceProblem;
@@ -17,9 +18,9 @@ use super::identity::Identity;
 use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    self, Address, AdminStatus, BfdProblem, Change, Conflict, ErrorBody, Explanation, FenceStatus, Health,
-    Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload, SCHEMA, ServerExplanation,
-    Takeover, Timestamp, VirtualServer, WallClock, Weight,
+    self, Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, ErrorBody, Explanation,
+    FenceStatus, Health, Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload,
+    SCHEMA, ServerExplanation, Takeover, Timestamp, VirtualServer, WallClock, Weight,
 };
 use crate::snmp::{Links, Objects, Oid};
 
@@ -47,7 +48,7 @@ pub struct StateCache {
     /// Recent state changes of each instance, oldest first.
     changes: HashMap<Arc<str>, VecDeque<Change>>,
     pub virtual_servers: ServerCache,
-    bfd_problems: Vec<BfdProblem>,
+    bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
     /// Number of state changes, keyed by instance name, new state and reason.
@@ -165,8 +166,13 @@ impl StateCache {
         self.global = global;
     }
 
-    pub fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
-        self.bfd_problems = problems;
+    pub fn set_bfd_sessions(&mut self, sessions: Vec<SessionStatus>) {
+        self.bfd_sessions = sessions;
+    }
+
+    /// Returns the BFD sessions in configuration order.
+    pub fn bfd_sessions(&self) -> Vec<BfdSession> {
+        self.bfd_sessions.iter().map(|session| BfdSession::of(session, self.clock)).collect()
     }
 
     /// Sets the offset used to convert monotonic times to wall-clock times.
@@ -277,15 +283,17 @@ impl StateCache {
         })
     }
 
-    fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem<Timestamp>> {
-        let tracked = self.bfd_problems.iter().filter(|problem| is_tracked(&problem.session));
-        let convert = |BfdProblem { session, reason, detail, at }| BfdProblem {
-            session,
-            reason,
-            detail,
-            at: self.clock.at(at),
-        };
-        tracked.cloned().map(convert).collect()
+    fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem> {
+        let mut problems = Vec::new();
+        for session in self.bfd_sessions.iter().filter(|session| is_tracked(&session.name)) {
+            problems.extend(session.errors.iter().map(|error| BfdProblem {
+                session: session.name.clone(),
+                reason: error.code.clone(),
+                detail: error.detail.clone(),
+                at: self.clock.at(error.at),
+            }));
+        }
+        problems
     }
 
     fn unknown_name(&self, name: &str) -> ErrorBody {

@@ -215,13 +215,21 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     checked.checks[0].target = "backend".to_owned();
     let mut cache = crate::state::StateCache::default();
     cache.virtual_servers = servers(vec![server("fwmark:3", false), StatusItem::Real(checked)]);
-    let problem = |session: &str| crate::BfdProblem {
-        session: session.to_owned(),
-        reason: "ttl".to_owned(),
+    let error = vrrpd_proto::bfd::SessionError {
+        code: "ttl".to_owned(),
         detail: "the TTL is too low".to_owned(),
         at: at(1000),
     };
-    cache.set_bfd_problems(vec![problem("uplink"), problem("backend")]);
+    let session = |name: &str| vrrpd_proto::bfd::SessionStatus {
+        name: name.to_owned(),
+        neighbor: [10, 0, 0, 1].into(),
+        state: vrrpd_proto::bfd::State::Down,
+        is_up: false,
+        since: at(900),
+        diagnostic: vrrpd_proto::bfd::Diagnostic::None,
+        errors: vec![error.clone()],
+    };
+    cache.set_bfd_sessions(vec![session("uplink"), session("backend")]);
     let why = cache.explain("fwmark:3").unwrap();
     let text = text::explanation(&why, now(), text::Style::PLAIN);
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");

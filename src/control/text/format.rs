@@ -37,7 +37,7 @@ pub(super) fn history(changes: &[Change]) -> String {
 }
 
 /// Formats a BFD problem as a line, including the newline.
-pub(super) fn bfd_problem(BfdProblem { session, detail, at, .. }: &BfdProblem<Timestamp>) -> String {
+pub(super) fn bfd_problem(BfdProblem { session, detail, at, .. }: &BfdProblem) -> String {
     format!("BFD session {} at {at}: {}.\n", escape(session), escape(detail))
 }
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::BfdProblem;
 use vrrpd_model::config::{BfdInstance, GlobalDefs, Model};
 use vrrpd_model::units::{IfName, Instant};
+use vrrpd_proto::bfd::SessionStatus;
 
 use crate::dump::Dump;
 
@@ -43,8 +43,8 @@ pub(crate) enum ToBfd {
     Stop,
 }
 
-/// The message from the BFD process to the supervisor: the current problems of all sessions.
-pub(crate) type Problems = Vec<BfdProblem>;
+/// The message from the BFD process to the supervisor: the current status of all sessions.
+pub(crate) type FromBfd = Vec<SessionStatus>;
 
 /// The special heartbeat timestamp with which a standby BFD process signals that it is ready to take over.
 pub(crate) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);

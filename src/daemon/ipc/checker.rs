@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_proto::balancer::{RealServerOverride, ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::engine::FailedVirtualServers;
+use vrrpd_proto::health::Problem;
 use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
 
@@ -64,6 +65,8 @@ pub(crate) enum ToChecker {
     QueryRealServer(u32, String, String),
     /// Requests a page of virtual server status, starting at this cursor.
     QueryServers(StatusCursor),
+    /// Requests a page of health problems, starting at this cursor. The first page starts at the default cursor.
+    QueryProblems(StatusCursor),
     /// Tells the checker process to write a dump file.
     Dump(Dump),
     /// Tells the checker process to remove the virtual servers from IPVS and exit.
@@ -86,6 +89,8 @@ pub(crate) enum FromChecker {
     CannotBalance(String),
     /// The status of a range of virtual servers.
     Servers(StatusPage),
+    /// The response to [`ToChecker::QueryProblems`] with the cursor `first`. `next` is the cursor of the next page.
+    Problems { first: StatusCursor, problems: Vec<Problem>, next: Option<StatusCursor> },
     /// The status of all virtual servers just before they are removed. Sent only when SNMP traps need it.
     LastStatus(StatusPage),
     /// The status of a real server, in response to [`ToChecker::QueryRealServer`].

@@ -3,10 +3,9 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::{
-    BfdProblem, BusCommand, DaemonStatus, Description, History, InstanceTransition, StatusBatch,
-};
+use vrrpd_control::{BusCommand, DaemonStatus, Description, History, InstanceTransition, StatusBatch};
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
+use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::vrrp::Rejection;
 
 /// The initial state of a control process.
@@ -21,8 +20,8 @@ pub(crate) struct Start {
     pub(crate) history: History,
     /// The daemon's own status: its reloads and the number of VRRP process restarts.
     pub(crate) daemon: DaemonStatus,
-    /// The current problems of all BFD sessions.
-    pub(crate) bfd_problems: Vec<BfdProblem>,
+    /// The current status of all BFD sessions.
+    pub(crate) bfd_sessions: Vec<SessionStatus>,
 }
 
 /// A system service that only root may connect to, so the supervisor opens the connection for the control process.
@@ -64,8 +63,8 @@ pub(crate) enum ToControl {
     Servers(StatusPage),
     /// Up and down transitions of real servers, and of the quorums of virtual servers.
     ServerChanges(Vec<ServerTransition>),
-    /// The current problems of all BFD sessions.
-    BfdProblems(Vec<BfdProblem>),
+    /// The current status of all BFD sessions.
+    BfdSessions(Vec<SessionStatus>),
     /// The result of a request to connect to SNMP or D-Bus ([`FromControl::Connect`]). On success, the connected socket
     /// has been sent through the Unix socket that is the control process's standard output.
     Connection(Peer, Result<(), ConnectError>),

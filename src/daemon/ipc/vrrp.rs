@@ -14,6 +14,7 @@ use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged};
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState, ResumeState};
 use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
@@ -270,6 +271,8 @@ pub(crate) enum ToVrrp {
     Dump(Dump),
     /// Requests the status of a batch of instances, starting at this index in configuration order.
     QueryInstances(usize),
+    /// Requests a page of health problems, starting at this cursor. The first page starts at 0.
+    QueryProblems(usize),
     /// An operator command. The response is [`FromVrrp::CommandResults`].
     Command(OperatorCommand),
     /// Tells the VRRP process to release all VIPs and exit.
@@ -312,6 +315,8 @@ pub(crate) enum FromVrrp {
     Interfaces(Vec<IfName>),
     /// The response to [`ToVrrp::QueryInstances`].
     Instances(StatusBatch),
+    /// The response to [`ToVrrp::QueryProblems`] with the cursor `first`. `next` is the cursor of the next page.
+    Problems { first: usize, problems: Vec<Problem>, next: Option<usize> },
     /// The VRRP process has received SIGHUP, which is meant for the supervisor.
     ReloadRequested,
 }

@@ -279,6 +279,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Notices(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
+                | FromVrrp::Problems { .. }
                 | FromVrrp::Instances(_),
             ) => {}
         }

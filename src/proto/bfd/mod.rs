@@ -6,11 +6,13 @@ mod packet;
 mod scope;
 mod session;
 mod sessions;
+mod status;
 
-pub use packet::{LENGTH, MULTIHOP_PORT, Packet, PacketError, SINGLE_HOP_PORT, State};
+pub use packet::{Diagnostic, LENGTH, MULTIHOP_PORT, Packet, PacketError, SINGLE_HOP_PORT, State};
 pub use scope::{Arrival, Scope, is_link_local, needs_interface};
 pub use session::{Action, Session};
 pub use sessions::{SessionAction, SessionUpdate, Sessions};
+pub use status::{STARTUP_GRACE, SessionError, SessionStatus};
 
 #[cfg(test)]
 pub(crate) mod tests;

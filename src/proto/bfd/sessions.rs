@@ -12,6 +12,7 @@ use super::drops::{DropReason, Dropped, Drops};
 use super::packet::{Packet, PacketError, State};
 use super::scope::{Arrival, Scope, needs_interface};
 use super::session::{Action, Session};
+use super::status::{SessionError, SessionStatus};
 
 /// The VRF, interface and source address of a BFD session's neighbor. They are not saved, so a restarted BFD
 /// process determines them again.
@@ -50,6 +51,8 @@ pub struct Sessions {
     next: BTreeSet<(Instant, usize)>,
     /// The VRF, interface and neighbor address of each session, by index.
     paths: Vec<Path>,
+    /// When each BFD session was last reported up or down, by index.
+    reported_at: Vec<Instant>,
     by_discriminator: HashMap<u32, usize>,
     by_neighbor: HashMap<IpAddr, Vec<usize>>,
     discarded: BTreeMap<PacketError, u64>,
@@ -72,8 +75,9 @@ impl Sessions {
         restored: Vec<Session>,
         mut random: impl FnMut() -> u64,
     ) {
-        let paths: HashMap<u32, Path> =
-            self.all.iter().map(Session::discriminator).zip(self.paths.drain(..)).collect();
+        let kept = self.paths.drain(..).zip(self.reported_at.drain(..));
+        let kept: HashMap<u32, (Path, Instant)> =
+            self.all.iter().map(Session::discriminator).zip(kept).collect();
         let existing = restored.into_iter().map(|mut session| {
             session.resume(now);
             session
@@ -97,7 +101,10 @@ impl Sessions {
                     Session::new(block, own.unwrap_or(1), random())
                 }
             };
-            self.paths.push(paths.get(&session.discriminator()).copied().unwrap_or_default());
+            let (path, reported_at) =
+                kept.get(&session.discriminator()).copied().unwrap_or((Path::default(), now));
+            self.paths.push(path);
+            self.reported_at.push(reported_at);
             self.all.push(session);
         }
         self.rebuild_indexes();
@@ -140,6 +147,24 @@ impl Sessions {
     /// accepted a packet since.
     pub fn last_dropped(&self, index: usize) -> Option<&Dropped> {
         self.drops.get(index)
+    }
+
+    /// Returns the status of all sessions. `scope_error` returns why the interface or VRF of the named session is
+    /// unknown, if it is.
+    pub fn statuses(&self, scope_error: impl Fn(&str) -> Option<SessionError>) -> Vec<SessionStatus> {
+        let status = |(index, session): (usize, &Session)| {
+            let mut errors = Vec::new();
+            if session.state() != State::Up {
+                errors.extend(scope_error(&session.config().name));
+                errors.extend(self.last_dropped(index).map(|dropped| SessionError {
+                    code: dropped.reason.code().to_owned(),
+                    detail: dropped.to_string(),
+                    at: dropped.at,
+                }));
+            }
+            SessionStatus::new(session, self.reported_at[index], errors)
+        };
+        self.all.iter().enumerate().map(status).collect()
     }
 
     /// Whether [`Self::last_dropped`] has changed for any session since the last call.
@@ -207,7 +232,7 @@ impl Sessions {
         let soon = (now + BATCH_WINDOW, usize::MAX);
         let indexes: Vec<usize> = self.next.range(..=soon).map(|(_, index)| *index).collect();
         for index in indexes {
-            self.update_session(index, out, |session, actions| session.handle_timeout(now, actions));
+            self.update_session(now, index, out, |session, actions| session.handle_timeout(now, actions));
         }
     }
 
@@ -222,7 +247,7 @@ impl Sessions {
     ) {
         match self.accept(arrival, bytes) {
             Ok((index, packet)) => {
-                self.update_session(index, out, |session, actions| {
+                self.update_session(now, index, out, |session, actions| {
                     session.handle_packet(now, &packet, actions)
                 });
                 let path = &mut self.paths[index];
@@ -323,13 +348,18 @@ impl Sessions {
     /// reschedules it.
     fn update_session(
         &mut self,
+        now: Instant,
         index: usize,
         out: &mut Vec<SessionAction>,
         event: impl FnOnce(&mut Session, &mut Vec<Action>),
     ) {
         let session = &mut self.all[index];
         let before = session.persistent_state();
+        let was_up = session.is_reported_up();
         event(session, &mut self.actions);
+        if session.is_reported_up() != was_up {
+            self.reported_at[index] = now;
+        }
         self.changed |= before != session.persistent_state();
         out.extend(self.actions.drain(..).map(|action| (index, action)));
         self.schedule(index);

@@ -32,6 +32,7 @@ use super::statics::StaticResources;
 use super::takeover_status::TakeoverStatus;
 use super::tracking::Tracking;
 use crate::bfd;
+use crate::health::Problem;
 use crate::packet::vrrp::vrid;
 use crate::packet::{Claim, Datagram};
 use crate::takeover::coordinator::{
@@ -291,6 +292,12 @@ impl Engine {
             (instance.settings().name.as_str().into(), status, adjustments)
         };
         (first..self.instances.len()).take(limit).map(status).collect()
+    }
+
+    /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
+    /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
+    pub fn problems(&self, _now: Instant, _first: usize) -> (Vec<Problem>, Option<usize>) {
+        (Vec::new(), None)
     }
 
     fn basic_status(&self, slot: usize) -> InstanceStatus {

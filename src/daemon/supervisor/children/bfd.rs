@@ -18,7 +18,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Model;
 use vrrpd_sys::log::LogSettings;
 
-use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, Problems, STANDBY_HEARTBEAT, ToBfd};
+use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, FromBfd, STANDBY_HEARTBEAT, ToBfd};
 use crate::daemon::process::child::{Child, has_hung_up, heartbeat_file};
 use crate::daemon::process::exec::{self, InheritableFds};
 use crate::daemon::process::pid_files::ChildPidFile;
@@ -43,10 +43,10 @@ struct Kind {
 
 impl WorkerKind for Kind {
     type ToWorker = ToBfd;
-    type FromWorker = Problems;
+    type FromWorker = FromBfd;
     const NAME: &'static str = "the BFD process";
 
-    fn spawn(&mut self) -> io::Result<Child<ToBfd, Problems>> {
+    fn spawn(&mut self) -> io::Result<Child<ToBfd, FromBfd>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Bfd(self.log.clone()), Stdio::from(heartbeat.share()?));
         let descriptors = self.descriptors.each_ref().map(AsFd::as_fd);
@@ -128,19 +128,19 @@ impl BfdProcess {
         config.is_some() && process.is_running() && !process.has_standby() && !process.is_restart_pending()
     }
 
-    /// Supervises the BFD processes, and returns when the active one reports a new list of session problems.
+    /// Supervises the BFD processes, and returns when the active one reports a new status of its sessions.
     /// Cancel-safe.
-    pub(super) async fn next(&mut self) -> Problems {
+    pub(super) async fn next(&mut self) -> FromBfd {
         loop {
-            if let Some(problems) = self.step().await {
-                return problems;
+            if let Some(sessions) = self.step().await {
+                return sessions;
             }
         }
     }
 
-    /// Handles one event of the BFD process. Returns the session problems if the process has reported them.
+    /// Handles one event of the BFD process. Returns the status of the sessions if the process has reported it.
     /// Cancel-safe.
-    async fn step(&mut self) -> Option<Problems> {
+    async fn step(&mut self) -> Option<FromBfd> {
         self.replace_previous();
         if self.needs_standby() && self.process.last_heartbeat() > Some(STANDBY_HEARTBEAT) {
             self.process.start_standby(&self.run_message()?);
@@ -152,7 +152,8 @@ impl BfdProcess {
             () = sleep(POLL_INTERVAL), if must_poll => return None,
         };
         match event {
-            Event::Message(problems) => return Some(problems),
+            // A process that a reload is stopping may still report its removed sessions.
+            Event::Message(sessions) => return self.config.is_some().then_some(sessions),
             Event::RestartDue => self.start(),
             Event::Exited(exit) if self.config.is_some() => {
                 Supervised::<Kind>::log_unexpected_exit(exit.status);

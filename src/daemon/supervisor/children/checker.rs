@@ -366,6 +366,7 @@ impl CheckerProcess {
                 self.undo.timeouts.get_or_insert(timeouts);
                 self.write_undo_log();
             }
+            FromChecker::Problems { .. } => {}
             FromChecker::QuorumReported => self.quorum_pending = false,
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.

@@ -13,10 +13,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use vrrpd_control::{BfdProblem, BusCommand, DaemonStatus, History, InstanceTransition};
+use vrrpd_control::{BusCommand, DaemonStatus, History, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Snmp;
 use vrrpd_proto::balancer::StatusCursor;
+use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{kernel, os};
 
@@ -71,7 +72,7 @@ pub(crate) struct ControlProcess {
     bus_commands: BusCommands,
     history: History,
     daemon: DaemonStatus,
-    bfd_problems: Vec<BfdProblem>,
+    bfd_sessions: Vec<SessionStatus>,
 }
 
 /// What the control process needs from the supervisor.
@@ -106,7 +107,7 @@ impl ControlProcess {
             bus_commands: BusCommands::default(),
             history,
             daemon: DaemonStatus { configured: kernel::now(), ..DaemonStatus::default() },
-            bfd_problems: Vec::new(),
+            bfd_sessions: Vec::new(),
         }
     }
 
@@ -144,7 +145,7 @@ impl ControlProcess {
             description: config.description(node),
             history: self.history.clone(),
             daemon: self.daemon,
-            bfd_problems: self.bfd_problems.clone(),
+            bfd_sessions: self.bfd_sessions.clone(),
         };
         let Err(error) = self.process.start() else { return self.process.send(&ToControl::Start(start)) };
         if let Some(local) = self.listeners().local() {
@@ -174,10 +175,10 @@ impl ControlProcess {
         self.history.changes()
     }
 
-    /// Replaces the problems of BFD sessions that `vrrpd why` shows.
-    pub(super) fn set_bfd_problems(&mut self, problems: Vec<BfdProblem>) {
-        self.bfd_problems.clone_from(&problems);
-        self.send(&ToControl::BfdProblems(problems));
+    /// Records the status of the BFD sessions and forwards it to the control process.
+    pub(super) fn set_bfd_sessions(&mut self, sessions: Vec<SessionStatus>) {
+        self.bfd_sessions.clone_from(&sessions);
+        self.send(&ToControl::BfdSessions(sessions));
     }
 
     /// Records the end of a reload, and whether the new configuration was applied.

@@ -99,6 +99,9 @@ impl Children {
     /// `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
         self.bfd.configure(config.model.without_servers());
+        if config.model.without_servers().bfd_instances.is_empty() {
+            self.control.set_bfd_sessions(Vec::new());
+        }
         self.checker.configure(config);
         self.update_sync_role();
         self.control.configure(config, node);
@@ -149,8 +152,8 @@ impl Children {
                 Event::RestartDue => Some(ChildrenEvent::VrrpRestartDue),
             },
             // Second, because BFD neighbors wait only for milliseconds.
-            problems = self.bfd.next() => {
-                self.control.set_bfd_problems(problems);
+            sessions = self.bfd.next() => {
+                self.control.set_bfd_sessions(sessions);
                 None
             }
             event = self.checker.next() => self.route_checker(event),

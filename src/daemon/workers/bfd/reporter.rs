@@ -1,4 +1,4 @@
-//! Reports the problems of sessions to the supervisor, for `vrrpd why`. It never blocks: a stalled supervisor must not stop BFD.
+//! Reports the status of all sessions to the supervisor. It never blocks: a stalled supervisor must not stop BFD.
 
 use std::os::fd::AsRawFd;
 use std::os::unix::net::UnixStream;
@@ -6,30 +6,28 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::sys::socket::{MsgFlags, send};
-use vrrpd_control::BfdProblem;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::bfd::{Sessions, State};
+use vrrpd_proto::bfd::{SessionError, SessionStatus, Sessions};
 
 use super::scopes::Scopes;
 use crate::daemon::ipc::channel;
 
-/// Minimum time between two reports of BFD problems, so that a flood of bad packets does not flood the supervisor.
+/// Minimum time between two BFD status reports, so that a flood of bad packets does not flood the supervisor.
 const MIN_INTERVAL: Duration = Duration::from_millis(250);
 
-/// Sends the supervisor the complete list of BFD session problems whenever it has changed.
+/// Sends the supervisor the status of all BFD sessions whenever it has changed.
 #[derive(Default)]
 pub(super) struct Reporter {
-    /// The BFD session problems last reported to the supervisor; `None` before the first report. That report is sent
-    /// even if it is empty, to replace the report of the previous BFD process.
-    reported: Option<Vec<BfdProblem>>,
-    /// The bytes of the last BFD problem report that did not fit into the socket to the supervisor.
+    /// The status last reported to the supervisor; `None` before the first report.
+    reported: Option<Vec<SessionStatus>>,
+    /// The bytes of the last BFD status report that did not fit into the socket to the supervisor.
     unsent: Vec<u8>,
     is_outdated: bool,
     last_attempt: Option<Instant>,
 }
 
 impl Reporter {
-    /// Marks the reported list of BFD session problems as out of date.
+    /// Marks the reported status of the BFD sessions as out of date.
     pub(super) fn invalidate(&mut self) {
         self.is_outdated = true;
     }
@@ -49,12 +47,12 @@ impl Reporter {
         self.last_attempt = Some(now);
         if self.unsent.is_empty() {
             self.is_outdated = false;
-            let problems = problems(sessions, scopes);
-            if self.reported.as_ref() == Some(&problems) {
+            let statuses = sessions.statuses(|name| scope_error(scopes, name));
+            if self.reported.as_ref() == Some(&statuses) {
                 return;
             }
-            self.unsent = channel::framed(&problems).unwrap_or_default();
-            self.reported = Some(problems);
+            self.unsent = channel::framed(&statuses).unwrap_or_default();
+            self.reported = Some(statuses);
         }
         match send(socket.as_raw_fd(), &self.unsent, MsgFlags::MSG_DONTWAIT | MsgFlags::MSG_NOSIGNAL) {
             Ok(sent) => drop(self.unsent.drain(..sent)),
@@ -65,19 +63,7 @@ impl Reporter {
     }
 }
 
-fn problems(sessions: &Sessions, scopes: &Scopes) -> Vec<BfdProblem> {
-    let mut problems = Vec::new();
-    for (index, session) in sessions.all().iter().enumerate().filter(|(_, one)| one.state() != State::Up) {
-        let name = &session.config().name;
-        let mut add = |at, reason: &str, detail| {
-            problems.push(BfdProblem { session: name.clone(), reason: reason.to_owned(), detail, at });
-        };
-        if let Some((since, error)) = scopes.error(name) {
-            add(*since, error.code(), error.to_string());
-        }
-        if let Some(dropped) = sessions.last_dropped(index) {
-            add(dropped.at, dropped.reason.code(), dropped.to_string());
-        }
-    }
-    problems
+fn scope_error(scopes: &Scopes, session: &str) -> Option<SessionError> {
+    let (at, error) = scopes.error(session)?;
+    Some(SessionError { code: error.code().to_owned(), detail: error.to_string(), at: *at })
 }

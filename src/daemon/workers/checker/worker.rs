@@ -105,6 +105,9 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             }
             Some(ToChecker::IsMaster(is_master)) => start.is_master = is_master,
             Some(ToChecker::SetOverrides(overrides)) => start.overrides = overrides,
+            Some(ToChecker::QueryProblems(first)) => {
+                sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
+            }
             Some(ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..)) => {}
             _ => return Ok(()),
         }
@@ -315,6 +318,9 @@ impl Worker {
                 self.traffic.refresh(&mut self.ipvs, &mut self.balancer);
                 let page = self.balancer.status_page(from, SERVERS_PER_MESSAGE);
                 self.sender.report(&FromChecker::Servers(page));
+            }
+            ToChecker::QueryProblems(first) => {
+                self.sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
             }
             ToChecker::Dump(dump) => self.dump(dump),
             ToChecker::Leave => self.stopped = true,

@@ -84,7 +84,7 @@ async fn send_heartbeats(writer: StateWriter) {
 }
 
 pub(super) fn load_initial_state(service: &ControlService, start: Start) {
-    let Start { description, history, daemon, bfd_problems, .. } = start;
+    let Start { description, history, daemon, bfd_sessions, .. } = start;
     set_clock(service);
     service.set_description(description);
     service.update(|cache| {
@@ -95,7 +95,7 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
             cache.record_change(&change);
         }
         cache.set_daemon_status(daemon);
-        cache.set_bfd_problems(bfd_problems);
+        cache.set_bfd_sessions(bfd_sessions);
     });
     drop(history);
     os::trim_heap();
@@ -158,7 +158,7 @@ pub(super) async fn serve(
                 changes.iter().for_each(|one| service.publish_server_change(one))
             }
             ToControl::Rejections(all) => all.into_iter().for_each(|one| service.publish_rejection(one)),
-            ToControl::BfdProblems(problems) => service.update(|cache| cache.set_bfd_problems(problems)),
+            ToControl::BfdSessions(sessions) => service.update(|cache| cache.set_bfd_sessions(sessions)),
             ToControl::Connection(peer, result) => {
                 let socket = result.map_err(io::Error::other).and_then(|()| socket_from_supervisor());
                 match (peer, &agent) {

@@ -323,6 +323,10 @@ impl Worker {
                 let has_hooks = |id| self.executor.has_notify_scripts(id);
                 self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
             }
+            ToVrrp::QueryProblems(first) => {
+                let (problems, next) = self.driver.engine().problems(kernel::now(), first);
+                self.reporter.queue(FromVrrp::Problems { first, problems, next });
+            }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
             ToVrrp::Stop => self.stop("ordered by the supervisor"),
             ToVrrp::ConfirmUpgrade => {

@@ -1,0 +1,43 @@
+//! The JSON form of a BFD session.
+
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_proto::bfd::{SessionStatus, State};
+
+use super::common::{Timestamp, WallClock};
+
+/// The status of a `bfd_instance`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BfdSession {
+    pub name: String,
+    pub neighbor: IpAddr,
+    /// The RFC 5880 state: `up`, `init`, `down` or `admin_down`.
+    pub state: String,
+    /// Whether the instances and real servers that track the session treat it as up.
+    pub up: bool,
+    /// When `up` last changed.
+    pub since: Timestamp,
+    /// Why the session is not in state `up`, such as the reason for the last dropped packet.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub detail: String,
+}
+
+impl BfdSession {
+    pub(crate) fn of(status: &SessionStatus, clock: WallClock) -> Self {
+        let state = match status.state {
+            State::AdminDown => "admin_down",
+            State::Down => "down",
+            State::Init => "init",
+            State::Up => "up",
+        };
+        Self {
+            name: status.name.clone(),
+            neighbor: status.neighbor,
+            state: state.to_owned(),
+            up: status.is_up,
+            since: clock.at(status.since),
+            detail: status.reason().unwrap_or_default().to_owned(),
+        }
+    }
+}
