@@ -7,6 +7,7 @@ use vrrpd_host::{Host, IprouteDirs};
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::units::{Family, IfName, Weight};
 
+use super::omitted_scripts::OmittedScripts;
 use super::problem::Problems;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
@@ -42,6 +43,7 @@ pub(crate) struct Defined {
     pub(crate) files: FxHashMap<String, TrackDefaults>,
     /// The default weight of each `vrrp_track_process` block, by name.
     pub(crate) processes: FxHashMap<String, TrackDefaults>,
+    pub(crate) omitted_scripts: OmittedScripts,
     /// The `bfd_instance` blocks by name, including invalid ones that will not be in the model.
     pub(crate) bfd_instances: FxHashMap<String, BfdProperties>,
     pub(crate) track_groups: FxHashMap<String, Position>,

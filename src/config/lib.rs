@@ -35,6 +35,7 @@ mod limit_tests;
 pub mod lint;
 #[cfg(test)]
 mod model_tests;
+mod omitted_scripts;
 mod outline;
 mod problem;
 mod problem_code;

@@ -48,7 +48,7 @@ fn a_check_that_keepalived_ignores_takes_effect_after_its_first_success() {
         let text = configuration(&format!("test -e {}", file.display()), "user daemon");
         let lab = Lab::new(1);
         let node = lab.host(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the script fails", || node.count_log("does not count until it succeeds") == 1);
+        lab.wait(LIMIT, "the script fails", || node.count_log("is ignored until it first succeeds") == 1);
         wait_for_vip(&lab, &node, "it serves all the same");
         node.wait_for_log("`check` counts from its first success on");
 

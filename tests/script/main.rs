@@ -102,7 +102,7 @@ fn run(directory: &Path, text: &str, group: Option<&str>, signal: Option<Signal>
         }
         loop {
             let progress = timeout(TIMEOUT, runner.next()).await.expect("the run ends in time");
-            if let Progress::Ended(_, outcome) = progress {
+            if let Progress::Ended(_, outcome, _) = progress {
                 return outcome;
             }
         }

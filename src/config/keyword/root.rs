@@ -187,10 +187,16 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     let mut script = ScriptDraft::default();
     VRRP_SCRIPT.parse(statement, &mut script, context);
     if !script.has_test() {
+        context.defined.omitted_scripts.add_block(name, "its vrrp_script block has no valid `script` line");
         let what = format!("`{}` has no script to run and is left out", &**name);
         return context.adjusted(statement.position(), "vrrp_script", what);
     }
-    let Some(script) = script.finish(name.to_string()) else { return };
+    let Some(script) = script.finish(name.to_string()) else {
+        return context
+            .defined
+            .omitted_scripts
+            .add_block(name, "the user or group in its `user` line does not exist");
+    };
     let defaults = TrackDefaults { weight: script.weight, reverse: script.reverse };
     context.scripts.entry(name.to_string()).or_insert(defaults);
     draft.scripts.push(Located::new(script, statement.position()));

@@ -4,6 +4,7 @@ use super::table::{Keyword, Table};
 use super::track;
 use super::track_group::{members, warn_if_no_members};
 use crate::draft::SyncGroupDraft;
+use crate::omitted_scripts::Tracker;
 
 type Row = Keyword<SyncGroupDraft>;
 
@@ -17,7 +18,7 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
             track::interface(&mut d.tracks.interfaces, l)
         }),
         Row::entries("track_script", "{ <script> [weight <n> [reverse|noreverse]] ... }", |d, l| {
-            track::script(&mut d.tracks.scripts, l)
+            track::script(&mut d.tracks.scripts, || Tracker::Group(d.name.value.clone()), l)
         }),
         Row::entries("track_file", "{ <file> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::file(&mut d.tracks.files, l)

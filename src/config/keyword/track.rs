@@ -9,6 +9,7 @@ use super::line::{Line, LineResult, Rejected, expected};
 use super::number::integer;
 use crate::context::TrackDefaults;
 use crate::draft::Located;
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word};
 
@@ -39,8 +40,23 @@ pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Lin
 
 /// Parses a `track_script` entry: `SCRIPT [weight N [reverse|noreverse]]`. The script must already be
 /// defined.
-pub(super) fn script(known: &mut Vec<Located<TrackScript>>, line: &mut Line<'_, '_>) -> LineResult {
+pub(super) fn script(
+    known: &mut Vec<Located<TrackScript>>,
+    tracker: impl FnOnce() -> Tracker,
+    line: &mut Line<'_, '_>,
+) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a script"))?;
+    add_script(known, first, line).inspect_err(|_| {
+        let reason = if line.context.scripts.contains_key(&**first) {
+            "its track_script entry has an invalid option"
+        } else {
+            "no vrrp_script of this name is defined before the track_script entry"
+        };
+        line.context.defined.omitted_scripts.add_entry(first, tracker(), reason);
+    })
+}
+
+fn add_script(known: &mut Vec<Located<TrackScript>>, first: &Word, line: &mut Line<'_, '_>) -> LineResult {
     let script = defined("vrrp_script", first, &line.context.scripts)?;
     if let Some(known) = known.iter().find(|known| known.value.name == **first) {
         report_listed_twice("script", first, Some(known.position), line);

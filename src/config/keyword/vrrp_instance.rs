@@ -11,6 +11,7 @@ use super::line::{Line, LineResult, U32, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<InstanceDraft>;
@@ -144,7 +145,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             track::interface(&mut d.tracks.interfaces, l)
         }),
         Row::entries("track_script", "{ <script> [weight <n> [reverse|noreverse]] ... }", |d, l| {
-            track::script(&mut d.tracks.scripts, l)
+            track::script(&mut d.tracks.scripts, || Tracker::Instance(d.name.value.clone()), l)
         }),
         Row::entries("track_file", "{ <file> [weight <n> [reverse|noreverse]] ... }", |d, l| {
             track::file(&mut d.tracks.files, l)

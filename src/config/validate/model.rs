@@ -14,6 +14,7 @@ use super::{
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
 use crate::incremental::{BaseModel, ModelUpdate, add_fingerprints};
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
@@ -41,7 +42,8 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
     let (all_polled, mut polled) = (draft.linkbeat_polling, Vec::new());
     for mut draft in ShrinkingDrain(instances) {
-        draft.tracks.scripts.retain(|tracked| names.contains(tracked.value.name.as_str()));
+        let tracker = || Tracker::Instance(draft.name.value.clone());
+        scripts::remove_unusable(&mut draft.tracks.scripts, &names, tracker, context);
         let position = draft.name.position;
         let interface = draft.interface.as_ref().map(|interface| interface.value.clone());
         polled.extend(interface.filter(|_| all_polled || draft.linkbeat_polling));
@@ -67,9 +69,12 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
     virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
+    let omitted_scripts =
+        std::mem::take(&mut context.defined.omitted_scripts).finish(&names, &done, &sync_groups);
     let base = BaseModel::new(Model {
         global: global.model,
         scripts,
+        omitted_scripts,
         track_files,
         track_processes,
         link_delays,

@@ -15,7 +15,19 @@ use crate::text::Position;
 pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<'_>) {
     let Draft { global, scripts, instances, sync_groups, .. } = draft;
     scripts.retain(|script| match &script.value.test {
-        Test::Run(command) => is_kept(command, script.position, false, global, context),
+        Test::Run(command) => {
+            let stays = is_kept(command, script.position, false, global, context);
+            if !stays
+                && let Some((why, program)) =
+                    permission_error(command, global, context).zip(command.argv.first())
+            {
+                context
+                    .defined
+                    .omitted_scripts
+                    .add_block(&script.value.name, format_args!("{program} {why}"));
+            }
+            stays
+        }
         Test::Readable(_) => true,
     });
     let of_groups = sync_groups.iter_mut().map(|group| &mut group.notify);

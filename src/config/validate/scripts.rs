@@ -2,12 +2,14 @@
 
 use std::path::Path;
 
+use rustc_hash::FxHashSet;
 use vrrpd_host::{BadProgram, Identity};
-use vrrpd_model::config::{Command, Test, VrrpScript};
+use vrrpd_model::config::{Command, Test, TrackScript, VrrpScript};
 use vrrpd_model::text::nearest;
 
 use crate::context::Context;
 use crate::draft::{GlobalDraft, Located, NotifyDraft, NotifySlot};
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
@@ -44,6 +46,18 @@ pub(super) fn complete(
     kept
 }
 
+/// Removes the `track_script` entries whose scripts are not `usable`.
+pub(super) fn remove_unusable(
+    entries: &mut Vec<Located<TrackScript>>,
+    usable: &FxHashSet<&str>,
+    tracker: impl Fn() -> Tracker,
+    context: &mut Context<'_>,
+) {
+    for entry in entries.extract_if(.., |entry| !usable.contains(entry.value.name.as_str())) {
+        context.defined.omitted_scripts.add_entry(&entry.value.name, tracker(), "its script cannot run");
+    }
+}
+
 /// Whether keepalived still tries to run a script with this problem and only fails at run time.
 pub(super) fn keepalived_tries(why: &Option<BadProgram>) -> bool {
     matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
@@ -65,10 +79,13 @@ fn check_script(
         let what =
             format!("`{}` has no user to run as and is left out: name one in `script_user`", script.name);
         context.adjusted(position, "vrrp_script", what);
+        let reason = "it has no user to run as; set `script_user` to an existing user";
+        context.defined.omitted_scripts.add_block(&script.name, reason);
         return Err(None);
     }
     check_program(command, context).map_err(|(path, why)| {
         let noted = why == BadProgram::NotExecutable;
+        context.defined.omitted_scripts.add_block(&script.name, format_args!("{path} {why}"));
         context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
         Some(why)
     })

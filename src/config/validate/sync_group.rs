@@ -10,6 +10,7 @@ use vrrpd_model::units::Weight;
 use super::notification;
 use crate::context::Context;
 use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
@@ -117,7 +118,8 @@ pub(super) fn complete(
         if members.iter().any(|member| instances[*member].priority.is_owner()) {
             clear_weights(&mut group, context);
         }
-        group.tracks.scripts.retain(|tracked| scripts.contains(tracked.value.name.as_str()));
+        let tracker = || Tracker::Group(group.name.value.clone());
+        super::scripts::remove_unusable(&mut group.tracks.scripts, scripts, tracker, context);
         for member in &members {
             check_duplicate_interfaces(&group, &instances[*member], context);
         }

@@ -51,6 +51,7 @@ fn cache() -> StateCache {
         passes,
         is_effective: true,
         kills,
+        ..TrackScriptStatus::default()
     };
     let checks =
         vec![check("good", Some(true), None), check("bad", Some(false), Some(0)), check("new", None, None)];

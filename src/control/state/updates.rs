@@ -6,6 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
+use vrrpd_proto::track::RunResult;
 use vrrpd_proto::vrrp::{Reason, State};
 
 use super::identity::Identity;
@@ -67,6 +68,9 @@ impl StatusBatch {
 pub struct GlobalStatus {
     /// The status of each `vrrp_script`, in configuration order.
     pub scripts: Vec<TrackScriptStatus>,
+    /// The track scripts that a configuration error has disabled. One that is disabled for only some instances is also
+    /// in `scripts`, with the other instances.
+    pub omitted_scripts: Vec<TrackScriptStatus>,
     /// The histogram of how late adverts were sent.
     pub delays: AdvertDelays,
     /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
@@ -77,7 +81,7 @@ pub struct GlobalStatus {
 }
 
 /// The status of a `vrrp_script`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackScriptStatus {
     pub name: String,
     /// Whether the track script succeeds, or `None` before its first result.
@@ -87,6 +91,16 @@ pub struct TrackScriptStatus {
     pub is_effective: bool,
     /// Number of termination signals sent to the running script, or `None` if it is not running.
     pub kills: Option<u32>,
+    /// When the script last changed between passing and failing, or else when it was configured.
+    pub since: Option<Instant>,
+    pub last_result: Option<RunResult>,
+    /// The last failed run. While the script is failing, this is the run to show: `last_result` may be a success that
+    /// counts toward `rise`.
+    pub last_failure: Option<RunResult>,
+    /// Why the script has no effect on its instances. Bounded and escaped.
+    pub disabled: Option<String>,
+    /// The instances that track the script. A script that no instance tracks never runs.
+    pub instances: Vec<String>,
 }
 
 /// A histogram of how much later than scheduled adverts were sent, over all instances.

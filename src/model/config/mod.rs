@@ -63,4 +63,4 @@ pub use vrrp_instance::{
     AnnounceSchedule, ExtraAnnouncements, InitialState, InstanceKey, OldChecksum, Preemption, TrackInterface,
     TrackScript, Transport, UnicastPeer, UnicastPeers, VrrpInstance,
 };
-pub use vrrp_script::{Test, VrrpScript};
+pub use vrrp_script::{OmittedScript, Test, VrrpScript};

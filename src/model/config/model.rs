@@ -6,9 +6,9 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OwnInterface, Route, Rule, SyncGroup, Test, TrackFile,
-    TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup, VrrpInstance, VrrpScript,
-    VrrpTakeover,
+    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, Route, Rule, SyncGroup,
+    Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup,
+    VrrpInstance, VrrpScript, VrrpTakeover,
 };
 use crate::units::IfName;
 
@@ -21,6 +21,8 @@ pub struct Model {
     /// `vrrp_script` blocks, in file order. Names may repeat, and a reference resolves to the first script of
     /// that name.
     pub scripts: Vec<VrrpScript>,
+    /// The track scripts that an error has disabled for all or some of their instances, sorted by name. Names are unique.
+    pub omitted_scripts: Vec<OmittedScript>,
     /// `track_file` blocks, in file order; names are unique.
     pub track_files: Vec<TrackFile>,
     /// `vrrp_track_process` blocks, in file order; names are unique.

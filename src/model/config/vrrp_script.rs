@@ -51,3 +51,15 @@ impl VrrpScript {
         *self == Self { unproven: self.unproven, ..other.clone() }
     }
 }
+
+/// A track script that the configuration defines or tracks, but that has no effect because of an error.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OmittedScript {
+    /// The name in the `vrrp_script` block or the `track_script` entry.
+    pub name: String,
+    /// Why the script has no effect, such as "/etc/check.sh does not exist". Bounded and escaped, and without the
+    /// script's arguments.
+    pub reason: String,
+    /// The instances that should track the script and do not, in file order.
+    pub instances: Vec<String>,
+}

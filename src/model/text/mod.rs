@@ -4,4 +4,4 @@ mod suggest;
 mod visible;
 
 pub use suggest::nearest;
-pub use visible::{visible, visible_path};
+pub use visible::{visible, visible_path, visible_within};

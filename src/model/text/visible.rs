@@ -30,6 +30,18 @@ pub fn visible(text: &str) -> Cow<'_, str> {
     Cow::Owned(escaped)
 }
 
+/// Returns `text` escaped as by [`visible`], and shortened to at most `limit` bytes followed by "...".
+#[must_use]
+pub fn visible_within(text: &str, limit: usize) -> String {
+    let start_of = |text: &str, limit: usize| (0..=limit).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let head = &text[..start_of(text, limit)];
+    let mut shown = visible(head).into_owned();
+    if head.len() < text.len() || shown.len() > limit {
+        shown.replace_range(start_of(&shown, limit).., "...");
+    }
+    shown
+}
+
 /// Formats a path with non-printing characters and invalid UTF-8 escaped.
 #[must_use]
 pub fn visible_path(path: &Path) -> String {
@@ -49,6 +61,19 @@ mod tests {
     use std::ffi::OsStr;
 
     use super::*;
+
+    #[test]
+    fn the_limit_applies_to_the_escaped_text() {
+        for (text, want) in [
+            ("", ""),
+            ("abcde", "abcde"),
+            ("abcdef", "abcde..."),
+            ("abcdü", "abcd..."),
+            ("\0\0", "\\x00\\..."),
+        ] {
+            assert_eq!(visible_within(text, 5), want);
+        }
+    }
 
     #[test]
     fn non_printing_characters_are_escaped() {

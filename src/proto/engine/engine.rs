@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::config::{InstanceKey, Model, OwnInterface, Test};
+use vrrpd_model::config::{InstanceKey, Model, OmittedScript, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
 use super::action::{Action, Listen};
@@ -247,6 +247,17 @@ impl Engine {
         self.tracking.checks()
     }
 
+    /// Returns the names of the instances that track the `vrrp_script` at this index of [`Self::checks`].
+    pub fn check_trackers(&self, check: usize) -> impl Iterator<Item = &str> {
+        self.tracking.check_trackers(check).iter().map(|slot| self.model.instances[*slot].name.as_str())
+    }
+
+    /// Returns the track scripts that the configuration names but that are not in effect, each with the time since
+    /// which that is so.
+    pub fn omitted_checks(&self) -> &[(Instant, OmittedScript)] {
+        self.tracking.omitted_checks()
+    }
+
     /// Returns the value of each tracked file in configuration order; 0 for a file that has not been read.
     pub fn file_values(&self) -> impl Iterator<Item = i32> {
         self.model.track_files.iter().map(|file| self.tracking.file_value(&file.path))
@@ -469,8 +480,8 @@ impl Engine {
             Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, out),
             Event::ScriptStarted(id) => self.tracking.record_script_start(now, id),
             Event::ScriptPostponed(id) => self.tracking.record_script_postponed(now, id),
-            Event::ScriptEnded(id, outcome) => {
-                let affected = self.tracking.record_script_exit(now, id, outcome);
+            Event::ScriptEnded(id, outcome, output) => {
+                let affected = self.tracking.record_script_exit(now, id, outcome, output);
                 self.reassess_all(now, affected, out);
             }
             Event::AgentFinished(id, result) => self.takeovers.handle_call_result(now, id, result),

@@ -67,8 +67,8 @@ pub enum Event<'a> {
     ScriptStarted(ScriptId),
     /// A `vrrp_script` could not be started, because the host is out of PIDs, memory or file descriptors.
     ScriptPostponed(ScriptId),
-    /// A run of a `vrrp_script` has ended.
-    ScriptEnded(ScriptId, Outcome),
+    /// A run of a `vrrp_script` has ended. The last field is the output, as in [`crate::track::RunResult`].
+    ScriptEnded(ScriptId, Outcome, Option<Arc<str>>),
     /// A call of a service agent or fence agent has ended.
     AgentFinished(CallId, CallResult),
     /// An etcd request has been answered or has failed.

@@ -158,7 +158,7 @@ impl Host {
             self.engine.handle(due, Event::Due, &mut out);
             let runs = |action: &Action| matches!(action, Action::Script(_, _, ScriptAction::Run { .. }));
             if out.iter().any(runs) {
-                self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script), &mut out);
+                self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script, None), &mut out);
             }
             trace.extend(
                 out.iter().filter_map(|action| self.describe(action)).map(|line| (due.since(at(0)), line)),

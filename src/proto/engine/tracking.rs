@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use tracing::debug;
-use vrrpd_model::config::{Model, Test, TrackProcess, VrrpScript};
+use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpScript};
 use vrrpd_model::units::{Instant, Weight};
 
 use super::action::{Action, ScriptId};
@@ -44,6 +44,8 @@ pub(super) struct Tracking {
     /// The `vrrp_script` blocks in configuration order.
     checks: Vec<(ScriptId, ScriptMonitor)>,
     check_indexes: FxHashMap<ScriptId, usize>,
+    /// The track scripts that are not in effect, each with the time since which that is so.
+    omitted_checks: Vec<(Instant, OmittedScript)>,
     check_queue: CheckQueue,
     next_script: u32,
     /// The track scripts that have just succeeded for the first time, and whose earlier failures were ignored.
@@ -72,6 +74,7 @@ impl Tracking {
     /// Applies a configuration. A tracked object whose definition is unchanged keeps its state.
     pub(super) fn configure(&mut self, now: Instant, model: &Model, out: &mut Vec<Action>) {
         self.replace_checks(now, &model.scripts, out);
+        self.replace_omitted_checks(now, &model.omitted_scripts);
         self.replace_quorums(now, &model.track_processes);
         self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
         self.tracks = resolve_tracks(model);
@@ -96,6 +99,14 @@ impl Tracking {
         for (id, mut check) in before.into_iter().flatten() {
             end_check(id, &mut check, out);
         }
+    }
+
+    fn replace_omitted_checks(&mut self, now: Instant, scripts: &[OmittedScript]) {
+        let before: HashMap<String, Instant> =
+            self.omitted_checks.drain(..).map(|(since, script)| (script.name, since)).collect();
+        let dated =
+            |script: &OmittedScript| (before.get(&script.name).copied().unwrap_or(now), script.clone());
+        self.omitted_checks = scripts.iter().map(dated).collect();
     }
 
     /// Applies the `vrrp_track_process` blocks. A new block starts with the count that was reported ahead of
@@ -126,8 +137,21 @@ impl Tracking {
         self.checks.iter().map(|(_, check)| check)
     }
 
+    pub(super) fn check(&self, check: usize) -> &ScriptMonitor {
+        &self.checks[check].1
+    }
+
+    /// Returns the indexes of the instances that track the `vrrp_script` at index `check`.
+    pub(super) fn check_trackers(&self, check: usize) -> &[usize] {
+        self.trackers.by_check.get(check).map_or(&[], Vec::as_slice)
+    }
+
+    pub(super) fn omitted_checks(&self) -> &[(Instant, OmittedScript)] {
+        &self.omitted_checks
+    }
+
     pub(super) fn script_state(&self, check: usize) -> ScriptState {
-        self.checks[check].1.state()
+        self.check(check).state()
     }
 
     pub(super) fn quorums(&self) -> &[Quorum] {
@@ -212,12 +236,18 @@ impl Tracking {
         }
     }
 
-    pub(super) fn record_script_exit(&mut self, now: Instant, id: ScriptId, outcome: Outcome) -> Vec<usize> {
+    pub(super) fn record_script_exit(
+        &mut self,
+        now: Instant,
+        id: ScriptId,
+        outcome: Outcome,
+        output: Option<Arc<str>>,
+    ) -> Vec<usize> {
         self.check_queue.record_exit(now, id);
         let Some(&index) = self.check_indexes.get(&id) else { return Vec::new() };
         let check = &mut self.checks[index].1;
         let was_unproven = check.state() == ScriptState::Unproven;
-        let has_changed = check.handle_exit(outcome);
+        let has_changed = check.handle_exit(now, outcome, output);
         if has_changed && was_unproven {
             self.first_successes.push(check.settings().test.clone());
         }

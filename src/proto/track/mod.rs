@@ -5,10 +5,12 @@ mod file;
 mod interface;
 mod link_delay;
 mod process;
+mod run_result;
 mod script;
 
 pub use file::{Effect, effect_of_file, number_in_file};
 pub use interface::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
 pub use process::{Quorum, matches_process, needs_command_line};
+pub use run_result::{RunEnd, RunResult};
 pub use script::{Outcome, ScriptAction, ScriptMonitor, ScriptState, Signal};

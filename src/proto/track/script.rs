@@ -8,6 +8,8 @@ use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
 
+use super::{RunEnd, RunResult};
+
 /// Time from `SIGTERM` to `SIGKILL` for a track script, and from the first `SIGKILL` to the second.
 const GRACE: Duration = Duration::from_secs(2);
 /// Time between further `SIGKILL`s for a track script that is stuck in the kernel.
@@ -38,7 +40,7 @@ impl fmt::Display for Outcome {
             Self::Exited(status) => write!(out, "exited with status {status}"),
             Self::Killed(signal) => write!(out, "killed by signal {signal}"),
             Self::NotStarted => out.write_str("could not be started"),
-            Self::Refused => out.write_str("may not run"),
+            Self::Refused => out.write_str("is not allowed to run"),
         }
     }
 }
@@ -86,7 +88,13 @@ pub struct ScriptMonitor {
     contrary_results: u32,
     /// The last exit status; 0 before the first run.
     last_status: i32,
-    has_result: bool,
+    last_result: Option<RunResult>,
+    /// The last failed run. It differs from the last result while successes are counted toward `rise`.
+    last_failure: Option<RunResult>,
+    /// Why the last run was not allowed to start.
+    refusal: Option<Arc<str>>,
+    /// When the script entered its state.
+    since: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -115,7 +123,10 @@ impl ScriptMonitor {
             state,
             contrary_results: 0,
             last_status: 0,
-            has_result: false,
+            last_result: None,
+            last_failure: None,
+            refusal: None,
+            since: now,
         }
     }
 
@@ -135,7 +146,32 @@ impl ScriptMonitor {
 
     /// Whether any run of the script has finished.
     pub fn has_result(&self) -> bool {
-        self.has_result
+        self.last_result.is_some()
+    }
+
+    /// Returns the result of the last run that has ended or timed out.
+    pub fn last_result(&self) -> Option<&RunResult> {
+        self.last_result.as_ref()
+    }
+
+    /// Returns the last failed run, even if the script has succeeded since.
+    pub fn last_failure(&self) -> Option<&RunResult> {
+        self.last_failure.as_ref()
+    }
+
+    /// Returns when the script last changed between passing and failing, or else when it was configured.
+    pub fn since(&self) -> Instant {
+        self.since
+    }
+
+    /// Returns why the script has no effect on its instances although it is configured. Returns `None` before its
+    /// first result.
+    pub fn disabled_reason(&self) -> Option<String> {
+        let result = self.last_result.as_ref().filter(|_| self.state == ScriptState::Unproven)?;
+        Some(match &self.refusal {
+            Some(refusal) => refusal.to_string(),
+            None => format!("it is ignored until it first succeeds (last run {result})"),
+        })
     }
 
     /// Returns the number of signals sent to the running script, or `None` if it is not running.
@@ -145,13 +181,13 @@ impl ScriptMonitor {
 
     /// Whether the track script has never been started.
     pub fn is_new(&self) -> bool {
-        !self.has_result && self.run.is_none()
+        !self.has_result() && self.run.is_none()
     }
 
     /// Sets the track script's state until its first result, as inherited from the previous VRRP process.
     /// This has no effect on a script whose failures are ignored until its first success.
     pub fn assume(&mut self, state: ScriptState) {
-        if !self.has_result && self.state != ScriptState::Unproven {
+        if !self.has_result() && self.state != ScriptState::Unproven {
             self.state = state;
         }
     }
@@ -179,18 +215,24 @@ impl ScriptMonitor {
 
     /// Restarts the timeout when the script's process has started, which can take a while on a busy host.
     pub fn started(&mut self, now: Instant) {
-        let time = self.settings.timeout.unwrap_or(self.settings.interval);
+        let time = self.timeout();
         if let Some(run) = self.run.as_mut().filter(|run| run.kills == 0) {
             run.kill_at = now + time;
         }
     }
 
-    /// Processes the exit of a run. Returns whether the script's state changed.
-    pub fn handle_exit(&mut self, outcome: Outcome) -> bool {
+    /// Processes the exit of a run. `output` is as in [`RunResult`]. Returns whether the script's state changed.
+    pub fn handle_exit(&mut self, now: Instant, outcome: Outcome, output: Option<Arc<str>>) -> bool {
         match self.run.take() {
             // The failure was counted when the run timed out.
-            Some(run) if run.kills > 0 => false,
-            Some(_) => self.result(outcome),
+            Some(run) if run.kills > 0 => {
+                if let Some(result) = &mut self.last_result {
+                    result.output = output;
+                    self.last_failure = Some(result.clone());
+                }
+                false
+            }
+            Some(_) => self.result(now, outcome, output),
             None => false,
         }
     }
@@ -209,6 +251,10 @@ impl ScriptMonitor {
         }
     }
 
+    fn timeout(&self) -> Duration {
+        self.settings.timeout.unwrap_or(self.settings.interval)
+    }
+
     fn start(&mut self, now: Instant, out: &mut Vec<ScriptAction>) {
         let planned = self.next_run + self.settings.interval;
         self.next_run = if planned > now { planned } else { now + self.settings.interval };
@@ -216,9 +262,9 @@ impl ScriptMonitor {
             info!("Track script {} is already running, expect idle - skipping run", self.settings.name);
             return;
         }
-        let kill_at = now + self.settings.timeout.unwrap_or(self.settings.interval);
+        let kill_at = now + self.timeout();
         self.run = Some(Run { kill_at, kills: 0, is_extended: false });
-        out.push(ScriptAction::Run { first: !self.has_result });
+        out.push(ScriptAction::Run { first: !self.has_result() });
     }
 
     fn kill_if_late(&mut self, now: Instant, out: &mut Vec<ScriptAction>) -> bool {
@@ -235,29 +281,35 @@ impl ScriptMonitor {
         if first {
             warn!("VRRP_Script({}) timed out", self.settings.name);
         }
-        first && self.record_result(false, "timed_out")
+        first
+            && self.record_result(RunResult { at: now, end: RunEnd::TimedOut(self.timeout()), output: None })
     }
 
-    fn result(&mut self, outcome: Outcome) -> bool {
+    fn result(&mut self, now: Instant, outcome: Outcome, output: Option<Arc<str>>) -> bool {
+        let result = RunResult { at: now, end: outcome.into(), output };
         if outcome == Outcome::Refused {
-            return self.ignore();
+            return self.ignore(result);
         }
         if let Outcome::Exited(status) = outcome
             && std::mem::replace(&mut self.last_status, status) != status
         {
             info!("Script `{}` now returning {status}", self.settings.name);
         }
-        self.record_result(outcome == Outcome::Exited(0), &outcome.to_string())
+        self.record_result(result)
     }
 
     /// Ignores a script that cannot be executed, as keepalived does. A script that was already failing stays
     /// failed.
-    fn ignore(&mut self) -> bool {
-        let failed = std::mem::replace(&mut self.has_result, true) && self.state == ScriptState::Down;
+    fn ignore(&mut self, result: RunResult) -> bool {
+        let now = result.at;
+        self.refusal.clone_from(&result.output);
+        self.last_failure = Some(result.clone());
+        let failed = self.last_result.replace(result).is_some() && self.state == ScriptState::Down;
         if failed || self.state == ScriptState::Unproven {
             return false;
         }
-        warn!("VRRP_Script({}) cannot run and does not count", self.settings.name);
+        warn!("VRRP_Script({}) cannot run and is ignored", self.settings.name);
+        self.since = now;
         self.state = ScriptState::Unproven;
         self.contrary_results = 0;
         true
@@ -265,13 +317,19 @@ impl ScriptMonitor {
 
     /// Applies the result of a run. The first result sets the state at once; later changes need `rise` or
     /// `fall` consecutive results.
-    fn record_result(&mut self, success: bool, reason: &str) -> bool {
-        let first = !std::mem::replace(&mut self.has_result, true);
+    fn record_result(&mut self, result: RunResult) -> bool {
+        let success = result.is_success();
+        if !success {
+            self.last_failure = Some(result.clone());
+        }
+        self.refusal = None;
+        let first = self.last_result.replace(result.clone()).is_none();
+        let name = &self.settings.name;
         let (held, needed) = match self.state {
             ScriptState::Unproven if !success => {
                 if first {
-                    let name = &self.settings.name;
-                    warn!("VRRP_Script({name}) failed ({reason}), and does not count until it succeeds");
+                    let reason = logged_reason(result.end);
+                    warn!("VRRP_Script({name}) failed ({reason}) and is ignored until it first succeeds");
                 }
                 return false;
             }
@@ -289,12 +347,25 @@ impl ScriptMonitor {
         }
         self.contrary_results = 0;
         self.state = if success { ScriptState::Up } else { ScriptState::Down };
+        self.since = result.at;
         if success {
-            info!("VRRP_Script({}) succeeded", self.settings.name);
+            info!("VRRP_Script({name}) succeeded");
         } else {
-            warn!("VRRP_Script({}) failed ({reason})", self.settings.name);
+            warn!("VRRP_Script({name}) failed ({})", logged_reason(result.end));
+            // The output of a first run has been logged with its exit status.
+            if let Some(output) = result.output.filter(|_| !first) {
+                warn!("Track script {name} output: {output}");
+            }
         }
         true
+    }
+}
+
+/// Returns the reason for a failure as keepalived logs it.
+fn logged_reason(end: RunEnd) -> String {
+    match end {
+        RunEnd::TimedOut(_) => "timed_out".to_owned(),
+        RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => end.to_string(),
     }
 }
 
@@ -331,10 +402,10 @@ mod tests {
     }
 
     fn run(check: &mut ScriptMonitor, outcome: Outcome) -> ScriptState {
-        let mut out = Vec::new();
-        check.handle_timeout(check.deadline(), &mut out);
+        let (now, mut out) = (check.deadline(), Vec::new());
+        check.handle_timeout(now, &mut out);
         assert!(matches!(out[..], [ScriptAction::Run { .. }]));
-        check.handle_exit(outcome);
+        check.handle_exit(now, outcome, (outcome != OK).then(|| "no route".into()));
         check.state()
     }
 
@@ -347,6 +418,29 @@ mod tests {
         let results = [OK, BAD, OK, BAD, BAD, OK, OK, BAD, OK, OK, OK];
         let states: Vec<bool> = results.map(|result| run(&mut check, result) == ScriptState::Up).into();
         assert_eq!(states, [true, true, true, true, false, false, false, false, false, false, true]);
+    }
+
+    #[test]
+    fn the_failure_and_its_start_are_kept_while_successes_count_toward_rise() {
+        let mut check = check(script(2, 1));
+        for outcome in [OK, BAD, BAD, OK] {
+            run(&mut check, outcome);
+        }
+        assert_eq!((check.state(), check.since()), (ScriptState::Down, at(10)));
+        assert_eq!(check.last_result().map(|result| (result.at, result.is_success())), Some((at(30), true)));
+        assert_eq!(check.last_failure().unwrap().to_string(), "exited with status 1: no route");
+    }
+
+    #[test]
+    fn an_ignored_script_has_a_reason_from_its_first_result_until_it_succeeds() {
+        let mut check = check(VrrpScript { unproven: true, ..script(1, 1) });
+        assert_eq!(check.disabled_reason(), None);
+        run(&mut check, BAD);
+        assert!(check.disabled_reason().unwrap().contains("until it first succeeds (last run exited"));
+        run(&mut check, Outcome::Refused);
+        assert_eq!(check.disabled_reason().as_deref(), Some("no route"));
+        run(&mut check, OK);
+        assert_eq!(check.disabled_reason(), None);
     }
 
     #[test]
@@ -411,7 +505,11 @@ mod tests {
         ];
         assert_eq!(trace, expected);
         assert_eq!(check.state(), ScriptState::Down);
-        assert!(!check.handle_exit(Outcome::Killed(9)), "the failure was counted already");
+        assert!(
+            !check.handle_exit(at(27), Outcome::Killed(9), Some("slow".into())),
+            "the failure was counted already"
+        );
+        assert_eq!(check.last_failure().unwrap().to_string(), "timed out after 3 s: slow");
     }
 
     #[test]
@@ -456,7 +554,7 @@ mod tests {
         out.clear();
         let late = at(3) + Duration::from_millis(900);
         assert!(!slept.handle_timeout(late, &mut out) && out.is_empty());
-        assert!(slept.handle_exit(OK), "which was waiting");
+        assert!(slept.handle_exit(late, OK, None), "which was waiting");
         assert_eq!(slept.state(), ScriptState::Up);
         let mut hangs = check(script(1, 1));
         hangs.handle_timeout(at(0), &mut out);
@@ -469,7 +567,7 @@ mod tests {
     #[test]
     fn a_result_without_a_run_is_ignored() {
         let mut check = check(script(1, 1));
-        assert!(!check.handle_exit(BAD));
+        assert!(!check.handle_exit(at(0), BAD, None));
         assert_eq!(check.state(), ScriptState::Unknown);
     }
 }

@@ -264,7 +264,7 @@ impl<W: Observer> Lan<W> {
                 if worker != self.hosts[host].worker => {}
             Input::CheckEnded(_, id, script, passed) => {
                 let cause = Cause::Check { name: &script.name, passed };
-                self.dispatch(host, cause, Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed))));
+                self.dispatch(host, cause, Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed)), None));
             }
             Input::AgentEnded(_, id, result) => {
                 self.dispatch(host, Cause::Service, Event::AgentFinished(id, result))

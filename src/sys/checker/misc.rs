@@ -12,7 +12,7 @@ use vrrpd_model::config::Command;
 
 use super::deadline::Deadline;
 use super::error::ProbeError;
-use crate::script::{Group, Launch, ScriptPermission, ScriptPermissions, Starter};
+use crate::script::{CheckOutput, Group, Launch, Leader, ScriptPermission, ScriptPermissions, Starter};
 
 /// How long a script may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(2);
@@ -41,7 +41,9 @@ impl Programs {
         let decide = move || {
             let mut permissions = permissions.lock().unwrap_or_else(PoisonError::into_inner);
             let allowed = permissions.get(&command).cloned();
-            allowed.map_err(|error| ProbeError::Host(format!("{} {error}", command.argv.join(" "))))
+            // The arguments may contain a password, and status output shows this message.
+            let program = command.argv.first().map_or("", String::as_str);
+            allowed.map_err(|error| ProbeError::Host(format!("{program} {error}")))
         };
         blocking::try_spawn(decide).map_err(|error| ProbeError::not_started(&error))?.await
     }
@@ -68,20 +70,31 @@ pub(super) async fn check(
     let deadline = Deadline::after(timeout);
     let group = Group::default();
     let guard = KillOnDrop(group.clone());
+    let (mut stderr, child_end) = CheckOutput::open();
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
-        let started = programs.starter.start(group.clone(), Launch::new(permission, args)).await;
+        let launch = Launch { stderr: child_end, ..Launch::new(permission, args) };
+        let started = programs.starter.start(group.clone(), launch).await;
         started.map_err(|error| ProbeError::not_started(&error))
     };
     let late = || Err(ProbeError::Host(format!("not started in {} s", timeout.as_secs_f64())));
     let mut leader = deadline.limit(start).await.unwrap_or_else(late)?;
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
+    let result = stderr.read_until(wait(&mut leader, &deadline, dynamic)).await;
+    match (result, stderr.finish()) {
+        (Err(ProbeError::Server(why)), Some(output)) => Err(ProbeError::Server(format!("{why}: {output}"))),
+        (result, _) => result,
+    }
+}
+
+/// Waits for a `MISC_CHECK` script to exit, and terminates it at the deadline.
+async fn wait(leader: &mut Leader, deadline: &Deadline, dynamic: bool) -> Result<Option<u32>, ProbeError> {
     if let Some(ended) = deadline.limit(leader.ended()).await {
         return evaluate(ended.map_err(|error| ProbeError::host("cannot be waited for", &error))?, dynamic);
     }
-    group.end(Signal::SIGTERM);
+    leader.group().end(Signal::SIGTERM);
     // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
     // after the grace period is killed.
     let status = tokio::time::timeout(GRACE, leader.ended()).await.ok().and_then(Result::ok);

@@ -35,6 +35,7 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
         ("exit 0", PASSED, PASSED),
         ("exit 1", failed("exited with status 1"), failed("exited with status 1")),
         ("exit 2", failed("exited with status 2"), weight(0)),
+        ("echo no route >&2; exit 3", failed("exited with status 3: no route"), weight(1)),
         ("exit 255", failed("exited with status 255"), weight(253)),
         ("kill -9 $$", failed("killed by signal 9"), failed("killed by signal 9")),
     ];

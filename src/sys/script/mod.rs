@@ -6,8 +6,10 @@ mod agent_environment;
 mod agents;
 #[cfg(test)]
 mod check_and_start_tests;
+mod check_output;
 mod exit_reason;
 mod fence_agents;
+mod head_and_tail;
 mod inherited;
 mod orphan;
 mod permission;
@@ -22,6 +24,7 @@ mod tasks;
 mod test_support;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
+pub(crate) use check_output::CheckOutput;
 pub use fence_agents::NODE_VARIABLE;
 pub use inherited::{disable_huge_pages, raise_open_file_limit};
 pub use orphan::Orphan;

@@ -1,39 +1,44 @@
 //! Runs track scripts (`vrrp_script`), at most one run of each at a time.
 
 use std::collections::{HashMap, HashSet, VecDeque};
+use std::fmt::Display;
 use std::fs::OpenOptions;
 use std::io;
 use std::os::unix::fs::OpenOptionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
+use std::sync::Arc;
 
 use nix::sys::signal::Signal as Number;
-use tokio::sync::Semaphore;
 use tracing::warn;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{Test, VrrpScript};
+use vrrpd_model::text::visible_within;
 use vrrpd_model::units::any_bytes::path_of;
 use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
 
 use super::ScriptPermissions;
+use super::check_output::CheckOutput;
 use super::permission::executed;
 use super::spawn::{Group, Launch};
 use super::starter::Starter;
-use super::stderr::{FirstLine, StderrCapture, wait_capturing};
 use super::tasks::{TaskEvent, Tasks};
 
-/// Limits how many track scripts have the standard error of their first run captured at once. Each capture takes two
-/// extra descriptors.
-static CAPTURE_PERMITS: Semaphore = Semaphore::const_new(64);
+/// Limit on the length of the reason why a script cannot be started, in bytes.
+const MAX_REASON_LEN: usize = 400;
+
+/// How a run of a track script ended, and the output that explains a failure.
+type Ended = (Outcome, Option<Arc<str>>);
 
 /// The progress of one run of a track script.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Progress {
     Started(ScriptId),
     /// The host lacks the resources to start the script, so the run has no outcome.
     Postponed(ScriptId),
-    Ended(ScriptId, Outcome),
+    /// The last field explains a failure: an excerpt of standard error, or why the script could not be started.
+    Ended(ScriptId, Outcome, Option<Arc<str>>),
 }
 
 /// Runs track scripts and reports their outcomes.
@@ -44,10 +49,11 @@ pub struct Runner {
     runs: HashMap<ScriptId, Group>,
     starter: Starter,
     /// One task per run of a track script. It reports progress when the process has started.
-    tasks: Tasks<ScriptId, (ScriptId, Result<Outcome, NotStarted>)>,
+    tasks: Tasks<ScriptId, (ScriptId, Result<Ended, NotStarted>)>,
     /// Scripts whose failure to start has been logged.
     logged: HashSet<ScriptId>,
-    ready: VecDeque<(ScriptId, Outcome)>,
+    /// The runs that were not allowed to start and have not been reported yet, each with the reason.
+    ready: VecDeque<(ScriptId, Arc<str>)>,
 }
 
 impl Runner {
@@ -75,30 +81,32 @@ impl Runner {
         let group = Group::default();
         if let Some(command) = executed(&script.test) {
             // The reason for a disabled script has already been logged.
-            let Ok(permission) = self.permissions.get(&command) else {
-                self.ready.push_back((id, Outcome::Refused));
-                return;
+            let permission = match self.permissions.get(&command) {
+                Ok(permission) => permission,
+                Err(why) => {
+                    let program = command.argv.first().map_or("", String::as_str);
+                    return self.ready.push_back((id, reason(format_args!("{program} {why}"))));
+                }
             };
             let mut launch = Launch::new(permission.clone(), command.argv.iter().skip(1).cloned().collect());
             let (starter, group, name) = (self.starter.clone(), group.clone(), script.name.clone());
             let report_start = self.tasks.reporter();
-            let permit = first.then(|| CAPTURE_PERMITS.try_acquire().ok()).flatten();
             self.tasks.spawn(async move {
-                let stderr = permit.as_ref().and_then(|_| StderrCapture::<FirstLine>::open().ok());
-                launch.stderr = stderr.as_ref().and_then(StderrCapture::writer);
+                let (mut stderr, child_end) = CheckOutput::open();
+                launch.stderr = child_end;
                 let mut leader = match starter.start(group, launch).await {
                     Ok(leader) => leader,
                     Err(error) => return (id, Err(NotStarted { name, error })),
                 };
                 report_start(id);
-                let (status, line) = wait_capturing(leader.ended(), stderr).await;
-                let outcome = status.map_or(Outcome::NotStarted, outcome);
-                if first && outcome != Outcome::Exited(0) {
-                    let detail = line
-                        .map_or("it wrote nothing to stderr".to_owned(), |line| format!("stderr: {line}"));
-                    warn!("Track script {name} fails from its first run on: {outcome}; {detail}");
+                let outcome = stderr.read_until(leader.ended()).await.map_or(Outcome::NotStarted, outcome);
+                let has_failed = outcome != Outcome::Exited(0);
+                let output = stderr.finish().filter(|_| has_failed);
+                if first && has_failed {
+                    let detail = output.as_ref().map(|line| format!("; stderr: {line}")).unwrap_or_default();
+                    warn!("Track script {name} failed on its first run: {outcome}{detail}");
                 }
-                (id, Ok(outcome))
+                (id, Ok((outcome, output.map(Arc::from))))
             });
         } else if let Test::Readable(path) = &script.test {
             let (path, name) = (path.clone(), script.name.clone());
@@ -127,8 +135,8 @@ impl Runner {
 
     /// Waits until a track script starts or exits; forever while none is running. Cancel-safe.
     pub async fn next(&mut self) -> Progress {
-        if let Some((id, outcome)) = self.ready.pop_front() {
-            return Progress::Ended(id, outcome);
+        if let Some((id, why)) = self.ready.pop_front() {
+            return Progress::Ended(id, Outcome::Refused, Some(why));
         }
         match self.tasks.next().await {
             TaskEvent::Progress(id) => Progress::Started(id),
@@ -138,12 +146,12 @@ impl Runner {
 
     /// Converts the result of a track script to an event. Logs why a script cannot be started, but not for
     /// every attempt.
-    fn progress_of(&mut self, id: ScriptId, ended: Result<Outcome, NotStarted>) -> Progress {
+    fn progress_of(&mut self, id: ScriptId, ended: Result<Ended, NotStarted>) -> Progress {
         self.runs.remove(&id);
         match ended {
-            Ok(outcome) => {
+            Ok((outcome, output)) => {
                 self.logged.remove(&id);
-                Progress::Ended(id, outcome)
+                Progress::Ended(id, outcome, output)
             }
             Err(NotStarted { name, error }) if shortage::is_shortage(&error) => {
                 shortage::report(
@@ -156,7 +164,7 @@ impl Runner {
                 if self.logged.insert(id) {
                     warn!("Track script {name} cannot be started: {error}");
                 }
-                Progress::Ended(id, Outcome::NotStarted)
+                Progress::Ended(id, Outcome::NotStarted, Some(reason(error)))
             }
         }
     }
@@ -169,6 +177,10 @@ struct NotStarted {
     error: io::Error,
 }
 
+fn reason(text: impl Display) -> Arc<str> {
+    visible_within(&text.to_string(), MAX_REASON_LEN).into()
+}
+
 pub(super) fn outcome(status: ExitStatus) -> Outcome {
     match (status.code(), status.signal()) {
         (Some(code), _) => Outcome::Exited(code),
@@ -178,12 +190,13 @@ pub(super) fn outcome(status: ExitStatus) -> Outcome {
 }
 
 /// Checks that a file can be opened, without blocking on a FIFO that has no writer. Fails only in a resource shortage.
-fn readable(path: &str) -> io::Result<Outcome> {
+fn readable(path: &str) -> io::Result<Ended> {
     let mut options = OpenOptions::new();
     let opened = options.read(true).custom_flags(libc::O_NONBLOCK | libc::O_NOCTTY).open(path_of(path));
     match opened {
         Err(error) if shortage::is_shortage(&error) => Err(error),
-        opened => Ok(Outcome::Exited(i32::from(opened.is_err()))),
+        Err(error) => Ok((Outcome::Exited(1), Some(reason(format_args!("cannot open {path}: {error}"))))),
+        Ok(_) => Ok((Outcome::Exited(0), None)),
     }
 }
 

@@ -18,7 +18,7 @@ use crate::script::{own_account, write_executable};
 
 const A: ScriptId = ScriptId(1);
 const B: ScriptId = ScriptId(2);
-const LIMIT: Duration = Duration::from_secs(10);
+const LIMIT: Duration = Duration::from_secs(30);
 
 /// A temporary directory with scripts, and a runner that runs them as the current user.
 struct Fixture {
@@ -49,10 +49,15 @@ impl Fixture {
     }
 
     async fn ended(&mut self) -> (ScriptId, Outcome) {
+        let (id, outcome, _) = self.ended_with_output().await;
+        (id, outcome)
+    }
+
+    async fn ended_with_output(&mut self) -> (ScriptId, Outcome, Option<Arc<str>>) {
         loop {
             let progress = timeout(LIMIT, self.runner.next()).await.expect("a run ends in time");
-            if let Progress::Ended(id, outcome) = progress {
-                return (id, outcome);
+            if let Progress::Ended(id, outcome, output) = progress {
+                return (id, outcome, output);
             }
         }
     }
@@ -110,6 +115,48 @@ async fn exit_statuses_and_fatal_signals_are_reported() {
     assert_eq!(lab.outcome_of("#!/bin/sh\nexit 3\n").await, Outcome::Exited(3));
     assert_eq!(lab.outcome_of("#!/bin/sh\nkill -9 $$\n").await, Outcome::Killed(9));
     assert!(lab.is_idle());
+}
+
+#[tokio::test]
+async fn every_failed_run_reports_its_standard_error() {
+    let mut lab = Fixture::new();
+    for (text, status, want) in [
+        ("echo noise; echo refused >&2; exit 7", 7, Some("refused")),
+        ("echo warning >&2", 0, None),
+        ("echo first >&2; yes | head -c 3000000 >&2; echo last >&2; exit 1", 1, Some("first ... last")),
+        ("echo early >&2; exec 2>&-; sleep 0.1; exit 2", 2, Some("early")),
+    ] {
+        let script = lab.script("check.sh", &format!("#!/bin/sh\n{text}\n"));
+        lab.runner.run(A, &script, false);
+        assert_eq!(
+            lab.ended_with_output().await,
+            (A, Outcome::Exited(status), want.map(Arc::from)),
+            "{text}"
+        );
+    }
+}
+
+/// A check often restarts the service that it tests. That service must be able to log for as long as it runs.
+#[test]
+fn a_background_process_can_write_after_the_worker_has_exited() {
+    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+    let mut lab = Fixture::new();
+    let gate = lab.path("gate");
+    nix::unistd::mkfifo(&gate, nix::sys::stat::Mode::S_IRWXU).unwrap();
+    let text = "#!/bin/sh\n(read x <$1/gate; head -c 3000000 /dev/zero >&2; echo $? >$1/status) &\necho $! >$1/child\n";
+    runtime().block_on(async {
+        assert_eq!(lab.outcome_of(text).await, Outcome::Exited(0));
+        let pipe = fs::read_link(format!("/proc/{}/fd/2", lab.process("child").await)).unwrap();
+        let reads_pipe =
+            |process: fs::DirEntry| fs::read_link(process.path().join("fd/0")).is_ok_and(|to| to == pipe);
+        until(|| fs::read_dir("/proc").unwrap().flatten().any(reads_pipe).then_some(())).await;
+    });
+    runtime().block_on(async {
+        open_gate(&gate).await;
+        let status =
+            until(|| fs::read_to_string(lab.path("status")).ok().filter(|text| !text.is_empty())).await;
+        assert_eq!(status, "0\n");
+    });
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! Captures the standard error of a track script or an agent, and keeps one line to explain a failure.
+//! Captures the standard error of an agent, and keeps one line to explain a failure. Health checks use the same pipes.
 //!
 //! The child gets no SIGPIPE if the worker exits, and can open `/dev/stderr` as any user.
 
@@ -32,21 +32,6 @@ pub(super) trait Excerpt: Default {
     fn into_line(self) -> Option<String>;
 }
 
-/// Keeps the first non-empty line of a child's output.
-#[derive(Debug, Default)]
-pub(super) struct FirstLine(Vec<u8>);
-
-impl Excerpt for FirstLine {
-    fn push(&mut self, bytes: &[u8]) {
-        const KEPT: usize = 1024;
-        self.0.extend(bytes.iter().take(KEPT.saturating_sub(self.0.len())));
-    }
-
-    fn into_line(self) -> Option<String> {
-        first_line(&self.0)
-    }
-}
-
 /// A pipe for a child's standard error, which is read while the child runs.
 #[derive(Debug)]
 pub(super) struct StderrCapture<E> {
@@ -59,11 +44,7 @@ pub(super) struct StderrCapture<E> {
 impl<E: Excerpt> StderrCapture<E> {
     /// Creates the standard error pipe for a new child process. Must be called inside a tokio runtime.
     pub(super) fn open() -> io::Result<Self> {
-        let (reader, writer) = io::pipe()?;
-        fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
-        let child_end = format!("/proc/self/fd/{}", writer.as_raw_fd());
-        let child_end = File::options().read(true).write(true).open(child_end)?;
-        let reader = Receiver::from_owned_fd(OwnedFd::from(reader))?;
+        let (reader, child_end) = open_pipe()?;
         Ok(Self { reader, child_end, excerpt: E::default() })
     }
 
@@ -88,25 +69,15 @@ impl<E: Excerpt> StderrCapture<E> {
         let result = tokio::select! {
             biased;
             result = &mut exit => result,
-            () = self.listen() => exit.await,
+            () = read_to_end(&self.reader, &mut self.excerpt) => exit.await,
         };
         (result, self.finish())
-    }
-
-    /// Keeps reading the child's standard error pipe until the future is dropped. Cancel-safe.
-    async fn listen(&mut self) {
-        while self.reader.readable().await.is_ok() {
-            if drain(&mut self.excerpt, |buffer| self.reader.try_read(buffer)) {
-                sleep(PAUSE).await;
-            }
-        }
     }
 
     /// Reads the remaining output after the child has exited, and returns the selected line. Processes that
     /// the child left behind may go on writing.
     fn finish(mut self) -> Option<String> {
-        // Not `try_read`: the runtime may not have noticed the last write yet.
-        drain(&mut self.excerpt, |buffer| Ok(read(&self.reader, buffer)?));
+        read_available(&self.reader, &mut self.excerpt);
         // Those processes would otherwise block for ever once the pipe is full.
         let flags = fcntl(&self.child_end, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
         let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
@@ -127,18 +98,52 @@ pub(super) async fn wait_capturing<T>(
     }
 }
 
-/// Reads a child's output into `excerpt`, up to the capacity of a pipe. Returns whether more may be waiting.
-fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> bool {
-    let mut buffer = [0; 4096];
-    for _ in 0..PIPE / buffer.len() {
-        let Ok(length @ 1..) = read(&mut buffer) else { return false };
-        excerpt.push(&buffer[..length]);
-    }
-    true
+/// Creates a pipe for a child's standard error, and returns the read end and the child's end. Must be called inside a
+/// tokio runtime.
+pub(super) fn open_pipe() -> io::Result<(Receiver, File)> {
+    let (reader, writer) = io::pipe()?;
+    fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
+    let child_end = format!("/proc/self/fd/{}", writer.as_raw_fd());
+    let child_end = File::options().read(true).write(true).open(child_end)?;
+    Ok((Receiver::from_owned_fd(OwnedFd::from(reader))?, child_end))
 }
 
-fn first_line(text: &[u8]) -> Option<String> {
-    String::from_utf8_lossy(text).lines().map(str::trim).find(|line| !line.is_empty()).map(printable)
+/// Reads a pipe into `excerpt` until all its write ends are closed. Cancel-safe.
+pub(super) async fn read_to_end(reader: &Receiver, excerpt: &mut impl Excerpt) {
+    while reader.readable().await.is_ok() {
+        match drain(excerpt, |buffer| reader.try_read(buffer)) {
+            Drained::Closed => break,
+            Drained::Empty => {}
+            Drained::More => sleep(PAUSE).await,
+        }
+    }
+}
+
+/// Reads what is in a pipe into `excerpt`, without waiting. Returns whether all its write ends are closed.
+pub(super) fn read_available(reader: &Receiver, excerpt: &mut impl Excerpt) -> bool {
+    // Not `try_read`: the runtime may not have noticed the last write yet.
+    drain(excerpt, |buffer| Ok(read(reader, buffer)?)) == Drained::Closed
+}
+
+/// The state of a pipe after [`drain`].
+#[derive(PartialEq, Eq)]
+enum Drained {
+    Closed,
+    Empty,
+    More,
+}
+
+/// Reads a child's output into `excerpt`, up to the capacity of a pipe.
+fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> Drained {
+    let mut buffer = [0; 4096];
+    for _ in 0..PIPE / buffer.len() {
+        match read(&mut buffer) {
+            Ok(0) => return Drained::Closed,
+            Ok(length) => excerpt.push(&buffer[..length]),
+            Err(_) => return Drained::Empty,
+        }
+    }
+    Drained::More
 }
 
 /// Truncates a long line, and escapes control characters, line separators and bidirectional overrides.
@@ -164,13 +169,14 @@ mod tests {
     use vrrpd_model::config::Command;
 
     use super::*;
+    use crate::script::exit_reason::ExitReason;
     use crate::script::spawn::{Group, Launch};
     use crate::script::starter::Starter;
     use crate::script::{ScriptPermissions, write_executable};
 
     const LIMIT: Duration = Duration::from_secs(10);
 
-    /// Runs the script `text` with `directory` as its argument. Returns its exit status and the first line of
+    /// Runs the script `text` with `directory` as its argument. Returns its exit status and the selected line of
     /// its standard error.
     async fn run(directory: &Path, text: &str) -> (Option<i32>, Option<String>) {
         let script = directory.join("check.sh");
@@ -179,7 +185,7 @@ mod tests {
         let mut permissions = ScriptPermissions::default();
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
         let args = vec![directory.to_str().unwrap().to_owned()];
-        let stderr = StderrCapture::<FirstLine>::open().unwrap();
+        let stderr = StderrCapture::<ExitReason>::open().unwrap();
         let launch = Launch { stderr: stderr.writer(), ..Launch::new(permission, args) };
         let leader = Starter::default().start(Group::default(), launch).await;
         let mut leader = leader.unwrap();
@@ -189,10 +195,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn large_output_does_not_block_and_the_first_line_is_kept() {
+    async fn large_output_does_not_block_and_the_reason_is_kept() {
         let directory = TempDir::new().unwrap();
-        let text = "#!/bin/sh\necho no such process >&2\nhead -c 5000000 /dev/zero >&2 && exit 3\n";
-        let expected = Some("no such process".to_owned());
+        let text = "#!/bin/sh\necho ERROR: no such process >&2\nhead -c 5000000 /dev/zero >&2 && exit 3\n";
+        let expected = Some("ERROR: no such process".to_owned());
         assert_eq!(run(directory.path(), text).await, (Some(3), expected));
     }
 
@@ -212,21 +218,5 @@ mod tests {
             fs::read_to_string(&reply).unwrap()
         });
         assert_eq!(timeout(LIMIT, rest).await.expect("it does not wait").unwrap(), "lives\n");
-    }
-
-    #[test]
-    fn first_line_is_truncated_and_escaped() {
-        let long = "x".repeat(300);
-        let cases: [(&[u8], Option<&str>); 6] = [
-            (b"", None),
-            (b"\n  \n", None),
-            (b"\nno such process\nmore", Some("no such process")),
-            (b"a\x1b[31mb\x07", Some("a\\u{1b}[31mb\\u{7}")),
-            (b"gr\xfcn", Some("gr\u{fffd}n")),
-            (long.as_bytes(), Some(&format!("{}...", &long[..200]))),
-        ];
-        for (text, want) in cases {
-            assert_eq!(first_line(text).as_deref(), want, "{text:?}");
-        }
     }
 }

@@ -4,6 +4,7 @@ use vrrpd_model::units::{Priority, Weight};
 
 use crate::context::Context;
 use crate::draft::InstanceDraft;
+use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
@@ -23,8 +24,16 @@ pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, conte
     let weighs = |weight: Weight| !weight.is_fault();
     let mut found: Vec<(Position, &'static str)> = Vec::new();
     let tracks = &mut draft.tracks;
-    let scripts = tracks.scripts.extract_if(.., |tracked| weighs(tracked.value.weight));
-    found.extend(scripts.map(|tracked| (tracked.position, "track_script")));
+    for tracked in tracks.scripts.extract_if(.., |tracked| weighs(tracked.value.weight)) {
+        let reason = if priority.is_owner() {
+            "it has a weight, which is not allowed at priority 255"
+        } else {
+            "it has a weight, which a sync group member may use only with `sync_group_tracking_weight`"
+        };
+        let tracker = Tracker::Instance(draft.name.value.clone());
+        context.defined.omitted_scripts.add_entry(&tracked.value.name, tracker, reason);
+        found.push((tracked.position, "track_script"));
+    }
     let files = tracks.files.extract_if(.., |tracked| weighs(tracked.value.weight));
     found.extend(files.map(|tracked| (tracked.position, "track_file")));
     let bfds = tracks.bfds.extract_if(.., |tracked| weighs(tracked.value.weight));

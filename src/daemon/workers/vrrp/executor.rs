@@ -215,7 +215,7 @@ impl Executor {
             progress = self.scripts.next() => Outcome::Event(match progress {
                 Progress::Started(id) => Event::ScriptStarted(id),
                 Progress::Postponed(id) => Event::ScriptPostponed(id),
-                Progress::Ended(id, outcome) => Event::ScriptEnded(id, outcome),
+                Progress::Ended(id, outcome, output) => Event::ScriptEnded(id, outcome, output),
             }),
             event = self.agents.next() => match event {
                 AgentEvent::Started(id, pid) => Outcome::AgentStarted(id, pid),

@@ -7,6 +7,8 @@ use tracing::debug;
 use vrrpd_control::{
     AdvertDelays, GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus,
 };
+use vrrpd_model::config::OmittedScript;
+use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ScriptMonitor, ScriptState};
 use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, Rejection, ReplayState, Subject};
@@ -136,7 +138,12 @@ impl Reporter {
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
         let overall = is_last.then(|| GlobalStatus {
-            scripts: engine.checks().map(check_status).collect(),
+            scripts: engine
+                .checks()
+                .zip(0..)
+                .map(|(check, at)| check_status(check, engine.check_trackers(at)))
+                .collect(),
+            omitted_scripts: engine.omitted_checks().iter().map(omitted_status).collect(),
             delays,
             file_values: engine.file_values().collect(),
             processes: engine.quorums().collect(),
@@ -172,11 +179,26 @@ impl Reporter {
     }
 }
 
-fn check_status(check: &ScriptMonitor) -> TrackScriptStatus {
+fn check_status<'a>(check: &ScriptMonitor, trackers: impl Iterator<Item = &'a str>) -> TrackScriptStatus {
     TrackScriptStatus {
         name: check.settings().name.clone(),
         passes: check.has_result().then(|| check.state() == ScriptState::Up),
         is_effective: check.state() != ScriptState::Unproven,
         kills: check.kills(),
+        since: Some(check.since()),
+        last_result: check.last_result().cloned(),
+        last_failure: check.last_failure().cloned(),
+        disabled: check.disabled_reason(),
+        instances: trackers.map(str::to_owned).collect(),
+    }
+}
+
+fn omitted_status((since, script): &(Instant, OmittedScript)) -> TrackScriptStatus {
+    TrackScriptStatus {
+        name: script.name.clone(),
+        since: Some(*since),
+        disabled: Some(script.reason.clone()),
+        instances: script.instances.clone(),
+        ..TrackScriptStatus::default()
     }
 }

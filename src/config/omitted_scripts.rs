@@ -1,0 +1,79 @@
+//! Collects the track scripts that errors have disabled, so that the running daemon can report them.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+use std::sync::Arc;
+
+use rustc_hash::{FxHashMap, FxHashSet};
+use vrrpd_model::config::{OmittedScript, SyncGroup, VrrpInstance};
+use vrrpd_model::text::visible_within;
+
+/// Limit on the length of a reason, in bytes. It may quote a path of any length.
+const MAX_REASON_LEN: usize = 400;
+
+/// The block that contains a `track_script` entry.
+#[derive(Debug)]
+pub(crate) enum Tracker {
+    Instance(String),
+    Group(String),
+}
+
+/// The `vrrp_script` blocks and `track_script` entries that are not in the model, by script name.
+#[derive(Debug, Default)]
+pub(crate) struct OmittedScripts(BTreeMap<String, Omission>);
+
+#[derive(Debug, Default)]
+struct Omission {
+    block_reason: Option<String>,
+    entry_reason: Option<&'static str>,
+    trackers: Vec<Tracker>,
+}
+
+impl OmittedScripts {
+    /// Records why the `vrrp_script` block `name` is omitted.
+    pub(crate) fn add_block(&mut self, name: &str, reason: impl Display) {
+        let omission = self.0.entry(name.to_owned()).or_default();
+        omission.block_reason.get_or_insert_with(|| visible_within(&reason.to_string(), MAX_REASON_LEN));
+    }
+
+    /// Records that `tracker` does not track the script `name`. `reason` applies unless the script's block is omitted.
+    pub(crate) fn add_entry(&mut self, name: &str, tracker: Tracker, reason: &'static str) {
+        let omission = self.0.entry(name.to_owned()).or_default();
+        omission.entry_reason.get_or_insert(reason);
+        omission.trackers.push(tracker);
+    }
+
+    /// Resolves the trackers to instances. `usable` names the scripts that are in the model.
+    pub(crate) fn finish(
+        self,
+        usable: &FxHashSet<&str>,
+        instances: &[Arc<VrrpInstance>],
+        groups: &[SyncGroup],
+    ) -> Vec<OmittedScript> {
+        if self.0.is_empty() {
+            return Vec::new();
+        }
+        let positions: FxHashMap<&str, usize> =
+            instances.iter().map(|one| one.name.as_str()).zip(0..).collect();
+        let members: FxHashMap<&str, &[String]> =
+            groups.iter().map(|group| (group.name.as_str(), &group.members[..])).collect();
+        let resolve = |(name, omission): (String, Omission)| {
+            let names = omission.trackers.iter().flat_map(|tracker| match tracker {
+                Tracker::Instance(name) => std::slice::from_ref(name),
+                Tracker::Group(name) => members.get(name.as_str()).copied().unwrap_or_default(),
+            });
+            let mut affected: Vec<usize> =
+                names.filter_map(|name| positions.get(name.as_str()).copied()).collect();
+            affected.sort_unstable();
+            affected.dedup();
+            // Another entry, of the instance or of its sync group, may track the same script.
+            affected.retain(|at| !instances[*at].track_scripts.iter().any(|tracked| tracked.name == name));
+            let block_reason = omission.block_reason.filter(|_| !usable.contains(name.as_str()));
+            let entry_reason = omission.entry_reason.filter(|_| !affected.is_empty());
+            let reason = block_reason.or(entry_reason.map(str::to_owned))?;
+            let instances = affected.into_iter().map(|at| instances[at].name.clone()).collect();
+            Some(OmittedScript { name, reason, instances })
+        };
+        self.0.into_iter().filter_map(resolve).collect()
+    }
+}
