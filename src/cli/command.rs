@@ -7,8 +7,8 @@ use std::path::Path;
 
 use nix::unistd::{Gid, Group};
 use vrrpd_control::client::{self, ClientError};
-use vrrpd_control::text::escape;
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
+use vrrpd_model::text::visible;
 
 use super::Outcome;
 use super::outcome::print;
@@ -35,7 +35,7 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         }
         Err(error) => describe(&error, &socket),
     };
-    let text: String = message.lines().map(|line| escape(line) + "\n").collect();
+    let text: String = message.lines().map(|line| format!("{}\n", visible(line))).collect();
     match exit {
         Exit::Success => Outcome::output(text),
         status => Outcome { err: text, status, ..Outcome::default() },

@@ -5,9 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use chrono::Utc;
-use vrrpd_control::api::{self, Change, Node};
+use vrrpd_control::api::Node;
 use vrrpd_control::client::{self, ClientError, Reply, Written};
-use vrrpd_control::{matches_server_name, text};
+use vrrpd_control::text;
+use vrrpd_model::text::visible;
 
 use super::{Outcome, Query};
 use crate::exit::Exit;
@@ -22,15 +23,16 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
     };
     let outcome = match query {
         Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
-        Query::Status { names, json, .. } => {
-            client::status(socket, names).map(|reply| Outcome::output(table(reply, *json)))
-        }
+        Query::Status { names, json, .. } => client::status(socket, names)
+            .map(|reply| Outcome { status: exit_status(&reply), ..Outcome::output(table(reply, *json)) }),
         Query::Why { name, json } => client::why(socket, Some(name)).map(|reply| {
-            Outcome::output(if *json {
+            let status = exit_status(&reply);
+            let text = if *json {
                 reply.json
             } else {
                 text::explanation(&reply.value, Utc::now(), text::Style::PLAIN)
-            })
+            };
+            Outcome { status, ..Outcome::output(text) }
         }),
         Query::Wait { name, state, timeout, json } => {
             client::wait(socket, name, state, *timeout).map(|reply| {
@@ -47,12 +49,20 @@ pub fn run_query(query: &Query, socket: &Path) -> Outcome {
     })
 }
 
+/// While the VRRP process does not respond, a reply contains the problems but not the requested state.
+fn exit_status<T>(reply: &Reply<T>) -> Exit {
+    if reply.status == 200 { Exit::Success } else { Exit::Unreachable }
+}
+
 /// Runs `status --check`. Errors go to stdout too, because a monitoring system reads only the first line of
 /// stdout.
 fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Outcome {
     let (line, status) = match client::status(socket, names) {
         Ok(reply) => text::check(&reply.value, expected),
-        Err(error) => (format!("UNKNOWN - {}\n", describe(&error, socket)), Exit::Unreachable.code()),
+        Err(error) => (
+            format!("UNKNOWN - {}\n", text::plugin_text(&describe(&error, socket))),
+            Exit::Unreachable.code(),
+        ),
     };
     Outcome { status: status.into(), ..Outcome::output(line) }
 }
@@ -74,7 +84,7 @@ fn describe(error: &ClientError, socket: &Path) -> String {
             let hint = "one does that runs without `control off` in `global_defs`";
             format!("no daemon answers at {}: {cause}; {hint}", socket.display())
         }
-        ClientError::Rejected(_, cause) => text::escape(&cause.to_string()),
+        ClientError::Rejected(_, cause) => visible(&cause.to_string()).into_owned(),
     }
 }
 
@@ -86,30 +96,15 @@ fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError>
         return Err(error);
     }
     let mut stdout = io::stdout().lock();
-    let mut events = Some(client::events(socket)?);
+    let mut watch = text::Watch::new(names, json, text::Style::PLAIN);
+    let mut events = Some(client::events(socket, !json)?);
     loop {
-        for event in events.into_iter().flatten().filter_map(|line| format_event(&line, names, json)) {
+        for event in events.into_iter().flatten().filter_map(|line| watch.format(&line)) {
             if stdout.write_all(event.as_bytes()).and_then(|()| stdout.flush()).is_err() {
                 return Ok(());
             }
         }
         std::thread::sleep(RECONNECT_INTERVAL);
-        events = client::events(socket).ok();
+        events = client::events(socket, !json).ok();
     }
-}
-
-/// Formats one line of the daemon's event stream for `vrrpd watch`. Returns `None` if the event concerns none of `names`.
-fn format_event(line: &str, names: &[String], json: bool) -> Option<String> {
-    let is_wanted =
-        |name: &String| names.is_empty() || names.iter().any(|wanted| matches_server_name(name, wanted));
-    if let Ok(change) = serde_json::from_str::<Change>(line) {
-        let format = || if json { line.to_owned() } else { text::change(&change, text::Style::PLAIN) + "\n" };
-        return is_wanted(&change.name).then(format);
-    }
-    let Ok(mut node) = serde_json::from_str::<Node>(line) else { return json.then(|| line.to_owned()) };
-    node.instances.retain(|instance| {
-        is_wanted(&instance.name) || instance.group.as_ref().is_some_and(|group| names.contains(group))
-    });
-    node.virtual_servers.retain(|server| is_wanted(&server.name));
-    Some(if json { api::json_line(&node) } else { text::table(&node, Utc::now(), text::Style::PLAIN) })
 }

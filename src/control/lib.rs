@@ -19,7 +19,9 @@ mod test_support;
 pub mod text;
 mod web;
 
-pub use api::{ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason};
+pub use api::{
+    ControlCommand, Outcome, RealServerAction, RealServerCommand, RefusalReason, matches_server_name,
+};
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
     COMMAND_SOCKET, ControlService, StatusQuery, outcome_of, read_command, serve, serve_privileged,
@@ -30,5 +32,5 @@ pub use snmp::Agent;
 pub use snmp::invariants as agentx_invariants;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
-    StatusBatch, TrackScriptStatus, matches_server_name,
+    StatusBatch, TrackScriptStatus,
 };

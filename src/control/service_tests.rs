@@ -1,11 +1,11 @@
-//! How services appear in `status`, `why`, `--check`, JSON, the web page and the metrics.
+//! How services appear in `status`, `why`, JSON, the web page and the metrics.
 
 use std::sync::Arc;
 
 use chrono::Utc;
 use vrrpd_model::config::MetricNames;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{CommandInfo, Engine, FailurePenalty, TakeoverStatus};
+use vrrpd_proto::engine::{CommandInfo, Engine, TakeoverStatus};
 use vrrpd_proto::takeover::services::{Failure, FailureCause, ServiceState, ServiceStatus, Task};
 use vrrpd_proto::vrrp::State;
 
@@ -18,11 +18,11 @@ const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\
                       vrrp_sync_group site {\ngroup {\nweb\nwan\n}\n}\n";
 
 /// Returns a state cache with a sync group of two backups, whose `vrrp_takeover` block has one service, `db`.
-fn cache(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> StateCache {
+fn cache(service: ServiceStatus) -> StateCache {
     let model = model(CONFIG);
     let command =
         (!service.is_managed).then(|| Arc::new(CommandInfo { by: "alice".into(), ..CommandInfo::default() }));
-    let mut takeover = TakeoverStatus {
+    let takeover = TakeoverStatus {
         name: "site".into(),
         services: vec![(service, command)],
         demoted_by: None,
@@ -30,7 +30,6 @@ fn cache(service: ServiceStatus, change: impl FnOnce(&mut TakeoverStatus)) -> St
         vip_blocked_by: None,
         removed_service_may_run: false,
     };
-    change(&mut takeover);
     let mut cache = StateCache::default();
     cache.set_description(Description::of(&model, "node1"));
     let mut statuses = Engine::new(model, Instant::ZERO).statuses(0, 2);
@@ -60,49 +59,9 @@ fn failed(state: ServiceState, task: Task, reason: &str) -> ServiceStatus {
     ServiceStatus { is_failed: true, failure_count: 3, last_failure: Some(failure), ..healthy(state) }
 }
 
-fn check(cache: &StateCache) -> (String, u8) {
-    text::check(&cache.node(None).unwrap(), &[])
-}
-
-#[test]
-fn the_monitoring_plugin_grades_each_problem_and_names_the_service_once() {
-    use ServiceState::{Failed, Retrying, Running, Starting, StopFailed, Stopped};
-    type Change = fn(&mut TakeoverStatus);
-    let unchanged: Change = |_| {};
-    let gave_up: Change = |one| {
-        one.demoted_by = Some(FailurePenalty { service: Some("db".into()), until: None, backoff_until: None })
-    };
-    let blocked: Change = |one| one.vip_blocked_by = Some("db".into());
-    let removed: Change = |one| one.removed_service_may_run = true;
-    let recovered = ServiceStatus { is_failed: false, ..failed(Running, Task::Monitor, "x") };
-    let stuck = ServiceStatus { is_failed: false, ..failed(StopFailed, Task::Stop, "busy") };
-    let unmanaged = ServiceStatus { is_managed: false, ..healthy(Running) };
-    for (service, change, status, expected) in [
-        (healthy(Stopped), unchanged, 0, "OK - 2 backup"),
-        (healthy(Starting), unchanged, 0, "OK - 2 backup"),
-        (recovered, unchanged, 0, "OK - 2 backup"),
-        (
-            failed(Failed, Task::Start, "no disk"),
-            unchanged,
-            1,
-            "db has failed (start exited with status 1: no disk)",
-        ),
-        (failed(Retrying, Task::Monitor, "x"), unchanged, 1, "site: service db has failed and is retrying"),
-        (failed(Starting, Task::Monitor, "x"), unchanged, 1, "service db has failed and is starting"),
-        (unmanaged, unchanged, 1, "service db is unmanaged since"),
-        (healthy(Stopped), gave_up, 1, "gave up because service db failed"),
-        (stuck, unchanged, 2, "service db failed to stop and may still run here"),
-        (failed(Failed, Task::Start, "x"), blocked, 2, "the VIP is down because of service db"),
-        (healthy(Stopped), removed, 2, "may still run here"),
-    ] {
-        let (line, found) = check(&cache(service, change));
-        assert_eq!((found, line.matches(expected).count()), (status, 1), "{line}");
-    }
-}
-
 #[test]
 fn every_output_shows_state_failure_count_and_exit_reason() {
-    let cache = cache(failed(ServiceState::Failed, Task::Start, "no disk"), |_| {});
+    let cache = cache(failed(ServiceState::Failed, Task::Start, "no disk"));
     let node = cache.node(None).unwrap();
     let table = text::table(&node, Utc::now(), text::Style::PLAIN);
     let rows: Vec<&str> = table.lines().filter(|line| line.starts_with("db ")).collect();
@@ -110,10 +69,8 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::explanation(&cache.explain("wan").unwrap(), Utc::now(), text::Style::PLAIN);
-    for expected in ["Service db has failed; failure count 3;", "no disk", "`vrrpd service db cleanup`"] {
-        assert!(why.contains(expected), "{why}");
-    }
+    let why = text::explanation(&cache.explain(Some("wan")).unwrap(), Utc::now(), text::Style::PLAIN);
+    assert!(why.contains(row), "{why}");
 
     let json = serde_json::to_value(&node).unwrap();
     let service = &json["instances"][1]["takeover"]["services"][0];
@@ -142,17 +99,15 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
 #[test]
 fn an_exit_reason_cannot_break_out_of_any_output() {
     let reason = "<b>\"} 1\nOK|x=1\r\x1b[2J\u{9b}\u{202e}";
-    let cache = cache(failed(ServiceState::Failed, Task::Start, reason), |_| {});
+    let cache = cache(failed(ServiceState::Failed, Task::Start, reason));
     let node = cache.node(None).unwrap();
-    let (line, _) = check(&cache);
-    assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
     let page = web::document(&cache, true, Utc::now());
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::render(&cache, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::explanation(&cache.explain("web").unwrap(), Utc::now(), text::Style::PLAIN);
+    let why = text::explanation(&cache.explain(Some("web")).unwrap(), Utc::now(), text::Style::PLAIN);
     let json = serde_json::to_string(&node).unwrap();
-    for output in [line, page, metrics, why, json, text::table(&node, Utc::now(), text::Style::PLAIN)] {
+    for output in [page, metrics, why, json, text::table(&node, Utc::now(), text::Style::PLAIN)] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");
         assert!(!output.contains("\nOK"), "{output}");
     }

@@ -44,7 +44,7 @@ watcher=$!
 eventually "watch prints the current states first" "cat /tmp/$name.watched" "^10.0.0.100:80/tcp +UP"
 silence rs2
 eventually "one is down" "control status" "^  10.1.2.2:80 +DOWN .*- .1. +HTTP_GET /index.html: connection refused, "
-eventually "the quorum is lost" "control status --check" "^CRITICAL - 10.0.0.100:80/tcp has no quorum .1 of 2.; 10.1.2.2:80 of 10.0.0.100:80/tcp is down"
+eventually "the quorum is lost" "control status --check" "^CRITICAL - quorum_lost 10.0.0.100:80/tcp: .*; real_server_down 10.1.2.2:80"
 eventually "a monitoring system sees it" "control status --check" "^status 2"
 eventually "why shows the cause" "control why 10.0.0.100:80/tcp" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET /index.html: connection refused"
 eventually "watch prints the change" "cat /tmp/$name.watched" "10.1.2.2:80  UP -> DOWN  check  HTTP_GET"

@@ -48,7 +48,7 @@ eventually "a client is connected" "cat /proc/net/ip_vs_conn" ESTABLISHED
 check "one is drained" "$(control server 10.0.0.100:80 10.1.1.2:80 drain --for 2h --reason disk)" "^10.1.1.2:80 gets no new connections"
 check "the other one gets all" "$(answering)" "^rs2 $"
 eventually "status shows the reason" "control status" "^  10.1.1.2:80 +DRAINED .* 0 .1. +drain by (root .)?uid 0.?: disk, until "
-eventually "status --check warns" "control status --check" "^WARNING - 10.1.1.2:80 of 10.0.0.100:80/tcp is drained"
+eventually "status --check warns" "control status --check" "^WARNING - real_server_drained 10.1.1.2:80"
 check "the last one is drained, too" "$(control server 10.0.0.100:80 10.1.2.2:80 drain)" "HAS NO QUORUM .weight 0 of 1.: no server gets new"
 check "new connections are not served" "$(answering | wc -w)" "^0$"
 touch /tmp/$name.go

@@ -18,7 +18,8 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     });
     let output = crate::cli::run_command(&cluster.nodes[0], &["why", "web"]).1;
     assert!(
-        output.contains("serves without its lease") && output.contains("the store does not answer"),
+        output.contains("holding the VIP without the etcd lease")
+            && output.contains("the store does not answer"),
         "{output}"
     );
     cluster.etcd.signal(0..3, Signal::SIGCONT);

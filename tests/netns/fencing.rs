@@ -205,7 +205,7 @@ fn failed_fencing_blocks_the_failover_until_an_operator_confirms_it() {
     second.wait_for_log("the switch does not answer");
     let (_, output) = run_command(second, &["status"]);
     assert!(
-        output.contains("waits for node1: it may still run its services, and cannot be fenced"),
+        output.contains("waiting for node1 to be fenced") && output.contains("fencing_pending"),
         "{output}"
     );
     assert_eq!(run_command(second, &["status", "--check"]).0, Some(2));

@@ -37,9 +37,11 @@ fn a_returning_higher_priority_node_regains_the_vip() {
         cluster.vip_holders() == [false, true]
     });
     let output = run_command(first, &["why", "web"]).1;
-    for text in
-        ["waits for its lease", "10.0.0.2 has it, and is asked to leave", "10.0.0.2 serves with priority 100"]
-    {
+    for text in [
+        "waiting for the etcd lease",
+        "10.0.0.2 has it, and is asked to leave",
+        "10.0.0.2 is MASTER with priority 100",
+    ] {
         assert!(output.contains(text), "{output}");
     }
 }

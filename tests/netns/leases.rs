@@ -53,10 +53,10 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     let reported = || node.count_log("this node could not get its lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
     let command = |text: &[&str]| crate::cli::run_command(node, text);
-    assert!(command(&["why", "web"]).1.contains("It could not get its lease: since "));
+    assert!(command(&["why", "web"]).1.contains("etcd_unavailable"));
     let (status, output) = command(&["status", "--check"]);
     assert!(
-        status == Some(1) && output.contains("the store of its lease does not answer: 10.0.0."),
+        status == Some(1) && output.contains("etcd_unavailable") && output.contains("10.0.0."),
         "{output}"
     );
     node.write_configuration(&right);

@@ -114,11 +114,11 @@ fn restart_and_cleanup_report_what_the_agent_did() {
         assert!(site.command(line, 0).contains("port 80 is in use"), "{line}");
     }
     let (status, line) = run_command(&site.node, &["status", "--check"]);
-    assert!(matches!(status, Some(1 | 2)) && line.contains("service app"), "{line}");
+    assert!(matches!(status, Some(1 | 2)) && line.contains("service_failed app"), "{line}");
 
     fs::remove_file(failure).unwrap();
     site.wait_until_running();
-    assert!(site.command("status --check", 1).contains("gave up because service app failed"));
+    assert!(site.command("status --check", 1).contains("service_failed app"));
     site.command("service app cleanup", 0);
     // No waiting here: a command must invalidate the cached status.
     site.command("status --check", 0);
@@ -130,7 +130,7 @@ fn restart_and_cleanup_report_what_the_agent_did() {
 fn an_unmanaged_service_stays_so_across_a_reload_an_upgrade_and_crashes() {
     let site = Site::start();
     site.command("service app unmanage --for 1h", 0);
-    assert!(site.command("status --check", 1).contains("service app is unmanaged since"));
+    assert!(site.command("status --check", 1).contains("service_unmanaged app"));
     let unmanaged = site.service("app")["unmanaged"].clone();
     assert!(unmanaged["by"] == "root" && unmanaged["until"].is_string(), "{unmanaged}");
     fs::remove_file(site.files.path().join("app.runs")).unwrap();

@@ -151,11 +151,11 @@ fn a_hung_agent_blocks_no_node_forever() {
     agents.set_flag(1, "fs.hang-monitor");
     agents.set_flag(1, "fs.hang-start");
     lab.wait(LIMIT, "the node waits for fs", || {
-        run_command(&first, &["status"]).1.contains("waits for fs to start")
+        run_command(&first, &["status"]).1.contains("waiting for service fs to start")
     });
-    assert!(run_command(&first, &["why", "web"]).1.contains("It waits for service fs to start"));
+    assert!(run_command(&first, &["why", "web"]).1.contains("web is waiting for service fs to start"));
     let (status, line) = run_command(&first, &["status", "--check", "--expect", "web=backup"]);
-    assert!(status == Some(2) && line.contains("the VIP is down because of service fs"), "{line}");
+    assert!(status == Some(2) && line.contains("service_failed fs"), "{line}");
     assert!(!line.contains("not backup"), "{line}");
     lab.wait(LIMIT, "node 2 holds the VIP", || agents.is_active(&second, 2));
     assert!(!first.has_address(ADDRESS) && !agents.runs(1, "fs"), "{}", first.log());

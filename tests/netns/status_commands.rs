@@ -31,7 +31,11 @@ fn status_and_why_report_the_master_and_the_reason() {
         assert_eq!(run_command(&second, &["wait", "web", "served"]).0, Some(0));
         let (status, output) = run_command(&second, &["status"]);
         assert_eq!(status, Some(0));
-        assert!(output.contains("10.0.0.1 (150)"), "{output}");
+        assert!(output.contains("10.0.0.1 (150)") && output.contains(": OK, no problems\n"), "{output}");
+        for arguments in [&["why"][..], &["why", "10.0.0.100"], &["status", "10.0.0.100"]] {
+            let (status, output) = run_command(&second, arguments);
+            assert!(status == Some(0) && output.contains("web ") && output.contains("BACKUP"), "{output}");
+        }
         first.signal(Signal::SIGTERM);
         assert_eq!(run_command(&second, &["wait", "web", "master"]).0, Some(0));
         let (_, output) = run_command(&second, &["why", "web"]);
@@ -41,6 +45,26 @@ fn status_and_why_report_the_master_and_the_reason() {
         assert_eq!(run_command(&second, &["status", "--check", "--expect", "web=backup"]).0, Some(2));
         second.kill();
         assert_eq!(run_command(&second, &["status"]).0, Some(3), "the daemon is not running");
+    });
+}
+
+#[test]
+fn the_status_of_one_instance_among_many_shows_its_checks() {
+    fails_in_keepalived("the_status_of_one_instance_among_many_shows_its_checks", || {
+        let lab = Lab::new(1);
+        // The VRRP process reports 64 instances at a time, and the checks only with the last ones.
+        let mut text =
+            "global_defs {\nscript_user root\n}\nvrrp_script proxy {\nscript /bin/true\n}\n".to_owned();
+        for vrid in 1..=64 {
+            text += &format!(
+                "vrrp_instance i{vrid} {{\ninterface eth0\nvirtual_router_id {vrid}\ntrack_script {{\nproxy\n}}\n\
+                 virtual_ipaddress {{\n10.0.1.{vrid}\n}}\n}}\n"
+            );
+        }
+        let node = lab.host(1).start(Program::Subject, &text);
+        lab.wait(3 * LIMIT, "the check is shown as passing", || {
+            run_command(&node, &["status", "i1"]).1.contains("proxy  PASSING")
+        });
     });
 }
 

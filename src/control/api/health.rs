@@ -1,7 +1,9 @@
 //! The JSON types for the health of a node: its verdict and its current problems.
 
+use std::collections::HashSet;
+
 use serde::{Deserialize, Serialize};
-use vrrpd_proto::health::{self, Severity};
+use vrrpd_proto::health::{self, Code, ObjectKind, Severity};
 
 use super::common::{Timestamp, WallClock};
 
@@ -11,6 +13,12 @@ pub struct Health {
     pub verdict: Verdict,
     /// The problems, most severe first, then oldest first.
     pub problems: Vec<Problem>,
+}
+
+/// A line of `/v1/events?health=1`, sent when the problems have changed.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct HealthEvent {
+    pub(crate) health: Health,
 }
 
 /// The severity of the worst problem.
@@ -54,6 +62,14 @@ impl Health {
         let verdict = problems.first().map_or(Verdict::Ok, |worst| worst.severity.into());
         Self { verdict, problems }
     }
+
+    /// Returns the first `limit` problems, plus the first one of every other code, so that thousands of
+    /// problems of one kind cannot hide a different one.
+    pub(crate) fn listed(&self, limit: usize) -> Vec<&Problem> {
+        let mut codes = HashSet::new();
+        let all = self.problems.iter().enumerate();
+        all.filter(|(index, one)| codes.insert(&one.code) || *index < limit).map(|(_, one)| one).collect()
+    }
 }
 
 impl Verdict {
@@ -86,16 +102,44 @@ impl From<Severity> for Verdict {
 }
 
 impl Problem {
-    pub(crate) fn of(problem: &health::Problem, clock: WallClock) -> Self {
-        let object = problem.object();
+    /// Creates a problem that has the usual severity of `code` and affects the whole node.
+    pub(crate) fn new(code: Code, kind: ObjectKind, name: &str, since: Timestamp, cause: String) -> Self {
         Self {
-            code: problem.code().as_str().to_owned(),
-            severity: problem.severity(),
-            object: Object { kind: object.kind.as_str().to_owned(), name: object.name.clone() },
-            affects: problem.affects().to_vec(),
-            since: clock.at(problem.since()),
-            cause: problem.cause().to_owned(),
-            remedy: problem.code().remedy().to_owned(),
+            code: code.as_str().to_owned(),
+            severity: code.severity(),
+            object: Object { kind: kind.as_str().to_owned(), name: name.to_owned() },
+            affects: Vec::new(),
+            since,
+            cause,
+            remedy: remedy(code, kind, name),
         }
+    }
+
+    pub(crate) fn of(problem: &health::Problem, clock: WallClock) -> Self {
+        let (object, since) = (problem.object(), clock.at(problem.since()));
+        Self {
+            severity: problem.severity(),
+            affects: problem.affects().to_vec(),
+            ..Self::new(problem.code(), object.kind, &object.name, since, problem.cause().to_owned())
+        }
+    }
+
+    /// Returns what identifies the problem from one poll to the next.
+    pub(crate) fn key(&self) -> (String, Object) {
+        (self.code.clone(), self.object.clone())
+    }
+}
+
+/// Returns the remedy of `code`, with the object's name in its command if that can be pasted into a shell.
+fn remedy(code: Code, kind: ObjectKind, name: &str) -> String {
+    let is_safe = name.chars().all(|c| c.is_ascii_alphanumeric() || "_-.:@".contains(c));
+    match (kind, code) {
+        (ObjectKind::Service, _) | (ObjectKind::Instance, Code::Maintenance | Code::SwitchoverHold)
+            if is_safe =>
+        {
+            code.remedy().replace("NAME", name)
+        }
+        (ObjectKind::Node, _) if is_safe => code.remedy().replace("NODE", name),
+        _ => code.remedy().to_owned(),
     }
 }

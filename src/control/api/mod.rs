@@ -4,7 +4,9 @@ mod bfd;
 mod command;
 mod common;
 mod health;
+mod monitors;
 mod reply;
+mod selector;
 mod services;
 mod status;
 mod virtual_servers;
@@ -14,16 +16,20 @@ pub use bfd::BfdSession;
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
 pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
+pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem, Verdict};
+pub use monitors::{Check, Monitors, TrackFile, TrackProcess};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
+pub(crate) use selector::Selector;
+pub use selector::matches_server_name;
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub(crate) use services::{SERVICE_STATES, service_state_name};
-pub(crate) use status::takeovers;
 pub use status::{
     Address, Conflict, Explanation, FenceStatus, Instance, InstanceExplanation, Master, NoLease, Node,
-    PendingService, Reload, Weight,
+    NodeExplanation, PendingService, Reload, Weight,
 };
+pub(crate) use status::{Unavailable, takeovers};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,
 };

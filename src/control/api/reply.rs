@@ -1,16 +1,31 @@
 //! The framing of JSON replies, error responses, and the results of operator commands.
 
+use std::borrow::Cow;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::text::visible;
 
 /// Version of the JSON schema.
 pub(crate) const SCHEMA: u8 = 1;
 
-/// Serializes a value as one line of JSON.
+/// Serializes a value as one line of JSON that is safe to print on a terminal.
 pub fn json_line(value: &impl Serialize) -> String {
     // The API types always serialize.
-    serde_json::to_string(value).unwrap_or_default() + "\n"
+    let line = serde_json::to_string(value).unwrap_or_default();
+    if line.is_ascii() && !line.contains('\x7f') {
+        return line + "\n";
+    }
+    // serde_json escapes only the C0 controls. Other characters occur only in strings, where an escape is equivalent.
+    let mut escaped = String::with_capacity(line.len() + 1);
+    for character in line.chars() {
+        if matches!(visible(character.encode_utf8(&mut [0; 4])), Cow::Borrowed(_)) {
+            escaped.push(character);
+        } else {
+            escaped.extend(character.encode_utf16(&mut [0; 2]).iter().map(|unit| format!("\\u{unit:04x}")));
+        }
+    }
+    escaped + "\n"
 }
 
 /// The JSON body of an error response.
@@ -22,6 +37,10 @@ pub struct ErrorBody {
 impl ErrorBody {
     pub(crate) fn new(code: &str, message: String, did_you_mean: Option<String>) -> Self {
         Self { error: ApiError { code: code.to_owned(), message, did_you_mean } }
+    }
+
+    pub(crate) fn vrrp_unresponsive() -> Self {
+        Self::new("worker_silent", "the VRRP process is not responding".to_owned(), None)
     }
 }
 

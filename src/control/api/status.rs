@@ -4,11 +4,15 @@
 use std::collections::HashSet;
 use std::net::IpAddr;
 
+use chrono::Utc;
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::engine::Tracked;
+use vrrpd_proto::health::{Code, ObjectKind};
 
 use super::common::{AdminStatus, BfdProblem, Change, Timestamp};
-use super::health::Health;
+use super::health::{Health, Problem};
+use super::monitors::Monitors;
+use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
@@ -23,16 +27,54 @@ pub struct Node {
     /// The verdict and the current problems. `None` only from a daemon that predates the health model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
+    /// Why the status of the instances is unavailable. Then only the fields above are known.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub error: Option<ApiError>,
     /// The result of the last reload, or `None` if there has been none.
     pub reload: Option<Reload>,
     /// The VRRP instances in configuration order.
+    #[serde(default)]
     pub instances: Vec<Instance>,
+    #[serde(flatten)]
+    pub monitors: Monitors,
     /// The virtual servers in configuration order.
     #[serde(default)]
     pub virtual_servers: Vec<VirtualServer>,
     /// Why the status of the virtual servers is unavailable.
     #[serde(default, skip_serializing_if = "Option::is_none", rename = "balancing_fault")]
     pub virtual_servers_error: Option<String>,
+}
+
+/// The reply while the VRRP process does not respond. It reads as a [`Node`] with an `error`. It has no `instances`, so that
+/// a client that predates the health model reads it as an [`ErrorBody`] and does not report OK.
+#[derive(Debug, Serialize)]
+pub(crate) struct Unavailable {
+    schema: u8,
+    node: String,
+    version: &'static str,
+    pub(crate) health: Health,
+    error: ApiError,
+}
+
+impl Unavailable {
+    pub(crate) fn new(node: &str, Health { mut problems, .. }: Health) -> Self {
+        // The supervisor's query may have been answered just before the process stopped responding.
+        let explains = |one: &Problem| {
+            one.object.kind == ObjectKind::Process.as_str()
+                && matches!(&*one.object.name, "vrrp" | "supervisor")
+        };
+        if !problems.iter().any(explains) {
+            let (now, cause) = (Timestamp(Utc::now()), "The VRRP process is not responding".to_owned());
+            problems.push(Problem::new(Code::ProcessUnresponsive, ObjectKind::Process, "vrrp", now, cause));
+        }
+        Self {
+            schema: SCHEMA,
+            node: node.to_owned(),
+            version: env!("CARGO_PKG_VERSION"),
+            health: Health::new(problems),
+            error: ErrorBody::vrrp_unresponsive().error,
+        }
+    }
 }
 
 /// The result of a configuration reload.
@@ -151,7 +193,7 @@ pub struct FenceStatus {
 /// A conflict between an instance and another host, such as split brain or mismatched VRRP settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
-    /// The conflict type: `second_master`, `address_claimed`, `foreign_router` or `disagreement`.
+    /// The conflict type: `second_master`, `address_claimed`, `foreign_router`, `disagreement` or `adverts_blocked`.
     pub kind: String,
     /// IP address of the other router, or MAC address of the other host.
     pub with: String,
@@ -197,12 +239,28 @@ pub struct Weight {
 pub struct InstanceExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
+    /// The problems that affect the instance or the whole node. `None` from a daemon that predates the health model.
+    #[serde(default)]
+    pub health: Option<Health>,
     pub instance: Instance,
+    /// What the instance tracks.
+    #[serde(flatten)]
+    pub monitors: Monitors,
     /// Recent state changes, newest first.
     pub changes: Vec<Change>,
     /// Why BFD sessions that the instance tracks are not up.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub bfd_problems: Vec<BfdProblem>,
+}
+
+/// The reply to `vrrpd why` for the whole node, a sync group, or a VIP that several objects share.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct NodeExplanation {
+    #[serde(flatten)]
+    pub node: Node,
+    /// The latest state changes of all its instances and virtual servers, newest first.
+    #[serde(default)]
+    pub changes: Vec<Change>,
 }
 
 /// The reply to `vrrpd why`.
@@ -211,6 +269,7 @@ pub struct InstanceExplanation {
 pub enum Explanation {
     Instance(InstanceExplanation),
     Server(ServerExplanation),
+    Node(NodeExplanation),
 }
 
 /// Iterates over the distinct `vrrp_takeover` blocks of `instances`.

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::common::{BfdProblem, Change, Timestamp};
+use super::health::Health;
 
 /// The status of a virtual server.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,6 +77,13 @@ pub struct RealServer {
     pub checks: Vec<CheckResult>,
 }
 
+impl RealServer {
+    /// Whether the real server receives no new connections.
+    pub(crate) fn is_down(&self) -> bool {
+        matches!(&*self.state, "down" | "inhibited" | "drained" | "missing")
+    }
+}
+
 /// An operator's override of a real server, set with `vrrpd server`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ServerOverride {
@@ -119,6 +127,9 @@ pub struct CheckResult {
 pub struct ServerExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
+    /// The problems that affect the virtual server or the whole node. `None` from a daemon that predates the health model.
+    #[serde(default)]
+    pub health: Option<Health>,
     pub virtual_server: VirtualServer,
     /// Recent state changes of the quorum and the real servers, newest first.
     pub changes: Vec<Change>,

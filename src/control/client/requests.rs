@@ -1,30 +1,71 @@
 //! One function for each request of the HTTP API.
 
+use std::collections::HashSet;
+use std::hash::Hash;
 use std::path::Path;
 use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
-use crate::api::{self, ControlCommand, Explanation, Node, Report};
+use crate::api::{self, ControlCommand, Explanation, Health, Node, NodeExplanation, Problem, Report};
 use crate::server::percent_encode;
 
-/// Returns the status of the whole node, or of the instances, sync groups and virtual servers in `names`.
+/// Returns the status of the whole node, or of the instances, sync groups and virtual servers that `names` select.
+/// While the VRRP process does not respond, the reply has status 503 and contains only the health.
 pub fn status(socket: &Path, names: &[String]) -> Result<Reply<Node>, ClientError> {
     let fetch = |path: &str| get(socket, path, Duration::ZERO)?.parse::<Node>();
     let fetch_named = |name: &str| fetch(&format!("/v1/status/{}", percent_encode(name)));
     let [first, others @ ..] = names else { return fetch("/v1/status") };
     let mut reply = fetch_named(first)?;
     for name in others {
-        let other = fetch_named(name)?.value;
-        reply.value.instances.extend(other.instances);
-        reply.value.virtual_servers.extend(other.virtual_servers);
+        let other = fetch_named(name)?;
+        // The VRRP process has stopped responding. A partial result must not look complete.
+        if other.value.error.is_some() {
+            return Ok(other);
+        }
+        merge(&mut reply.value, other.value);
         reply.json = api::json_line(&reply.value);
     }
     Ok(reply)
 }
 
-/// Returns the status and recent state changes of an instance or virtual server.
+/// Adds the objects and problems of `other` that `node` does not have yet.
+fn merge(node: &mut Node, other: Node) {
+    fn add<T, K: Hash + Eq>(list: &mut Vec<T>, more: Vec<T>, key: impl Fn(&T) -> K) {
+        let known: HashSet<K> = list.iter().map(&key).collect();
+        list.extend(more.into_iter().filter(|one| !known.contains(&key(one))));
+    }
+    add(&mut node.instances, other.instances, |one| one.name.clone());
+    add(&mut node.virtual_servers, other.virtual_servers, |one| one.name.clone());
+    let (monitors, more) = (&mut node.monitors, other.monitors);
+    add(&mut monitors.checks, more.checks, |one| (one.name.clone(), one.state == "disabled"));
+    add(&mut monitors.track_files, more.track_files, |one| one.name.clone());
+    add(&mut monitors.track_processes, more.track_processes, |one| one.name.clone());
+    add(&mut monitors.bfd_sessions, more.bfd_sessions, |one| one.name.clone());
+    node.health = node.health.take().zip(other.health).map(|(mut health, more)| {
+        add(&mut health.problems, more.problems, Problem::key);
+        Health::new(health.problems)
+    });
+}
+
+/// Returns the status and recent state changes of what `name` selects. Without a name, that is the only instance, or
+/// else the whole node.
 pub fn why(socket: &Path, name: Option<&str>) -> Result<Reply<Explanation>, ClientError> {
-    get(socket, &format!("/v1/why/{}", percent_encode(name.unwrap_or_default())), Duration::ZERO)?.parse()
+    let path = format!("/v1/why/{}", percent_encode(name.unwrap_or_default()));
+    match get(socket, &path, Duration::ZERO)?.parse() {
+        // Older daemons require a name.
+        Err(ClientError::Rejected(404, _)) if name.is_none() => {
+            let Reply { status, json, value: node } = status(socket, &[])?;
+            match &node.instances[..] {
+                [only] => why(socket, Some(&only.name)),
+                _ => Ok(Reply {
+                    status,
+                    json,
+                    value: Explanation::Node(NodeExplanation { node, changes: Vec::new() }),
+                }),
+            }
+        }
+        result => result,
+    }
 }
 
 /// Waits until the instance or sync group `name` meets `condition`. The reply has status 200 if it does, and 408 on timeout.
@@ -39,8 +80,9 @@ pub fn wait(
 }
 
 /// Subscribes to the event stream, which yields lines of JSON until the daemon closes the connection.
-pub fn events(socket: &Path) -> Result<impl Iterator<Item = String> + use<>, ClientError> {
-    get(socket, "/v1/events", Duration::ZERO)?.into_lines()
+/// With `with_health`, it also reports changes of the problems.
+pub fn events(socket: &Path, with_health: bool) -> Result<impl Iterator<Item = String> + use<>, ClientError> {
+    get(socket, if with_health { "/v1/events?health=1" } else { "/v1/events" }, Duration::ZERO)?.into_lines()
 }
 
 /// Sends a command to the command socket and waits for its result.

@@ -24,7 +24,7 @@ pub fn write_metrics(socket: &Path, output: Option<&Path>, out: &mut dyn Write) 
     let (text, written) = match get(socket, "/metrics", Duration::ZERO).and_then(Response::into_text) {
         Ok((200, text)) => (text, Written::Metrics),
         // If the old file stayed, it would report this node as MASTER forever.
-        _ => (metrics::render_down(&[MetricNames::Vrrpd, MetricNames::Mehdy]), Written::DaemonDown),
+        _ => (metrics::render_down(&[MetricNames::Vrrpd, MetricNames::Mehdy], None), Written::DaemonDown),
     };
     match output {
         Some(file) => replace(file, &text)?,
@@ -57,7 +57,7 @@ mod tests {
         assert!(matches!(write_metrics(&socket, Some(&file), &mut io::sink()), Ok(Written::DaemonDown)));
         let text = fs::read_to_string(&file).unwrap();
         assert!(text.ends_with("\nkeepalived_up 0\n") && text.contains("\nvrrpd_up 0\n"), "{text}");
-        assert!(!text.contains("web"));
+        assert!(!text.contains("web") && !text.contains("vrrpd_health_status"));
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1, "no temporary file is left");
         let missing = directory.path().join("missing").join("vrrpd.prom");
         assert!(write_metrics(&socket, Some(&missing), &mut io::sink()).is_err());

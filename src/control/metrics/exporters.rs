@@ -20,26 +20,42 @@ pub(super) fn mehdy(
     let families: [(_, _, Getter); 14] = [
         ("keepalived_advertisements_received_total", "Adverts received.", |c| c.received),
         ("keepalived_advertisements_sent_total", "Adverts sent.", |c| c.sent),
-        ("keepalived_become_master_total", "How often it became master.", |c| c.became_master),
-        ("keepalived_release_master_total", "How often it was master no longer.", |c| c.released_master),
-        ("keepalived_priority_zero_received_total", "Adverts of priority 0 received.", |c| {
+        ("keepalived_become_master_total", "Transitions to the MASTER state.", |c| c.became_master),
+        ("keepalived_release_master_total", "Transitions out of the MASTER state.", |c| c.released_master),
+        ("keepalived_priority_zero_received_total", "Adverts received with priority 0.", |c| {
             c.release_received
         }),
-        ("keepalived_priority_zero_sent_total", "Adverts of priority 0 sent.", |c| c.release_sent),
-        ("keepalived_packet_length_errors_total", "Packets of a wrong length.", |c| c.length_errors),
-        ("keepalived_advertisements_interval_errors_total", "Packets of another interval.", |c| {
-            c.interval_errors
+        ("keepalived_priority_zero_sent_total", "Adverts sent with priority 0.", |c| c.release_sent),
+        ("keepalived_packet_length_errors_total", "Packets received with an invalid length.", |c| {
+            c.length_errors
         }),
-        ("keepalived_ip_ttl_errors_total", "Packets of a wrong TTL.", |c| c.hop_limit_errors),
-        ("keepalived_invalid_type_received_total", "Packets of a wrong type.", |c| c.type_errors),
-        ("keepalived_address_list_errors_total", "Packets with other addresses.", |c| c.address_list_errors),
-        ("keepalived_authentication_invalid_total", "Packets of an unknown authentication.", |c| {
-            c.auth_type_errors
+        (
+            "keepalived_advertisements_interval_errors_total",
+            "Packets received with a mismatched advert interval.",
+            |c| c.interval_errors,
+        ),
+        ("keepalived_ip_ttl_errors_total", "Packets received with an invalid TTL or hop limit.", |c| {
+            c.hop_limit_errors
         }),
-        ("keepalived_authentication_mismatch_total", "Packets of another authentication.", |c| {
-            c.auth_mismatches
+        ("keepalived_invalid_type_received_total", "Packets received with an invalid type.", |c| {
+            c.type_errors
         }),
-        ("keepalived_authentication_failure_total", "Packets of a wrong password.", |c| c.auth_failures),
+        ("keepalived_address_list_errors_total", "Packets received with a mismatched VIP list.", |c| {
+            c.address_list_errors
+        }),
+        (
+            "keepalived_authentication_invalid_total",
+            "Packets received with an unknown authentication type.",
+            |c| c.auth_type_errors,
+        ),
+        (
+            "keepalived_authentication_mismatch_total",
+            "Packets received with a mismatched authentication type.",
+            |c| c.auth_mismatches,
+        ),
+        ("keepalived_authentication_failure_total", "Packets that failed authentication.", |c| {
+            c.auth_failures
+        }),
     ];
     for (name, help, count) in families {
         each(out.counter(name, help), instances, |(_, status)| count(&status.counters));
@@ -48,11 +64,12 @@ pub(super) fn mehdy(
     let delay = out.counter("keepalived_gratuitous_arp_delay_total", help);
     each(delay, instances, |(described, _)| described.garp_delay);
     let checks = &cache.global().scripts;
-    let mut family = out.gauge("keepalived_script_status", "Whether a check is good (1) or bad (0).");
+    let mut family =
+        out.gauge("keepalived_script_status", "Whether the vrrp_script passes (1) or fails (0).");
     for check in checks {
         family.sample(&[("name", &check.name)], u8::from(check.passes == Some(true)));
     }
-    let help = "Whether a check is idle (0), runs (1) or is being ended (2, 3).";
+    let help = "Whether the vrrp_script is idle (0), running (1) or being terminated (2, 3).";
     let mut family = out.gauge("keepalived_script_state", help);
     for check in checks {
         family.sample(&[("name", &check.name)], check.kills.map_or(0, |kills| kills.min(2) + 1));
@@ -74,7 +91,7 @@ fn as_dumped(address: &str) -> &str {
 
 /// Writes one state sample for each VIP. An instance without VIPs gets one sample with an empty address.
 fn states(out: &mut Exposition, instances: &[InstanceView<'_>], addresses: &[Vip<'_>]) {
-    let help = "0 for INIT, 1 for BACKUP, 2 for MASTER, 3 for FAULT.";
+    let help = "The state of the instance: 0 is INIT, 1 is BACKUP, 2 is MASTER, 3 is FAULT.";
     for (name, excluded) in [("keepalived_vrrp_state", false), ("keepalived_vrrp_excluded_state", true)] {
         let mut family = out.gauge(name, help);
         let mut sample = |(described, status): InstanceView<'_>, interface: &str, address: &str| {
@@ -96,18 +113,30 @@ pub(super) fn gen2brain(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let families: [(_, _, Getter); 14] = [
         ("keepalived_vrrp_advert_rcvd", "Adverts received.", |c| c.received),
         ("keepalived_vrrp_advert_sent", "Adverts sent.", |c| c.sent),
-        ("keepalived_vrrp_become_master", "How often it became master.", |c| c.became_master),
-        ("keepalived_vrrp_release_master", "How often it was master no longer.", |c| c.released_master),
-        ("keepalived_vrrp_packet_len_err", "Packets of a wrong length.", |c| c.length_errors),
-        ("keepalived_vrrp_advert_interval_err", "Packets of another interval.", |c| c.interval_errors),
-        ("keepalived_vrrp_ip_ttl_err", "Packets of a wrong TTL.", |c| c.hop_limit_errors),
-        ("keepalived_vrrp_invalid_type_rcvd", "Packets of a wrong type.", |c| c.type_errors),
-        ("keepalived_vrrp_addr_list_err", "Packets with other addresses.", |c| c.address_list_errors),
-        ("keepalived_vrrp_invalid_authtype", "Packets of an unknown authentication.", |c| c.auth_type_errors),
-        ("keepalived_vrrp_authtype_mismatch", "Packets of another authentication.", |c| c.auth_mismatches),
-        ("keepalived_vrrp_auth_failure", "Packets of a wrong password.", |c| c.auth_failures),
-        ("keepalived_vrrp_pri_zero_rcvd", "Adverts of priority 0 received.", |c| c.release_received),
-        ("keepalived_vrrp_pri_zero_sent", "Adverts of priority 0 sent.", |c| c.release_sent),
+        ("keepalived_vrrp_become_master", "Transitions to the MASTER state.", |c| c.became_master),
+        ("keepalived_vrrp_release_master", "Transitions out of the MASTER state.", |c| c.released_master),
+        ("keepalived_vrrp_packet_len_err", "Packets received with an invalid length.", |c| c.length_errors),
+        ("keepalived_vrrp_advert_interval_err", "Packets received with a mismatched advert interval.", |c| {
+            c.interval_errors
+        }),
+        ("keepalived_vrrp_ip_ttl_err", "Packets received with an invalid TTL or hop limit.", |c| {
+            c.hop_limit_errors
+        }),
+        ("keepalived_vrrp_invalid_type_rcvd", "Packets received with an invalid type.", |c| c.type_errors),
+        ("keepalived_vrrp_addr_list_err", "Packets received with a mismatched VIP list.", |c| {
+            c.address_list_errors
+        }),
+        ("keepalived_vrrp_invalid_authtype", "Packets received with an unknown authentication type.", |c| {
+            c.auth_type_errors
+        }),
+        (
+            "keepalived_vrrp_authtype_mismatch",
+            "Packets received with a mismatched authentication type.",
+            |c| c.auth_mismatches,
+        ),
+        ("keepalived_vrrp_auth_failure", "Packets that failed authentication.", |c| c.auth_failures),
+        ("keepalived_vrrp_pri_zero_rcvd", "Adverts received with priority 0.", |c| c.release_received),
+        ("keepalived_vrrp_pri_zero_sent", "Adverts sent with priority 0.", |c| c.release_sent),
     ];
     for (name, help, count) in families {
         let mut family = out.counter(name, help);

@@ -2,6 +2,8 @@
 
 use std::fmt::{Display, Write};
 
+use vrrpd_model::text::visible;
+
 /// The HTTP content type of the Prometheus text format.
 pub(crate) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
@@ -61,15 +63,12 @@ impl Family<'_> {
     }
 }
 
+/// Appends a label value. The format allows control characters, but `vrrpd metrics` and curl print them on a terminal.
 fn escape(value: &str, text: &mut String) {
-    for character in value.chars() {
-        match character {
-            '\\' => text.push_str("\\\\"),
-            '"' => text.push_str("\\\""),
-            '\n' => text.push_str("\\n"),
-            _ => text.push(character),
-        }
+    if value.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\' && byte != b'"') {
+        return text.push_str(value);
     }
+    text.push_str(&visible(value).replace('\\', "\\\\").replace('"', "\\\""));
 }
 
 #[cfg(test)]
@@ -80,10 +79,10 @@ mod tests {
     fn label_values_are_escaped() {
         let mut page = Exposition::default();
         let mut family = page.gauge("x_info", "What it is.");
-        family.sample(&[("name", "a\"} 7\nx\\"), ("vrid", "5")], 1);
+        family.sample(&[("name", "a\"} 7\n\x1b\u{202e}x\\"), ("vrid", "5")], 1);
         family.sample(&[], 0.25);
         let _silent = page.gauge("y", "Without samples.");
-        let expected = "# HELP x_info What it is.\n# TYPE x_info gauge\nx_info{name=\"a\\\"} 7\\nx\\\\\",vrid=\"5\"} 1\nx_info 0.25\n";
+        let expected = "# HELP x_info What it is.\n# TYPE x_info gauge\nx_info{name=\"a\\\"} 7\\\\x0a\\\\x1b\\\\u{202e}x\\\\\",vrid=\"5\"} 1\nx_info 0.25\n";
         assert_eq!(page.into_text(), expected);
     }
 }

@@ -4,6 +4,7 @@
 
 mod exporters;
 mod exposition;
+mod health;
 mod render;
 mod series;
 mod services;

@@ -39,9 +39,11 @@ pub(super) fn write(out: &mut Exposition, cache: &StateCache, instances: &[Insta
     gauge("vrrpd_service_unmanaged", help, |one| Some(one.unmanaged.is_some().into()));
     let help = "Failed agent calls since the daemon started or since the last cleanup.";
     gauge("vrrpd_service_failures", help, |one| Some(one.failure_count.into()));
-    gauge("vrrpd_service_last_failure_timestamp_seconds", "When a service last failed.", |one| {
-        Some(one.last_failure.as_ref()?.at.0.timestamp())
-    });
+    gauge(
+        "vrrpd_service_last_failure_timestamp_seconds",
+        "Unix time of the last failure of a service.",
+        |one| Some(one.last_failure.as_ref()?.at.0.timestamp()),
+    );
     let help = "The action, exit status and exit reason of the last failure of a service.";
     let mut family = out.gauge("vrrpd_service_last_failure_info", help);
     for ([takeover, name], service) in services(&takeovers) {

@@ -78,9 +78,9 @@ fn series_keep_their_names_labels_and_values() {
 
 #[test]
 fn an_unresponsive_daemon_exports_no_stale_state() {
-    assert!(render_down(&[MetricNames::Vrrpd]).ends_with("\nvrrpd_up 0\n"));
-    assert!(!render_down(&[MetricNames::Vrrpd]).contains("keepalived"));
-    assert!(render_down(&[MetricNames::Gen2brain]).ends_with("\nkeepalived_up 0\n"));
+    assert!(render_down(&[MetricNames::Vrrpd], None).ends_with("\nvrrpd_up 0\n"));
+    assert!(!render_down(&[MetricNames::Vrrpd], None).contains("keepalived"));
+    assert!(render_down(&[MetricNames::Gen2brain], None).ends_with("\nkeepalived_up 0\n"));
 }
 
 #[test]

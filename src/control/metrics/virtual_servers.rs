@@ -12,7 +12,8 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
     if servers.is_empty() && error.is_none() {
         return 0;
     }
-    let help = "Whether virtual servers are served; if not, their other metrics are omitted.";
+    let help =
+        "Whether the checker process responds and can use IPVS. If not, virtual server metrics are omitted.";
     out.gauge("vrrpd_balancing_up", help).sample(&[], u8::from(error.is_none()));
     let mut gauge = |name, help, value: fn(&VirtualServer) -> u64| {
         let mut family = out.gauge(name, help);
@@ -20,11 +21,15 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
             family.sample(&[("virtual_server", &server.name)], value(server));
         }
     };
-    let help = "Whether it has quorum and is in the IPVS table.";
+    let help = "Whether the virtual server has quorum and is in the IPVS table.";
     gauge("vrrpd_virtual_server_up", help, |one| (one.state == "up").into());
-    gauge("vrrpd_virtual_server_weight", "Weight of the real servers that are up.", |one| one.quorum.weight);
-    gauge("vrrpd_virtual_server_quorum", "Weight that has to be up.", |one| one.quorum.needed);
-    gauge("vrrpd_virtual_server_sorry", "Whether the sorry server gets its traffic.", |one| {
+    gauge("vrrpd_virtual_server_weight", "Total weight of the real servers that are up.", |one| {
+        one.quorum.weight
+    });
+    gauge("vrrpd_virtual_server_quorum", "Total weight of real servers that the quorum requires.", |one| {
+        one.quorum.needed
+    });
+    gauge("vrrpd_virtual_server_sorry", "Whether the sorry server receives the traffic.", |one| {
         one.sorry_server.as_ref().is_some_and(|sorry| sorry.used).into()
     });
     let mut seen = HashSet::new();
@@ -40,11 +45,11 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
             }
         }
     };
-    let help = "Whether a real server passes its checks and is not drained.";
+    let help = "Whether the real server passes its health checks and is not drained.";
     gauge("vrrpd_real_server_up", help, |real| {
         (real.state != "unchecked").then_some((real.state == "up").into())
     });
-    let help = "Its weight in the kernel's table; 0 also when it is not there.";
+    let help = "The IPVS weight of the real server, or 0 if it is not in the IPVS table.";
     gauge("vrrpd_real_server_weight", help, |real| Some(real.weight.unwrap_or(0)));
     all.len() - shown.len()
 }

@@ -12,7 +12,8 @@ use super::series::{InstanceView, Vip};
 use crate::api::Timestamp;
 use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name, state_name};
 
-pub(super) const UP_HELP: &str = "Whether the daemon answers; if not, all other metrics are omitted.";
+pub(super) const UP_HELP: &str =
+    "Whether the daemon and its VRRP process respond. If not, no state is exported.";
 
 /// Writes the metrics of the daemon, its instances, sync groups and track scripts.
 pub(super) fn write(
@@ -23,20 +24,17 @@ pub(super) fn write(
 ) {
     daemon(out, cache);
     states(out, cache, instances);
-    vips(
-        out.gauge("vrrpd_address_served", "Whether this node has the address."),
-        addresses,
-        &[State::Master],
-    );
-    let help = "Whether this node has the address or would take it over.";
+    vips(out.gauge("vrrpd_address_served", "Whether this node holds the VIP."), addresses, &[State::Master]);
+    let help = "Whether this node holds the VIP or is eligible to take it over.";
     vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
-    let mut family = out.counter("vrrpd_transitions_total", "Changes of state, by what led to them.");
+    let mut family =
+        out.counter("vrrpd_transitions_total", "State changes of the instance, by new state and reason.");
     for (name, to, reason, count) in cache.transitions() {
         family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
     }
     packets(out, instances);
     groups(out, instances);
-    let mut passes = out.gauge("vrrpd_script_ok", "Whether a check passes.");
+    let mut passes = out.gauge("vrrpd_script_ok", "Whether the vrrp_script passes.");
     for check in &cache.global().scripts {
         if let Some(ok) = check.passes {
             passes.sample(&[("script", &check.name)], u8::from(ok));
@@ -47,14 +45,15 @@ pub(super) fn write(
 
 fn daemon(out: &mut Exposition, cache: &StateCache) {
     out.gauge("vrrpd_up", UP_HELP).sample(&[], 1);
-    out.gauge("vrrpd_build_info", "Which daemon runs.").sample(&[("version", env!("CARGO_PKG_VERSION"))], 1);
+    out.gauge("vrrpd_build_info", "The version of the running daemon.")
+        .sample(&[("version", env!("CARGO_PKG_VERSION"))], 1);
     let daemon = cache.daemon();
-    let help = "Workers that were started; 1 if none has died.";
+    let help = "Starts of the VRRP process. 1 if it has never been restarted.";
     out.counter("vrrpd_worker_starts_total", help).sample(&[], daemon.worker_starts);
     let is_applied = daemon.reload.is_none_or(|(_, applied)| applied);
-    let help = "Whether the configuration of the last reload runs; if not, the one before it does.";
+    let help = "Whether the last reload was applied. If not, the previous configuration is still running.";
     out.gauge("vrrpd_config_last_reload_successful", help).sample(&[], u8::from(is_applied));
-    let help = "Since when the configuration runs.";
+    let help = "Unix time at which the running configuration was loaded.";
     let since = seconds(cache.clock().at(daemon.configured));
     out.gauge("vrrpd_config_last_reload_success_timestamp_seconds", help).sample(&[], since);
 }
@@ -76,7 +75,10 @@ fn each<T: Display>(
 }
 
 fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
-    let mut info = out.gauge("vrrpd_instance_info", "What an instance is.");
+    let mut info = out.gauge(
+        "vrrpd_instance_info",
+        "The interface, VRID, address family, VRRP version and sync group of the instance.",
+    );
     for (described, _) in instances {
         let labels = [
             ("name", described.name.as_str()),
@@ -88,32 +90,43 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
         ];
         info.sample(&labels, 1);
     }
-    let mut state = out.gauge("vrrpd_instance_state", "1 for the state of an instance, 0 for others.");
+    let mut state =
+        out.gauge("vrrpd_instance_state", "1 for the current state of the instance, 0 for the other states.");
     for (described, status) in instances {
         for one in STATES {
             let is_set = u8::from(one == status.state);
             state.sample(&[("name", &described.name), ("state", state_name(one))], is_set);
         }
     }
-    let since = out.gauge("vrrpd_instance_state_timestamp_seconds", "When it entered that state.");
+    let since = out.gauge(
+        "vrrpd_instance_state_timestamp_seconds",
+        "Unix time at which the instance entered its current state.",
+    );
     each(since, instances, |described, status| seconds(cache.entered(&described.name, status).0));
-    let priority = out.gauge("vrrpd_instance_priority", "The priority that counts.");
+    let priority = out.gauge(
+        "vrrpd_instance_priority",
+        "The effective priority of the instance, including the weights of tracked objects.",
+    );
     each(priority, instances, |_, status| status.priority.get());
-    let configured = out.gauge("vrrpd_instance_configured_priority", "The priority of the configuration.");
+    let configured =
+        out.gauge("vrrpd_instance_configured_priority", "The configured priority of the instance.");
     each(configured, instances, |described, _| described.priority);
-    let maintenance = out.gauge("vrrpd_instance_maintenance", "Whether it is in maintenance.");
+    let maintenance = out.gauge("vrrpd_instance_maintenance", "Whether the instance is in maintenance.");
     each(maintenance, instances, |_, status| u8::from(has_admin_state(status, AdminState::Maintenance)));
-    let help = "Whether it leaves its addresses to another node since a switchover.";
+    let help = "Whether preemption is suspended for the instance after a switchover.";
     let hold = out.gauge("vrrpd_instance_hold", help);
     each(hold, instances, |_, status| u8::from(has_admin_state(status, AdminState::Hold)));
-    let help = "1 while an instance is in conflict with another host.";
+    let help = "1 while the instance is in conflict with another host, as in split brain.";
     let mut conflicts = out.gauge("vrrpd_instance_conflict", help);
     for (described, status) in instances {
         for (_, conflict) in &status.conflicts {
             conflicts.sample(&[("name", &described.name), ("kind", conflict.code())], 1);
         }
     }
-    let mut master = out.gauge("vrrpd_instance_master_info", "Whom a backup follows.");
+    let mut master = out.gauge(
+        "vrrpd_instance_master_info",
+        "The address of the MASTER from which a backup receives adverts.",
+    );
     for (described, status) in instances.iter().filter(|(_, status)| status.state == State::Backup) {
         if let Some((address, _)) = status.master {
             master.sample(&[("name", &described.name), ("address", &address.to_string())], 1);
@@ -167,16 +180,20 @@ fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let mut counter = |name, help, count: fn(&Counters) -> u64| {
         each(out.counter(name, help), instances, |_, status| count(&status.counters));
     };
-    counter("vrrpd_adverts_sent_total", "Adverts sent; those for several peers count once.", |c| c.sent);
-    counter("vrrpd_adverts_received_total", "Adverts that were accepted.", |c| c.received);
-    let help = "Adverts of priority 0 sent: the addresses were given up.";
+    counter(
+        "vrrpd_adverts_sent_total",
+        "Adverts sent. An advert to several unicast peers counts once.",
+        |c| c.sent,
+    );
+    counter("vrrpd_adverts_received_total", "Adverts received and accepted.", |c| c.received);
+    let help = "Adverts sent with priority 0, to release the VIPs.";
     counter("vrrpd_releases_sent_total", help, |c| c.release_sent);
-    counter("vrrpd_releases_received_total", "Adverts of priority 0 received.", |c| c.release_received);
-    let help = "Packets that were rejected.";
+    counter("vrrpd_releases_received_total", "Adverts received with priority 0.", |c| c.release_received);
+    let help = "VRRP packets rejected.";
     counter("vrrpd_packets_rejected_total", help, |c| rejections(c).iter().map(|(_, count)| count).sum());
-    let help = "Adverts with other addresses than ours, which count all the same.";
+    let help = "Adverts whose VIP list differs from the configured one.";
     counter("vrrpd_address_list_mismatches_total", help, |c| c.address_list_errors);
-    let help = "Packets that were rejected, by what was wrong with them.";
+    let help = "VRRP packets rejected, by reason.";
     let mut family = out.counter("vrrpd_packets_rejected_by_reason_total", help);
     for (described, status) in instances {
         for (reason, count) in rejections(&status.counters).into_iter().filter(|(_, count)| *count > 0) {
@@ -188,7 +205,7 @@ fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
 /// Writes the state of each sync group. All members have the same state, so the first one represents the
 /// group.
 fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
-    let help = "1 for the state of a sync group, 0 for others.";
+    let help = "1 for the current state of the sync group, 0 for the other states.";
     let mut family = out.gauge("vrrpd_group_state", help);
     let mut seen = HashSet::new();
     for (described, status) in instances {
@@ -200,7 +217,7 @@ fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
 }
 
 fn delays(out: &mut Exposition, delays: &AdvertDelays) {
-    let help = "How much later than planned adverts were sent.";
+    let help = "Delay between the scheduled and the actual sending of an advert.";
     let mut family = out.family("vrrpd_advert_delay_seconds", "histogram", help);
     let mut all = 0;
     for (limit, count) in AdvertDelays::LIMITS.iter().map(|limit| limit.as_secs_f64()).zip(delays.counts) {

@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::task::spawn_local;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::MetricNames;
 
@@ -18,7 +18,7 @@ use super::http::{self, Response};
 use super::limits::Peer;
 use super::routes::{self, Route};
 use super::service::ControlService;
-use crate::api::{self, ErrorBody, Node, WaitCondition};
+use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
 use crate::state::StateCache;
 use crate::{metrics, web};
 
@@ -28,6 +28,9 @@ const REMOTE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Maximum age of the cached status for an HTTP response. Older status is first polled again.
 const MAX_STATUS_AGE: Duration = Duration::from_millis(250);
+
+/// How often the problems are polled for a `vrrpd watch` client. Unlike state changes, they are not pushed.
+const HEALTH_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Accepts and serves connections on the Unix socket forever. Must run in a `LocalSet`.
 pub async fn serve(service: Rc<ControlService>, listener: UnixListener) {
@@ -98,8 +101,9 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
     let is_head = request.method == "HEAD";
     let response = match routes::route(&request) {
         Err(response) => response,
-        Ok(Route::Events) if !is_head => match service.connection_limits().admit_long_lived() {
-            Some(_slot) => return stream_events(service, stream).await,
+        Ok(Route::Events { with_health }) if !is_head => match service.connection_limits().admit_long_lived()
+        {
+            Some(_slot) => return stream_events(service, stream, with_health).await,
             None => busy(),
         },
         Ok(Route::Wait(name, condition, limit)) => match service.connection_limits().admit_long_lived() {
@@ -114,8 +118,10 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
             None => busy(),
         },
         Ok(Route::Status(name)) => status_response(service, name.as_deref()).await,
-        Ok(Route::Events) => status_response(service, None).await,
-        Ok(Route::Why(name)) => json_response(service, Some(&name), |cache| cache.explain(&name)).await,
+        Ok(Route::Events { .. }) => status_response(service, None).await,
+        Ok(Route::Why(name)) => {
+            json_response(service, name.as_deref(), |cache| cache.explain(name.as_deref())).await
+        }
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
     };
@@ -145,7 +151,11 @@ async fn metrics_response(service: &ControlService, names: Option<Vec<MetricName
     let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
     let cache = service.cache();
     let names = names.as_deref().unwrap_or(&cache.description().metric_names);
-    let body = if is_fresh { metrics::render(&cache, names) } else { metrics::render_down(names) };
+    let body = if is_fresh {
+        metrics::render(&cache, names)
+    } else {
+        metrics::render_down(names, Some(&cache.unavailable().health))
+    };
     Response { status: 200, content_type: metrics::CONTENT_TYPE, extra_headers: "", body }
 }
 
@@ -162,7 +172,7 @@ async fn json_response<T: serde::Serialize>(
     build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
 ) -> Response {
     if !service.refresh_named(name, Instant::now() - MAX_STATUS_AGE).await {
-        return worker_timeout();
+        return http::json(503, &service.cache().unavailable());
     }
     match build(&service.cache()) {
         Ok(value) => http::json(200, &value),
@@ -172,13 +182,28 @@ async fn json_response<T: serde::Serialize>(
 
 /// Streams the current status to a `vrrpd watch` client, and then one line for each state change. A client
 /// that falls behind gets the number of lost changes and the status again.
-async fn stream_events(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
+async fn stream_events(
+    service: &ControlService,
+    stream: &mut UnixStream,
+    with_health: bool,
+) -> io::Result<()> {
     let mut changes = service.subscribe();
     let (mut reader, mut writer) = stream.split();
     http::start_stream(&mut writer, "application/x-ndjson").await?;
     http::send(&mut writer, status_response(service, None).await.body.as_bytes()).await?;
+    let mut health_poll = interval_at(Instant::now() + HEALTH_POLL_INTERVAL, HEALTH_POLL_INTERVAL);
+    health_poll.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut sent_health = None;
     loop {
         let line = tokio::select! {
+            _ = health_poll.tick(), if with_health => {
+                service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+                let health = service.cache().health();
+                if sent_health.replace(health.clone()).is_some_and(|sent| sent == health) {
+                    continue;
+                }
+                api::json_line(&HealthEvent { health })
+            }
             change = changes.recv() => match change {
                 Ok(change) => api::json_line(&change),
                 Err(RecvError::Lagged(lost)) => {
@@ -201,9 +226,14 @@ async fn wait(service: &ControlService, name: &str, condition: WaitCondition, li
     let mut changes = service.subscribe();
     loop {
         if !service.refresh_named(Some(name), Instant::now()).await {
-            return worker_timeout();
+            return http::json(503, &ErrorBody::vrrp_unresponsive());
         }
         let node = match service.cache().node(Some(name)) {
+            // Every condition holds for an empty list of instances.
+            Ok(node) if node.instances.is_empty() => {
+                let message = format!("{name} is a virtual server; `wait` needs an instance or a sync group");
+                return http::error_response(404, "unknown_name", &message);
+            }
             Ok(node) => node,
             Err(error) => return http::json(404, &error),
         };
@@ -214,10 +244,6 @@ async fn wait(service: &ControlService, name: &str, condition: WaitCondition, li
         // Poll periodically too, because no event is sent when a backup learns of a new master.
         drop(timeout((until - now).min(MAX_STATUS_AGE), changes.recv()).await);
     }
-}
-
-fn worker_timeout() -> Response {
-    http::error_response(503, "worker_silent", "the worker does not answer")
 }
 
 fn is_met(node: &Node, condition: WaitCondition) -> bool {

@@ -10,17 +10,18 @@ use crate::api::{MAX_WAIT_SECONDS, WaitCondition};
 /// A route of the read-only HTTP API.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Route {
-    /// `/v1/status` and `/v1/status/NAME`: the status of the node, or of one instance, sync group or virtual
-    /// server.
+    /// `/v1/status` and `/v1/status/NAME`: the status of the node, or of an instance, sync group, virtual
+    /// server or VIP.
     Status(Option<String>),
-    /// `/v1/why/NAME`: the status and recent state changes of an instance or virtual server.
-    Why(String),
+    /// `/v1/why` and `/v1/why/NAME`: the status with recent state changes.
+    Why(Option<String>),
     /// `/metrics`, `/metrics?names=vrrpd,mehdy`: the Prometheus metrics. Also served over TCP.
     Metrics(Option<Vec<MetricNames>>),
     /// `/`: the HTML status page. Also served over TCP.
     Page,
-    /// `/v1/events`: the current status, then one line for each state change.
-    Events,
+    /// `/v1/events`: the current status, then one line for each state change. With `?health=1`, also one for each
+    /// change of the problems.
+    Events { with_health: bool },
     /// `/v1/wait/NAME/STATE?timeout=SECONDS`: responds with the status when the instance reaches that state,
     /// or on timeout.
     Wait(String, WaitCondition, Duration),
@@ -39,10 +40,13 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
     match path[..] {
         ["v1", "status"] => Ok(Route::Status(None)),
         ["v1", "status", name] => Ok(Route::Status(Some(name.to_owned()))),
-        ["v1", "why", name] => Ok(Route::Why(name.to_owned())),
+        ["v1", "why"] => Ok(Route::Why(None)),
+        ["v1", "why", name] => Ok(Route::Why(Some(name.to_owned()))),
         [] => Ok(Route::Page),
         ["metrics"] => metrics(request).map(Route::Metrics),
-        ["v1", "events"] => Ok(Route::Events),
+        ["v1", "events"] => Ok(Route::Events {
+            with_health: request.query.iter().any(|(name, value)| name == "health" && value == "1"),
+        }),
         ["v1", "wait", name, condition] => {
             let Some(condition) = WaitCondition::from_name(condition) else {
                 let names = WaitCondition::NAMES.join(", ");

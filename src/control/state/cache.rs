@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::text::nearest;
 use vrrpd_model::units::{self, Family, master_down};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
@@ -18,9 +17,8 @@ use super::identity::Identity;
 use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
-    self, Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, ErrorBody, Explanation,
-    FenceStatus, Health, Instance, InstanceExplanation, Master, NoLease, Node, PendingService, Reload,
-    SCHEMA, ServerExplanation, Takeover, Timestamp, VirtualServer, WallClock, Weight,
+    Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, FenceStatus, Instance, Master, NoLease,
+    PendingService, Selector, Takeover, Timestamp, WallClock, Weight,
 };
 use crate::snmp::{Links, Objects, Oid};
 
@@ -141,12 +139,13 @@ impl StateCache {
         self.description.instances.len()
     }
 
-    /// Returns the index and name of the instance `name`, or of each member of the sync group `name`. Returns `None`
+    /// Returns the index and name of each instance that `name` selects by its name, sync group or VIP. Returns `None`
     /// for no match or more than 16, in which case it is as cheap to query the status of all instances.
     pub(crate) fn find_instances(&self, name: &str) -> Option<Vec<(usize, String)>> {
         const MAX_MATCHES: usize = 16;
         let all = self.description.instances.iter().enumerate();
-        let matching = all.filter(|(_, one)| one.matches(name));
+        let selector = Selector::new(name);
+        let matching = all.filter(|(_, one)| one.matches(&selector));
         let found: Vec<_> =
             matching.map(|(index, one)| (index, one.name.clone())).take(MAX_MATCHES + 1).collect();
         (1..=MAX_MATCHES).contains(&found.len()).then_some(found)
@@ -222,68 +221,9 @@ impl StateCache {
         *self.transitions.entry(key).or_default() += times;
     }
 
-    /// Returns the status of the whole node, or of the instance, sync group or virtual server `name`.
-    ///
-    /// # Errors
-    /// Nothing is called `name`.
-    pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
-        let wanted =
-            self.description.instances.iter().filter(|one| name.is_none_or(|name| one.matches(name)));
-        let instances: Vec<Instance> = wanted.filter_map(|one| self.instance(one)).collect();
-        let virtual_servers = self.virtual_servers.to_api(name, self.clock);
-        if let Some(name) = name
-            && instances.is_empty()
-            && virtual_servers.is_empty()
-        {
-            return Err(self.unknown_name(name));
-        }
-        Ok(Node {
-            schema: SCHEMA,
-            node: self.description.node.clone(),
-            version: env!("CARGO_PKG_VERSION").to_owned(),
-            health: Some(Health::new(
-                self.problems.iter().map(|one| api::Problem::of(one, self.clock)).collect(),
-            )),
-            reload: self.daemon.reload.map(|(at, applied)| Reload { at: self.clock.at(at), applied }),
-            instances,
-            virtual_servers,
-            virtual_servers_error: self.virtual_servers.error().filter(|_| name.is_none()),
-        })
-    }
-
-    /// Returns the status and recent state changes of an instance or virtual server.
-    ///
-    /// # Errors
-    /// No instance or virtual server is called `name`.
-    pub fn explain(&self, name: &str) -> Result<Explanation, ErrorBody> {
-        if let Some(explanation) = self.explain_instance(name) {
-            return Ok(Explanation::Instance(explanation));
-        }
-        if let Some(why) = self.virtual_servers.explain(name, self.clock) {
-            let bfd_problems = self.bfd_problems(|session| is_checked_by(&why.virtual_server, session));
-            return Ok(Explanation::Server(ServerExplanation { bfd_problems, ..why }));
-        }
-        let members = self.description.instances.iter().filter(|one| one.group.as_deref() == Some(name));
-        let members: Vec<&str> = members.map(|one| one.name.as_str()).collect();
-        let Some(first) = members.first() else { return Err(self.unknown_name(name)) };
-        let message = format!("{name} is a sync group; its instances are {}", members.join(", "));
-        Err(ErrorBody::new("sync_group", message, Some((*first).to_owned())))
-    }
-
-    fn explain_instance(&self, name: &str) -> Option<InstanceExplanation> {
-        let described = self.description.instances.iter().find(|one| one.name == name)?;
-        let changes = self.changes.get(name).into_iter().flatten().rev().cloned().collect();
-        let bfd_problems =
-            self.bfd_problems(|session| described.bfd_sessions.iter().any(|one| one == session));
-        Some(InstanceExplanation {
-            schema: SCHEMA,
-            instance: self.instance(described)?,
-            changes,
-            bfd_problems,
-        })
-    }
-
-    fn bfd_problems(&self, is_tracked: impl Fn(&str) -> bool) -> Vec<BfdProblem> {
+    /// Returns why packets of `sessions` are dropped.
+    pub(super) fn bfd_problems(&self, sessions: &[BfdSession]) -> Vec<BfdProblem> {
+        let is_tracked = |name: &str| sessions.iter().any(|session| session.name == name);
         let mut problems = Vec::new();
         for session in self.bfd_sessions.iter().filter(|session| is_tracked(&session.name)) {
             problems.extend(session.errors.iter().map(|error| BfdProblem {
@@ -296,17 +236,8 @@ impl StateCache {
         problems
     }
 
-    fn unknown_name(&self, name: &str) -> ErrorBody {
-        let instances = self.description.instances.iter();
-        let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
-        let names = names.chain(self.virtual_servers.names());
-        let suggestion = nearest(name, names).map(ToOwned::to_owned);
-        let message = format!("no instance, sync group or virtual server \"{name}\"");
-        ErrorBody::new("unknown_name", message, suggestion)
-    }
-
     /// Builds the API form of an instance. Returns `None` until the VRRP process has reported its status.
-    fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
+    pub(super) fn instance(&self, described: &InstanceDescription) -> Option<Instance> {
         let (status, contributions) = self.statuses.get(described.name.as_str())?;
         let is_master = status.state == State::Master;
         let master = |address, priority: units::Priority| Master {
@@ -463,11 +394,13 @@ impl StateCache {
         &self.description
     }
 
-    /// Returns the latest state changes of all instances, newest first.
-    pub(crate) fn last_changes(&self, limit: usize) -> Vec<Change> {
-        let mut all: Vec<&Change> = self.changes.values().flatten().collect();
-        all.sort_by_key(|change| std::cmp::Reverse(change.at));
-        all.into_iter().take(limit).cloned().collect()
+    /// Iterates over the recent state changes of an instance, oldest first.
+    pub(super) fn changes_of(&self, name: &str) -> impl DoubleEndedIterator<Item = &Change> + use<'_> {
+        self.changes.get(name).into_iter().flatten()
+    }
+
+    pub(super) fn problems(&self) -> &[Problem] {
+        &self.problems
     }
 
     pub(crate) fn daemon(&self) -> &DaemonStatus {
@@ -521,12 +454,6 @@ fn admin_status(status: &InstanceStatus, kind: AdminState) -> Option<Box<AdminSt
     // A switchover hold always ends with a reboot.
     admin.until_boot |= kind == AdminState::Hold;
     Some(Box::new(admin))
-}
-
-/// Whether a real server of `server` has a `BFD_CHECK` for `session`.
-fn is_checked_by(server: &VirtualServer, session: &str) -> bool {
-    let mut checks = server.real_servers.iter().flat_map(|real| &real.checks);
-    checks.any(|check| check.check == "BFD_CHECK" && check.target == session)
 }
 
 #[cfg(test)]

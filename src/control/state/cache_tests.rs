@@ -47,7 +47,7 @@ fn changes_reported_during_a_reload_reach_the_right_instance() {
     assert_eq!(removed.iter().map(|one| one.vrid).collect::<Vec<_>>(), [52]);
     assert_eq!(cache.take_deferred(), [reported(1, State::Backup)]);
     assert_eq!([cache.state("web"), cache.state("db")], [State::Init, State::Master]);
-    assert!(cache.last_changes(9).iter().all(|change| change.name == "db"));
+    assert!(cache.changes.values().flatten().all(|change| change.name == "db"));
     let transitions: Vec<_> = cache.transitions().collect();
     assert_eq!(transitions, [("db", "backup", "start", 1), ("db", "master", "start", 1)]);
 }
@@ -58,7 +58,7 @@ fn an_unknown_name_gets_a_suggestion() {
     for (name, suggestion) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {
         let body = cache.node(Some(name)).unwrap_err();
         assert_eq!(body.error.did_you_mean.as_deref(), suggestion, "{name}");
-        assert!(cache.explain(name).is_err());
+        assert!(cache.explain(Some(name)).is_err());
     }
 }
 

@@ -5,11 +5,12 @@ use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{
-    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, VrrpInstance,
+    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, Tracked, VrrpInstance,
 };
 use vrrpd_model::units::Family;
 
 use super::identity::Identity;
+use crate::api::Selector;
 use crate::dbus;
 use crate::snmp::{self, Objects};
 
@@ -21,6 +22,9 @@ pub struct Description {
     /// Which metric names to export by default: vrrpd's own, those of a keepalived exporter, or several sets.
     pub(crate) metric_names: Vec<MetricNames>,
     pub(crate) instances: Vec<InstanceDescription>,
+    /// The names of the `track_file` and `vrrp_track_process` blocks, in configuration order.
+    pub(crate) track_files: Vec<String>,
+    pub(crate) track_processes: Vec<String>,
     pub(crate) has_virtual_servers: bool,
     /// Whether real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(crate) removes_real_servers_at_stop: bool,
@@ -74,7 +78,9 @@ pub(crate) struct InstanceDescription {
     /// interface that carries the adverts comes first.
     pub(crate) own_interfaces: Vec<(String, String)>,
     pub(crate) advertises_on_own_interface: bool,
-    /// The BFD sessions that the instance or its sync group tracks.
+    /// The names of the files, processes and BFD sessions that the instance or its sync group tracks.
+    pub(crate) track_files: Vec<String>,
+    pub(crate) track_processes: Vec<String>,
     pub(crate) bfd_sessions: Vec<String>,
 }
 
@@ -110,6 +116,8 @@ impl Description {
             node: node.to_owned(),
             metric_names: model.global.metrics.names.clone(),
             instances: instances.collect(),
+            track_files: model.track_files.iter().map(|file| file.name.clone()).collect(),
+            track_processes: model.track_processes.iter().map(|process| process.name.clone()).collect(),
             has_virtual_servers: !model.virtual_servers.is_empty(),
             removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
             objects: snmp::objects(model, node),
@@ -127,6 +135,7 @@ impl InstanceDescription {
             let device = instance.device_of(address).map(ToString::to_string);
             (address.prefix.to_string(), device)
         };
+        let names = |tracked: &[Tracked]| tracked.iter().map(|one| one.name.clone()).collect();
         let own = |own: &OwnInterface| (own.name.to_string(), own.parent.to_string());
         Self {
             identity,
@@ -146,13 +155,15 @@ impl InstanceDescription {
             garp_delay: instance.announce.delay.as_secs(),
             own_interfaces: instance.own_interfaces().map(own).collect(),
             advertises_on_own_interface: instance.own_interface.is_some(),
-            bfd_sessions: instance.track_bfds.iter().map(|tracked| tracked.name.clone()).collect(),
+            track_files: names(&instance.track_files),
+            track_processes: names(&instance.track_processes),
+            bfd_sessions: names(&instance.track_bfds),
         }
     }
 
-    /// Whether `name` is the name of the instance or of its sync group.
-    pub(super) fn matches(&self, name: &str) -> bool {
-        self.name == name || self.group.as_deref() == Some(name)
+    pub(super) fn matches(&self, selector: &Selector) -> bool {
+        let vips = self.addresses.iter().map(|(vip, _)| vip.as_str());
+        selector.matches_instance(&self.name, self.group.as_deref(), vips)
     }
 
     /// Formats an interface name as in `keepalived.data`: `NAME@PARENT` for interfaces that the daemon

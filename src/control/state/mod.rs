@@ -4,6 +4,8 @@ mod cache;
 mod description;
 mod history;
 mod identity;
+mod monitors;
+mod replies;
 mod servers;
 mod updates;
 
@@ -12,7 +14,6 @@ pub use description::Description;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
-pub use servers::matches_server_name;
 pub(crate) use servers::{ServerCache, server_change};
 pub use updates::{
     AdvertDelays, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch, TrackScriptStatus,

@@ -1,6 +1,6 @@
 //! Caches the status of virtual servers, which the checker process reports in several pages.
 
-use std::net::SocketAddr;
+use std::collections::HashSet;
 
 use vrrpd_model::config::virtual_server::Forwarding;
 use vrrpd_proto::balancer::{
@@ -9,8 +9,7 @@ use vrrpd_proto::balancer::{
 };
 
 use crate::api::{
-    Change, CheckResult, Quorum, RealServer, SCHEMA, ServerExplanation, ServerOverride, SorryServer,
-    VirtualServer, WallClock,
+    Change, CheckResult, Quorum, RealServer, Selector, ServerOverride, SorryServer, VirtualServer, WallClock,
 };
 
 /// The cached status of all virtual servers. The checker process reports it in pages, which take effect only
@@ -91,35 +90,19 @@ impl ServerCache {
         self.current.servers.iter().map(|server| &*server.status.name)
     }
 
-    /// Returns the API form of all virtual servers, or of those that match `name`.
-    pub(crate) fn to_api(&self, name: Option<&str>, clock: WallClock) -> Vec<VirtualServer> {
-        self.matching(name).map(|server| server.to_api(clock)).collect()
-    }
-
-    /// Returns the status and recent changes of the first virtual server that matches `name`.
-    pub(crate) fn explain(&self, name: &str, clock: WallClock) -> Option<ServerExplanation> {
-        let server = self.matching(Some(name)).next()?;
-        let changes =
-            server.changes.iter().rev().map(|transition| server_change(transition, clock)).collect();
-        let virtual_server = server.to_api(clock);
-        Some(ServerExplanation { schema: SCHEMA, virtual_server, changes, bfd_problems: Vec::new() })
-    }
-
-    fn matching<'s>(&'s self, name: Option<&'s str>) -> impl Iterator<Item = &'s CachedServer> {
+    /// Returns the API form of all virtual servers, or of those that `selector` matches.
+    pub(crate) fn to_api(&self, selector: Option<&Selector>, clock: WallClock) -> Vec<VirtualServer> {
         let servers = self.current.servers.iter();
-        servers.filter(move |server| name.is_none_or(|name| matches_server_name(&server.status.name, name)))
+        let servers =
+            servers.filter(|one| selector.is_none_or(|selector| selector.matches_server(&one.status.name)));
+        servers.map(|server| server.to_api(clock)).collect()
     }
-}
 
-/// Whether `name`, as typed by an operator, refers to the virtual server called `own`. The IP address may use
-/// any notation, and the protocol is optional.
-pub fn matches_server_name(own: &str, name: &str) -> bool {
-    let parts = |name: &str| {
-        let (address, protocol) = name.rsplit_once('/').unwrap_or((name, ""));
-        Some((address.parse::<SocketAddr>().ok()?, protocol.to_ascii_lowercase()))
-    };
-    let Some((address, protocol)) = parts(name) else { return own == name };
-    parts(own).is_some_and(|own| own.0 == address && (protocol.is_empty() || own.1 == protocol))
+    /// Returns the recent state changes of the virtual servers called `names`, newest first for each.
+    pub(super) fn changes(&self, names: &HashSet<&str>, clock: WallClock) -> Vec<Change> {
+        let servers = self.current.servers.iter().filter(|server| names.contains(&*server.status.name));
+        servers.flat_map(|server| server.changes.iter().rev()).map(|one| server_change(one, clock)).collect()
+    }
 }
 
 /// Converts a state change of a real server or quorum to its API form.

@@ -4,9 +4,10 @@ use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_proto::balancer::{Cause, LastResult, ServerState};
 
 use super::*;
-use crate::api::Node;
+use crate::api::{Health, Monitors, Node, SCHEMA};
+use crate::state::StateCache;
 use crate::test_support::at;
-use crate::text::{self, virtual_servers};
+use crate::text;
 
 /// A clock whose monotonic time starts at the Unix epoch.
 const CLOCK: WallClock = WallClock(std::time::Duration::ZERO);
@@ -67,9 +68,11 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         node: "node1".to_owned(),
         version: "0".to_owned(),
         health: None,
+        error: None,
         reload: None,
+        monitors: Monitors::default(),
         instances: Vec::new(),
-        virtual_servers: servers.to_api(name, CLOCK),
+        virtual_servers: servers.to_api(name.map(Selector::new).as_ref(), CLOCK),
         virtual_servers_error: servers.error(),
     }
 }
@@ -89,13 +92,15 @@ fn the_table_shows_real_servers_and_check_results() {
         server("fwmark:3", false),
         real("10.0.0.7:0", false, "no answer \x1b[2J"),
     ]);
-    insta::assert_snapshot!(text::table(&node(&servers, None), now(), text::Style::PLAIN), @r"
+    insta::assert_snapshot!(text::table(&Node { health: Some(Health::default()), ..node(&servers, None) }, now(), text::Style::PLAIN), @r"
+    node1: OK, no problems
+
     VIRTUAL SERVER     STATE  SINCE     WEIGHT
     10.0.0.100:80/tcp  UP     00:08:23  1 of 1  rr nat, sorry server 10.0.0.9:80 not in use
       10.0.0.5:80      UP     00:01:43  1       TCP_CHECK 10.0.0.5:80: passed, 3 s ago
       10.0.0.6:80      DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.6:80: connection refused, 3 s ago
     fwmark:3           DOWN   00:08:23  0 of 1  rr nat, no quorum, sorry server 10.0.0.9:80 in use
-      10.0.0.7:0       DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:0: no answer \u{1b}[2J, 3 s ago
+      10.0.0.7:0       DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:0: no answer \x1b[2J, 3 s ago
     ");
 }
 
@@ -108,11 +113,14 @@ fn names_match_in_any_notation() {
         ("10.0.0.100:80", Some(0)),
         ("10.0.0.100:80/udp", None),
         ("[FD00:0::1]:80", Some(1)),
+        ("10.0.0.100", Some(0)),
+        ("10.0.0.10", None),
+        ("FD00:0::1", Some(1)),
         ("fwmark:3", Some(2)),
         ("group:web", Some(3)),
         ("web", None),
     ] {
-        let shown = servers.to_api(Some(query), CLOCK);
+        let shown = servers.to_api(Some(&Selector::new(query)), CLOCK);
         let names: Vec<&str> = shown.iter().map(|server| &*server.name).collect();
         assert_eq!(names, found.map(|index: usize| NAMES[index]).into_iter().collect::<Vec<_>>(), "{query}");
     }
@@ -129,12 +137,15 @@ fn the_check_line_lists_lost_quorum_first_and_stays_short() {
     let dead = |id| real(&format!("10.0.0.{id}:80"), false, "refused");
     let (line, status) = check(vec![server("fwmark:3", true), dead(5), real("10.0.0.6:80", true, "")]);
     assert_eq!(status, 1);
-    assert!(line.starts_with("WARNING - 10.0.0.5:80 of fwmark:3 is down |"), "{line}");
+    assert!(
+        line.starts_with("WARNING - real_server_down 10.0.0.5:80: 10.0.0.5:80 of fwmark:3 is down |"),
+        "{line}"
+    );
     let all = std::iter::once(server("fwmark:3", false)).chain((1..200).map(dead)).collect();
     let (line, status) = check(all);
     assert_eq!(status, 2);
-    assert!(line.starts_with("CRITICAL - fwmark:3 has no quorum (0 of 1); 10.0.0.1:80"), "{line}");
-    assert!(line.contains("; 190 more |") && line.len() < 1000, "{line}");
+    assert!(line.starts_with("CRITICAL - quorum_lost fwmark:3: "), "{line}");
+    assert!(line.contains("; 170 more |") && line.len() < 1500, "{line}");
 }
 
 #[test]
@@ -156,15 +167,21 @@ fn why_explains_the_state_of_a_virtual_server() {
         transition(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
         transition(None, Cause::Quorum, "weight 0 is up, quorum 1"),
     ]);
-    let why = servers.explain("fwmark:3", CLOCK).unwrap();
-    let shown = text::explanation(&crate::api::Explanation::Server(why), now(), text::Style::PLAIN);
+    let mut cache = StateCache::default();
+    cache.virtual_servers = servers;
+    let shown = text::explanation(&cache.explain(Some("fwmark:3")).unwrap(), now(), text::Style::PLAIN);
     // Mask the times, which depend on the local time zone.
-    let shown =
-        [500, 900].iter().fold(shown, |shown, second| shown.replace(&CLOCK.at(at(*second)).to_string(), "X"));
+    let shown = shown.replace(&CLOCK.at(at(900)).to_string(), "X");
+    let shown = shown.replace(&text::format::time(CLOCK.at(at(500))), "X");
     insta::assert_snapshot!(shown, @r"
-    fwmark:3 is DOWN since X: real servers with weight 0 are up, its quorum is 1.
-    The sorry server 10.0.0.9:80 gets all of its traffic.
-    10.0.0.7:80 is DOWN: TCP_CHECK 10.0.0.7:80: connection refused, 3 s ago
+    fwmark:3 is DOWN since X: its live real servers have weight 0, and its quorum is 1.
+    The sorry server 10.0.0.9:80 receives all traffic.
+
+    VIRTUAL SERVER  STATE  SINCE     WEIGHT
+    fwmark:3        DOWN   00:08:23  0 of 1  rr nat, no quorum, sorry server 10.0.0.9:80 in use
+      10.0.0.7:80   DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:80: connection refused, 3 s ago
+
+    Recent state changes, newest first:
       X  fwmark:3  UP -> DOWN  quorum  weight 0 is up, quorum 1
       X  fwmark:3  10.0.0.7:80  UP -> DOWN  check  TCP_CHECK 10.0.0.7:80: connection refused
     ");
@@ -195,15 +212,14 @@ fn entries_missing_from_the_ipvs_table_are_warnings() {
     let rejected =
         ServerStatus { is_missing: true, ipvs_error: Some("no scheduler".to_owned()), ..up.clone() };
     let without_service = node(&servers(vec![StatusItem::Server(rejected)]), None);
-    assert_eq!(virtual_servers::problems(&without_service), [(1, "fwmark:3: no scheduler".to_owned())]);
+    let (line, status) = text::check(&without_service, &[]);
+    assert!(status == 1 && line.contains("ipvs_rejected fwmark:3: no scheduler"), "{line}");
     assert_eq!(without_service.virtual_servers[0].state, "down");
 
     let missing = RealStatus { is_missing: true, weight: None, ..passing };
-    let problems = virtual_servers::problems(&node(
-        &servers(vec![StatusItem::Server(up), StatusItem::Real(missing)]),
-        None,
-    ));
-    assert_eq!(problems, [(1, "10.0.0.5:80 of fwmark:3 is missing".to_owned())]);
+    let without_real = node(&servers(vec![StatusItem::Server(up), StatusItem::Real(missing)]), None);
+    let (line, status) = text::check(&without_real, &[]);
+    assert!(status == 1 && line.contains("10.0.0.5:80 of fwmark:3 is missing"), "{line}");
 }
 
 #[test]
@@ -213,7 +229,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
     };
     checked.checks[0].keyword = "BFD_CHECK".to_owned();
     checked.checks[0].target = "backend".to_owned();
-    let mut cache = crate::state::StateCache::default();
+    let mut cache = StateCache::default();
     cache.virtual_servers = servers(vec![server("fwmark:3", false), StatusItem::Real(checked)]);
     let error = vrrpd_proto::bfd::SessionError {
         code: "ttl".to_owned(),
@@ -230,7 +246,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
         errors: vec![error.clone()],
     };
     cache.set_bfd_sessions(vec![session("uplink"), session("backend")]);
-    let why = cache.explain("fwmark:3").unwrap();
+    let why = cache.explain(Some("fwmark:3")).unwrap();
     let text = text::explanation(&why, now(), text::Style::PLAIN);
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([

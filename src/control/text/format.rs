@@ -1,53 +1,48 @@
-//! Formatting helpers shared by the text outputs.
+//! Formats times, counts and state changes for all text outputs.
 
 use chrono::TimeDelta;
+use vrrpd_model::text::visible;
 
 use super::style::{Style, Tone};
-use crate::api::{BfdProblem, Change, Timestamp};
+use crate::api::{Change, Timestamp};
 
-/// Exit statuses of a monitoring plugin.
-pub(super) const WARNING: u8 = 1;
-pub(super) const CRITICAL: u8 = 2;
-
-/// Aligns a header and rows in columns, each as wide as its widest cell. Lines have no trailing spaces.
-pub(crate) fn columns<const N: usize>(header: [&str; N], rows: impl Iterator<Item = [String; N]>) -> String {
-    let rows: Vec<_> = std::iter::once(header.map(str::to_owned)).chain(rows).collect();
-    let width = |column: usize| rows.iter().map(|row| row[column].chars().count()).max().unwrap_or(0);
-    let widths: Vec<usize> = (0..N).map(width).collect();
-    let line = |row: &[String; N]| {
-        let cells: String = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}  ")).collect();
-        format!("{}\n", cells.trim_end())
-    };
-    rows.iter().map(line).collect()
-}
-
-/// Formats a state change as one line.
+/// Formats a state change as one line, without a newline.
 pub fn change(change: &Change, style: Style) -> String {
-    let Change { at, name, real_server, from, to, reason, detail } = change;
-    let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", escape(real)));
-    let from = from.as_ref().map_or(String::new(), |from| format!("{} -> ", from.to_ascii_uppercase()));
-    let (name, to, detail) = (escape(name), to.to_ascii_uppercase(), escape(detail));
-    let to = style.paint(Tone::Heading, &to);
-    format!("{at}  {name}{real}  {from}{to}  {reason}  {detail}").trim_end().to_owned()
+    let Change { at, name, real_server, from, to, reason, .. } = change;
+    let state =
+        |state: &str| style.paint(Tone::of_state(state), &visible(&state.to_ascii_uppercase())).into_owned();
+    let real = real_server.as_ref().map_or(String::new(), |real| format!("  {}", visible(real)));
+    let from = from.as_deref().map_or(String::new(), |from| format!("{} -> ", state(from)));
+    let why = format!("{reason}  {}", cause(change));
+    format!("{at}  {}{real}  {from}{}  {}", visible(name), state(to), visible(why.trim_end()))
 }
 
-/// Formats one indented line for each state change.
-pub(super) fn history(changes: &[Change]) -> String {
-    changes.iter().map(|one| format!("  {}\n", change(one, Style::PLAIN))).collect()
+/// Describes why a state changed.
+pub(crate) fn cause(change: &Change) -> String {
+    reason_text(&change.reason, &change.detail)
 }
 
-/// Formats a BFD problem as a line, including the newline.
-pub(super) fn bfd_problem(BfdProblem { session, detail, at, .. }: &BfdProblem) -> String {
-    format!("BFD session {} at {at}: {}.\n", escape(session), escape(detail))
-}
-
-/// Escapes control characters, so that untrusted text cannot move the cursor or change the terminal's
-/// colours.
-pub fn escape(text: &str) -> String {
-    let shown = |character: char| {
-        if character.is_control() { character.escape_default().to_string() } else { character.to_string() }
-    };
-    text.chars().map(shown).collect()
+/// Returns the detail of a state change, or describes its reason code if there is no detail.
+pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
+    match reason {
+        _ if !detail.is_empty() => detail,
+        "start" => "the instance started",
+        "silence" => "no adverts arrived from a MASTER",
+        "preempted" => "this node preempted a lower-priority MASTER",
+        "release" => "the previous MASTER released the VIP",
+        "better_master" => "a higher-priority node is MASTER",
+        "fault" => "a required interface, check or other tracked object failed",
+        "recovered" => "the cause of the FAULT state cleared",
+        "group" => "its sync group changed state",
+        "address_removed" => "another program removed a VIP, route or rule",
+        "stalled" => "vrrpd was paused for longer than the master down interval",
+        "switchover" => "an operator ran `vrrpd switchover`",
+        "maintenance" => "an operator ran `vrrpd maintenance on`",
+        "services" => "a required service is not running on this node",
+        "lease" => "the etcd lease expired",
+        other => other,
+    }
+    .to_owned()
 }
 
 /// Formats a duration as `3d 04:12` or `00:00:41`.
@@ -59,4 +54,19 @@ pub(crate) fn duration(time: TimeDelta) -> String {
     } else {
         format!("{hours:02}:{minutes:02}:{:02}", seconds % 60)
     }
+}
+
+/// Formats a time in the local time zone, to the second.
+pub(crate) fn time(at: Timestamp) -> String {
+    at.local("%Y-%m-%d %H:%M:%S")
+}
+
+/// Formats a number with a regular noun, such as `1 problem` or `2 problems`.
+pub(crate) fn count(number: usize, noun: &str) -> String {
+    format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
+}
+
+/// Joins the parts that are not empty, with an empty line between them. Each part ends with a newline.
+pub(super) fn paragraphs(parts: impl IntoIterator<Item = String>) -> String {
+    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n")
 }

@@ -1,14 +1,26 @@
-//! Formats API replies as text for terminals and monitoring plugins. All untrusted text is escaped.
+//! Formats API replies as text for terminals and monitoring plugins. All untrusted text is escaped with `visible`.
 
 mod admin;
-mod format;
-mod instances;
+mod check;
+pub(crate) mod format;
+pub(crate) mod instances;
+mod legacy;
+pub(crate) mod monitors;
+pub(crate) mod problems;
 pub(crate) mod services;
+mod status;
 mod style;
+mod table;
+#[cfg(test)]
+mod tests;
 pub(crate) mod virtual_servers;
+mod watch;
+mod why;
 
-pub(crate) use format::duration;
-pub use format::{change, escape};
-pub use instances::{check, explanation, table};
-pub(crate) use instances::{master_address, notes, priority, reason_text};
+pub use check::{check, plugin_text};
+pub use format::change;
+pub use status::table;
 pub use style::Style;
+pub(crate) use style::Tone;
+pub use watch::Watch;
+pub use why::explanation;

@@ -8,12 +8,15 @@ use chrono::{DateTime, Utc};
 use sha2::{Digest, Sha256};
 
 use super::html::Html;
-use super::sections::{self, TIME_FORMAT};
-use crate::api::Timestamp;
+use super::table::TIME_FORMAT;
+use super::{health, instances, monitors, servers};
+use crate::api::{Timestamp, Verdict};
 use crate::state::StateCache;
 
 const STYLE: &str = include_str!("page.css");
 const SCRIPT: &str = include_str!("page.js");
+/// Limit on the state changes that the page lists.
+const MAX_CHANGES: usize = 50;
 
 /// The HTTP content type of the status page.
 pub(crate) const CONTENT_TYPE: &str = "text/html; charset=utf-8";
@@ -30,42 +33,45 @@ pub(crate) static SECURITY_HEADERS: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-/// Renders the status page at time `now`. If `is_responding` is false, the page only reports that the VRRP
-/// process does not respond.
+/// Renders the status page at time `now`. If `is_responding` is false, the VRRP process did not respond, and the page
+/// shows only the problems.
 pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Utc>) -> String {
     let mut out = Html::default();
-    begin(&mut out, &cache.description().node);
-    match cache.node(None) {
-        Ok(node) if is_responding => {
-            sections::summary(&mut out, &node, now);
-            sections::instances(&mut out, cache, &node.instances, now);
-            sections::services(&mut out, &node.instances);
-            sections::checks(&mut out, &cache.global().scripts);
-            sections::virtual_servers(&mut out, &node, now);
-            sections::changes(&mut out, &cache.last_changes(sections::MAX_CHANGES));
-        }
-        _ => out.markup(
-            "</header>\n<p class=\"alarm\">The VRRP process does not answer. The log of this node says why.</p>",
-        ),
+    let name = &cache.description().node;
+    let mut node = cache.node(None).ok().filter(|_| is_responding);
+    let health =
+        node.as_mut().and_then(|node| node.health.take()).unwrap_or_else(|| cache.unavailable().health);
+    begin(&mut out, name, health.verdict);
+    health::verdict(&mut out, name, &health, node.as_ref().map_or(&[], |node| &node.instances));
+    health::problems(&mut out, &health, now);
+    if let Some(node) = &node {
+        instances::instances(&mut out, cache, &node.instances, now);
+        monitors::write(&mut out, &node.monitors, now);
+        instances::services(&mut out, &node.instances);
+        servers::write(&mut out, node, now);
+        instances::changes(&mut out, &cache.recent_changes(node, MAX_CHANGES));
     }
-    out.element("\n<footer>vrrpd ", env!("CARGO_PKG_VERSION"), ", ");
+    out.element("\n<footer>vrrpd ", env!("CARGO_PKG_VERSION"), " &middot; updated ");
     out.text(&Timestamp(now).local(TIME_FORMAT));
-    out.markup("<span class=\"stale\">: no answer since then</span></footer>\n</main>\n<script>");
+    out.markup("</footer>\n</main>\n<script>");
     out.markup(SCRIPT);
     out.markup("</script>\n</body>\n</html>\n");
     out.into_string()
 }
 
-fn begin(out: &mut Html, node: &str) {
+fn begin(out: &mut Html, node: &str, verdict: Verdict) {
     out.markup("<!DOCTYPE html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n<title>");
-    out.text(node);
+    out.text(&format!("{}: {node}", verdict.label()));
     out.markup(
-        " - VRRP</title>\n<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
+        " - vrrpd</title>\n<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n\
          <meta name=\"color-scheme\" content=\"light dark\">\n\
          <noscript><meta http-equiv=\"refresh\" content=\"10\"></noscript>\n<style>",
     );
     out.markup(STYLE);
-    out.element("</style>\n</head>\n<body>\n<main>\n<header><h1>", node, "</h1>");
+    out.markup(
+        "</style>\n</head>\n<body>\n<main>\n\
+         <p id=\"stale\" class=\"alarm\" role=\"alert\" hidden></p>\n",
+    );
 }
 
 #[cfg(test)]

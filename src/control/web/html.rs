@@ -2,6 +2,8 @@
 
 use std::fmt::Display;
 
+use vrrpd_model::text::visible;
+
 /// An HTML document under construction.
 #[derive(Debug, Default)]
 pub(super) struct Html(String);
@@ -14,14 +16,13 @@ impl Html {
 
     /// Appends untrusted text, escaping markup and invisible characters.
     pub(super) fn text(&mut self, text: &str) {
-        for character in text.chars() {
+        for character in visible(text).chars() {
             match character {
                 '&' => self.0.push_str("&amp;"),
                 '<' => self.0.push_str("&lt;"),
                 '>' => self.0.push_str("&gt;"),
                 '"' => self.0.push_str("&quot;"),
                 '\'' => self.0.push_str("&#39;"),
-                character if is_invisible(character) => self.0.extend(character.escape_default()),
                 character => self.0.push(character),
             }
         }
@@ -37,10 +38,4 @@ impl Html {
     pub(super) fn into_string(self) -> String {
         self.0
     }
-}
-
-/// Whether a character is a control character or a bidirectional override.
-fn is_invisible(character: char) -> bool {
-    character.is_control()
-        || matches!(character, '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }

@@ -1,9 +1,13 @@
-//! The read-only status page for browsers: instances, services, health checks, virtual servers and recent state changes.
+//! The read-only status page for browsers: the verdict and the problems, followed by everything that `vrrpd status` shows.
 //!
 //! The page is a single HTML document that loads no other resources. All dynamic text is escaped.
 
 mod document;
+mod health;
 mod html;
-mod sections;
+mod instances;
+mod monitors;
+mod servers;
+mod table;
 
 pub(crate) use document::{CONTENT_TYPE, SECURITY_HEADERS, document};

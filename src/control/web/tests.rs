@@ -9,7 +9,7 @@ fn dynamic_text_is_escaped() {
     let mut out = Html::default();
     out.element("<td title=\"", "\"><script>alert('1')</script>&\n\u{202e}x", "\">");
     let expected =
-        "<td title=\"&quot;&gt;&lt;script&gt;alert(&#39;1&#39;)&lt;/script&gt;&amp;\\n\\u{202e}x\">";
+        "<td title=\"&quot;&gt;&lt;script&gt;alert(&#39;1&#39;)&lt;/script&gt;&amp;\\x0a\\u{202e}x\">";
     assert_eq!(out.into_string(), expected);
 }
 
@@ -28,5 +28,5 @@ fn the_page_is_self_contained_and_its_policy_allows_its_style_and_script() {
                 .contains(&format!("{policy} 'sha256-{}'", STANDARD.encode(Sha256::digest(text))))
         );
     }
-    assert!(document(&StateCache::default(), false, now).contains("does not answer"));
+    assert!(document(&StateCache::default(), false, now).contains("process_unresponsive"));
 }

@@ -225,14 +225,14 @@ impl Code {
                 "maintenance",
                 Warning,
                 "In maintenance",
-                "Run `vrrpd maintenance off` when the work is done. Until then this node does not take \
+                "Run `vrrpd maintenance off NAME` when the work is done. Until then this node does not take \
                  over.",
             ),
             Self::SwitchoverHold => (
                 "switchover_hold",
                 Warning,
                 "Preemption suspended after a switchover",
-                "Run `vrrpd switchover --back` to end the hold.",
+                "Run `vrrpd switchover --back NAME` to end the hold.",
             ),
             Self::EtcdUnavailable => (
                 "etcd_unavailable",

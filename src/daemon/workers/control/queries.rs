@@ -47,12 +47,14 @@ impl InstanceQueries {
         requests
     }
 
-    /// Starts a status query for the instances that clients have named. Returns the requests to send.
-    pub(super) fn query(&mut self, named: Vec<StatusQuery>) -> Vec<FromControl> {
-        let indexes: BTreeSet<_> = named.iter().map(|one| batch_start(one.index)).collect();
+    /// Starts a status query for the instances that clients have named, out of `count`. Returns the requests to send.
+    pub(super) fn query(&mut self, named: Vec<StatusQuery>, count: usize) -> Vec<FromControl> {
+        // The last batch carries the status of the health checks, so it is always requested, and before the others.
+        let indexes: BTreeSet<_> =
+            named.iter().map(|one| one.index).chain([count]).map(batch_start).collect();
         self.named.retain(|one| !one.is_cancelled());
         self.named.extend(named);
-        indexes.into_iter().map(FromControl::Instances).collect()
+        indexes.into_iter().rev().map(FromControl::Instances).collect()
     }
 
     /// Records a batch of instance statuses from the VRRP process. Returns a follow-up request if one is

@@ -127,7 +127,7 @@ pub(super) async fn serve(
                 continue;
             }
             named = service.next_queries() => {
-                requests = queries.query(named);
+                requests = queries.query(named, service.update(|cache| cache.instance_count()));
                 continue;
             }
             Some(()) = OptionFuture::from(agent.as_ref().map(MasterAgent::wants_connection)) => {

@@ -1,0 +1,54 @@
+//! The JSON types for what instances track: health checks, files, processes and BFD sessions.
+
+use serde::{Deserialize, Serialize};
+
+use super::bfd::BfdSession;
+use super::common::Timestamp;
+
+/// The tracked objects of a node, or those of the requested instances, each in configuration order.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Monitors {
+    pub checks: Vec<Check>,
+    pub track_files: Vec<TrackFile>,
+    pub track_processes: Vec<TrackProcess>,
+    pub bfd_sessions: Vec<BfdSession>,
+}
+
+/// The status of a `vrrp_script`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Check {
+    pub name: String,
+    /// `passing`, `failing`, `pending` (no result yet), `disabled` or `unused` (no instance tracks it).
+    pub state: String,
+    /// Whether the state affects the instances. Some scripts take effect only after their first success.
+    pub in_effect: bool,
+    /// When the check last changed between passing and failing.
+    pub since: Option<Timestamp>,
+    /// When the last run ended. For a failing check, this and the following fields describe the last failed run.
+    pub at: Option<Timestamp>,
+    /// The last exit status, or `None` if the script timed out, was killed or has not run.
+    pub exit_status: Option<i32>,
+    /// How the script last ended, such as `exited with status 1`, or why the check is disabled.
+    pub detail: String,
+    /// The standard error of the last run, truncated and with control characters escaped.
+    pub output: String,
+}
+
+/// The status of a `track_file`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrackFile {
+    pub name: String,
+    /// The number in the file, or 0 if the file has not been read.
+    pub value: i32,
+}
+
+/// The status of a `vrrp_track_process`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct TrackProcess {
+    pub name: String,
+    /// The number of matching processes.
+    pub count: u32,
+    /// Whether the number of processes is within `quorum` and `quorum_max`.
+    pub quorum_met: bool,
+}

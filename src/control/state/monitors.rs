@@ -1,0 +1,79 @@
+//! Builds the API form of health checks, tracked files, tracked processes and BFD sessions.
+
+use std::collections::HashSet;
+
+use super::cache::StateCache;
+use super::description::InstanceDescription;
+use super::updates::TrackScriptStatus;
+use crate::api::{Check, Monitors, TrackFile, TrackProcess, VirtualServer, WallClock};
+
+/// Returns all tracked objects of the node.
+pub(super) fn all(cache: &StateCache) -> Monitors {
+    select(cache, |_| true)
+}
+
+/// Returns the objects that `instances` track, and the BFD sessions that the real servers of `servers` check.
+pub(super) fn tracked_by(
+    cache: &StateCache,
+    instances: &[&InstanceDescription],
+    servers: &[VirtualServer],
+) -> Monitors {
+    let names = |list: fn(&InstanceDescription) -> &[String]| -> HashSet<&str> {
+        instances.iter().flat_map(|one| list(one)).map(String::as_str).collect()
+    };
+    let selected = names(|one| std::slice::from_ref(&one.name));
+    let (files, processes) = (names(|one| &one.track_files), names(|one| &one.track_processes));
+    let mut sessions = names(|one| &one.bfd_sessions);
+    let checks = servers.iter().flat_map(|server| &server.real_servers).flat_map(|real| &real.checks);
+    sessions.extend(checks.filter(|check| check.check == "BFD_CHECK").map(|check| &*check.target));
+
+    let mut monitors = select(cache, |script| script.instances.iter().any(|name| selected.contains(&**name)));
+    monitors.track_files.retain(|one| files.contains(&*one.name));
+    monitors.track_processes.retain(|one| processes.contains(&*one.name));
+    monitors.bfd_sessions.retain(|one| sessions.contains(&*one.name));
+    monitors
+}
+
+fn select(cache: &StateCache, is_wanted: impl Fn(&TrackScriptStatus) -> bool) -> Monitors {
+    let (global, description) = (cache.global(), cache.description());
+    let scripts = global.scripts.iter().chain(&global.omitted_scripts).filter(|script| is_wanted(script));
+    let files = description.track_files.iter().zip(&global.file_values);
+    let processes = description.track_processes.iter().zip(&global.processes);
+    Monitors {
+        checks: scripts.map(|script| check(script, cache.clock())).collect(),
+        track_files: files.map(|(name, &value)| TrackFile { name: name.clone(), value }).collect(),
+        track_processes: processes
+            .map(|(name, &(count, quorum_met))| TrackProcess { name: name.clone(), count, quorum_met })
+            .collect(),
+        bfd_sessions: cache.bfd_sessions(),
+    }
+}
+
+fn check(script: &TrackScriptStatus, clock: WallClock) -> Check {
+    let state = match script.passes {
+        Some(false) if !script.is_effective => "failing",
+        _ if script.disabled.is_some() => "disabled",
+        Some(true) => "passing",
+        Some(false) => "failing",
+        None if script.instances.is_empty() => "unused",
+        None => "pending",
+    };
+    // The last run of a failing check may be a success that counts toward `rise`.
+    let failure = script.last_failure.as_ref().filter(|_| state == "failing");
+    let run = failure.or(script.last_result.as_ref());
+    let disabled = script.disabled.clone().filter(|_| state == "disabled");
+    Check {
+        name: script.name.clone(),
+        state: state.to_owned(),
+        in_effect: script.is_effective && script.disabled.is_none(),
+        since: script.since.map(|since| clock.at(since)),
+        at: run.map(|run| clock.at(run.at)),
+        exit_status: run.and_then(|run| run.exit_status()),
+        output: run
+            .and_then(|run| run.output.as_deref())
+            .filter(|_| disabled.is_none())
+            .unwrap_or_default()
+            .to_owned(),
+        detail: disabled.or_else(|| run.map(|run| run.end.to_string())).unwrap_or_default(),
+    }
+}

@@ -1,0 +1,127 @@
+//! Builds the replies to `vrrpd status` and `vrrpd why` from the cached state.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+
+use vrrpd_model::text::nearest;
+
+use super::cache::{MAX_CHANGES, StateCache};
+use super::description::InstanceDescription;
+use super::monitors;
+use crate::api::{
+    Change, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation, Problem, Reload,
+    SCHEMA, Selector, ServerExplanation, Unavailable,
+};
+
+impl StateCache {
+    /// Returns the status of the whole node, or of what `name` selects: an instance, a sync group, a virtual
+    /// server or a VIP.
+    ///
+    /// # Errors
+    /// Nothing matches `name`.
+    pub fn node(&self, name: Option<&str>) -> Result<Node, ErrorBody> {
+        let selector = name.map(Selector::new);
+        let described = self.description().instances.iter();
+        let described: Vec<&InstanceDescription> =
+            described.filter(|one| selector.as_ref().is_none_or(|selector| one.matches(selector))).collect();
+        let instances: Vec<_> = described.iter().filter_map(|one| self.instance(one)).collect();
+        let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
+        let (health, monitors) = match name {
+            None => (self.health(), monitors::all(self)),
+            Some(name) if instances.is_empty() && virtual_servers.is_empty() => {
+                return Err(self.unknown_name(name));
+            }
+            Some(_) => {
+                let names = instances.iter().map(|one| &*one.name);
+                let names = names.chain(virtual_servers.iter().map(|one| &*one.name)).collect();
+                (self.health_of(&names), monitors::tracked_by(self, &described, &virtual_servers))
+            }
+        };
+        Ok(Node {
+            schema: SCHEMA,
+            node: self.description().node.clone(),
+            version: env!("CARGO_PKG_VERSION").to_owned(),
+            health: Some(health),
+            error: None,
+            reload: self.daemon().reload.map(|(at, applied)| Reload { at: self.clock().at(at), applied }),
+            instances,
+            monitors,
+            virtual_servers,
+            virtual_servers_error: self.virtual_servers.error().filter(|_| name.is_none()),
+        })
+    }
+
+    /// Returns the status and recent state changes of what `name` selects. Without a name, that is the only
+    /// instance, or else the whole node.
+    ///
+    /// # Errors
+    /// Nothing matches `name`.
+    pub fn explain(&self, name: Option<&str>) -> Result<Explanation, ErrorBody> {
+        let mut node = self.node(name)?;
+        // An instance may have the same name as a sync group.
+        let position = node.instances.iter().position(|one| Some(&*one.name) == name);
+        if let Some(position) = position.or((node.instances.len() == 1).then_some(0)) {
+            let instance = node.instances.swap_remove(position);
+            return Ok(Explanation::Instance(InstanceExplanation {
+                schema: SCHEMA,
+                health: node.health,
+                changes: self.changes_of(&instance.name).rev().cloned().collect(),
+                bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
+                monitors: node.monitors,
+                instance,
+            }));
+        }
+        // The IPv4 and IPv6 services of a fwmark share one name.
+        if let [first, others @ ..] = &node.virtual_servers[..]
+            && name.is_some()
+            && node.instances.is_empty()
+            && others.iter().all(|other| other.name == first.name)
+        {
+            return Ok(Explanation::Server(ServerExplanation {
+                schema: SCHEMA,
+                changes: self.recent_changes(&node, usize::MAX),
+                virtual_server: first.clone(),
+                bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
+                health: node.health,
+            }));
+        }
+        Ok(Explanation::Node(NodeExplanation { changes: self.recent_changes(&node, MAX_CHANGES), node }))
+    }
+
+    /// Returns the node's verdict and all its problems.
+    pub(crate) fn health(&self) -> Health {
+        Health::new(self.problems().iter().map(|one| Problem::of(one, self.clock())).collect())
+    }
+
+    /// Returns the problems that affect one of `names` or the whole node.
+    fn health_of(&self, names: &HashSet<&str>) -> Health {
+        let problems = self.problems().iter();
+        let problems = problems.filter(|one| {
+            one.affects().is_empty() || one.affects().iter().any(|name| names.contains(&**name))
+        });
+        Health::new(problems.map(|one| Problem::of(one, self.clock())).collect())
+    }
+
+    /// Returns what is known while the VRRP process does not respond.
+    pub(crate) fn unavailable(&self) -> Unavailable {
+        Unavailable::new(&self.description().node, self.health())
+    }
+
+    /// Returns the latest state changes of the instances and virtual servers in `node`, newest first.
+    pub(crate) fn recent_changes(&self, node: &Node, limit: usize) -> Vec<Change> {
+        let servers = node.virtual_servers.iter().map(|server| &*server.name).collect();
+        let of_servers = self.virtual_servers.changes(&servers, self.clock());
+        let of_instances = node.instances.iter().flat_map(|one| self.changes_of(&one.name).rev());
+        let mut all: Vec<&Change> = of_instances.chain(&of_servers).collect();
+        all.sort_by_key(|change| Reverse(change.at));
+        all.into_iter().take(limit).cloned().collect()
+    }
+
+    fn unknown_name(&self, name: &str) -> ErrorBody {
+        let instances = self.description().instances.iter();
+        let names = instances.flat_map(|one| [Some(one.name.as_str()), one.group.as_deref()]).flatten();
+        let suggestion = nearest(name, names.chain(self.virtual_servers.names())).map(ToOwned::to_owned);
+        let message = format!("no instance, sync group, virtual server or VIP matches \"{name}\"");
+        ErrorBody::new("unknown_name", message, suggestion)
+    }
+}

@@ -1,0 +1,36 @@
+//! Assembles the output of `vrrpd status`.
+
+use chrono::{DateTime, Utc};
+
+use super::format::paragraphs;
+use super::style::Style;
+use super::{instances, legacy, monitors, problems, services, virtual_servers};
+use crate::api::Node;
+
+/// Formats the verdict and the problems, followed by a table for each type of object that the node has.
+pub fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
+    paragraphs([
+        opening(node, now, style),
+        instances::table(&node.instances, now, style),
+        monitors::tables(&node.monitors, now, style),
+        services::table(&node.instances, style),
+        virtual_servers::table(&node.virtual_servers, now, style),
+    ])
+}
+
+/// Formats the verdict, the problems, and which parts of the status are unavailable.
+pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
+    let health = legacy::health(node);
+    let mut unavailable = String::new();
+    if let Some(error) = &node.error {
+        unavailable += &style.sentence(&format!("The state of the instances is unknown: {error}"));
+    }
+    if let Some(error) = &node.virtual_servers_error {
+        unavailable += &style.sentence(&format!("The state of the virtual servers is unknown: {error}"));
+    }
+    paragraphs([
+        problems::verdict(&node.node, &health, style),
+        problems::list(&health, now, style),
+        unavailable,
+    ])
+}

@@ -1,0 +1,288 @@
+//! Tests that every view renders the same problems, bounded and escaped.
+
+use chrono::{DateTime, Utc};
+use serde_json::{Value, json};
+use vrrpd_model::config::MetricNames;
+use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
+use vrrpd_proto::track::{RunEnd, RunResult};
+use vrrpd_proto::vrrp::{Reason, State};
+
+use super::*;
+use crate::api::{Change, ErrorBody, Explanation, HealthEvent, Node, json_line};
+use crate::state::{GlobalStatus, InstanceTransition, StateCache, TrackScriptStatus};
+use crate::test_support::{at, cache_for, instance_status};
+use crate::{metrics, web};
+
+const WEB: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
+                   virtual_ipaddress {\n10.0.0.100/24\n}\n}\n";
+const DB_AND_GROUP: &str = "vrrp_instance db {\ninterface eth0\nvirtual_router_id 52\npriority 150\n\
+                            virtual_ipaddress {\nfe80::52/64\nfd00::100/64\n}\n}\n\
+                            vrrp_sync_group site {\ngroup {\nweb\ndb\n}\n}\n";
+
+/// Returns a cache in which `web` is MASTER and `db`, if configured, is BACKUP.
+fn cache_of(configuration: &str, problems: Vec<Problem>) -> StateCache {
+    let mut cache = cache_for(configuration);
+    let states = [("web", State::Master), ("db", State::Backup)];
+    cache.set_statuses(states.map(|(name, state)| (name.into(), instance_status(state), Vec::new())).into());
+    for (name, state) in states {
+        let (name, at, reason) = (name.into(), at(0), Reason::Start);
+        cache.record_change(&InstanceTransition { name, identity: None, at, state, reason });
+    }
+    cache.set_problems(problems);
+    cache
+}
+
+fn cache(problems: Vec<Problem>) -> StateCache {
+    cache_of(&format!("{WEB}{DB_AND_GROUP}"), problems)
+}
+
+fn now() -> DateTime<Utc> {
+    DateTime::from_timestamp(100, 0).unwrap()
+}
+
+fn failed_check(name: &str) -> Problem {
+    let cause = format!("Check {name} exited with status 7");
+    Problem::new(Code::CheckFailed, ObjectKind::Check, name, at(59), cause).affecting(["web"])
+}
+
+fn config_error() -> Problem {
+    Problem::new(Code::ConfigError, ObjectKind::File, "/etc/a.conf", at(70), "Line 3 has an error")
+}
+
+/// Returns `status`, `status --check`, `why`, the JSON status, the page and the metrics.
+fn views(cache: &StateCache) -> [String; 6] {
+    let node = cache.node(None).unwrap();
+    [
+        table(&node, now(), Style::PLAIN),
+        check(&node, &[]).0,
+        explanation(&cache.explain(None).unwrap(), now(), Style::PLAIN),
+        json_line(&node),
+        web::document(cache, true, now()),
+        metrics::render(cache, &[MetricNames::Vrrpd]),
+    ]
+}
+
+fn codes(node: &Node) -> Vec<&str> {
+    node.health.iter().flat_map(|health| &health.problems).map(|problem| &*problem.code).collect()
+}
+
+#[test]
+fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
+    let mut cache = cache(vec![failed_check("haproxy")]);
+    let script = |name: &str, status, output: Option<&str>| TrackScriptStatus {
+        name: name.to_owned(),
+        passes: Some(status == 0),
+        is_effective: true,
+        since: Some(at(59)),
+        last_result: Some(RunResult {
+            at: at(99),
+            end: RunEnd::Exited(status),
+            output: output.map(Into::into),
+        }),
+        instances: vec!["web".to_owned()],
+        ..TrackScriptStatus::default()
+    };
+    let scripts = vec![script("haproxy", 7, Some("connection refused")), script("disk", 0, None)];
+    cache.set_global_status(GlobalStatus { scripts, ..GlobalStatus::default() });
+    let text = table(&cache.node(None).unwrap(), now(), Style::new(false, Some(70)));
+    insta::assert_snapshot!(text.replace(&format::time(cache.clock().at(at(59))), "TIME"), @r"
+    node1: WARNING, 1 problem
+
+    WARNING  check_failed  check haproxy
+      Cause:   Check haproxy exited with status 7
+      Since:   TIME (00:00:41 ago)
+      Affects: web
+      Action:  Repair the service that the `vrrp_script` checks. Run the
+               script by hand to see its full output.
+
+    NAME  STATE   SINCE     PRIORITY  MASTER     ADDRESS         INTERFACE  VRID
+    web   MASTER  00:01:40  150       this node  10.0.0.100/24   eth0       51
+    db    BACKUP  00:01:40  150       -          fe80::52/64 +1  eth0       52
+
+    CHECK    STATE    SINCE     LAST RESULT
+    haproxy  FAILING  00:00:41  exited with status 7: connection refused
+    disk     PASSING  00:00:41  exited with status 0
+    ");
+    assert!(web::document(&cache, true, now()).contains("<samp>connection refused</samp>"));
+    assert_eq!(["web", "db"].map(|name| cache.node(Some(name)).unwrap().monitors.checks.len()), [2, 0]);
+}
+
+#[test]
+fn color_changes_nothing_but_the_escape_sequences() {
+    let node = cache(vec![failed_check("haproxy")]).node(None).unwrap();
+    let colored = table(&node, now(), Style::new(true, None));
+    assert!(colored.contains("\x1b[32mMASTER\x1b[0m"), "{colored:?}");
+    let parts = colored.split('\x1b').skip(1);
+    let stripped: String = parts.map(|part| part.split_once('m').unwrap().1).collect();
+    assert_eq!(stripped, table(&node, now(), Style::PLAIN));
+}
+
+#[test]
+fn every_view_names_every_code_with_its_object_and_none_when_healthy() {
+    for &code in Code::ALL {
+        let problem = Problem::new(code, ObjectKind::Check, "the-object", at(1), "the cause");
+        for (ill, healthy) in views(&cache(vec![problem])).iter().zip(views(&cache(Vec::new()))) {
+            assert!(ill.contains(code.as_str()) && ill.contains("the-object"), "{code}: {ill}");
+            assert!(code == Code::Maintenance || !healthy.contains(code.as_str()), "{code}: {healthy}");
+        }
+    }
+}
+
+#[test]
+fn the_check_line_lists_the_worst_problem_first_and_honors_expectations() {
+    let critical = || failed_check("disk").with_severity(Severity::Critical);
+    for (problems, expected, status, text) in [
+        (vec![], None, 0, "OK - 1 master, 1 backup"),
+        (vec![], Some(("db", "backup")), 0, "OK - 1 master, 1 backup"),
+        (vec![], Some(("db", "master")), 2, "CRITICAL - db is backup, not master"),
+        (vec![], Some(("a|\n", "master")), 2, r"CRITICAL - there is no instance a\x7c\x0a"),
+        (vec![config_error()], None, 1, "WARNING - config_error /etc/a.conf: Line 3 has an error"),
+        (
+            vec![config_error(), critical()],
+            None,
+            2,
+            "CRITICAL - check_failed disk: Check disk exited with status 7; config_error /etc/a.conf: Line 3 has an error",
+        ),
+    ] {
+        let expected = expected.map(|(name, state)| (name.to_owned(), state.to_owned()));
+        let found = check(&cache(problems).node(None).unwrap(), expected.as_slice());
+        assert_eq!(found, (format!("{text} | master=1 backup=1 fault=0\n"), status));
+    }
+}
+
+#[test]
+fn thousands_of_problems_are_bounded_and_hide_no_other_code() {
+    let problems = (0..5000).map(|number| failed_check(&format!("check{number}"))).chain([config_error()]);
+    let [status, line, why, json, page, metrics] = views(&cache(problems.collect()));
+    for (view, limit) in
+        [(&status, 10_000), (&line, 1500), (&why, 10_000), (&page, 40_000), (&metrics, 80_000)]
+    {
+        assert!(view.len() < limit && view.contains("config_error"), "{view}");
+    }
+    assert!(status.contains("and 4980 more") && line.contains("; 4970 more |"), "{status}{line}");
+    assert!(metrics.contains("\nvrrpd_metrics_left_out 4744\n"), "{metrics}");
+    assert_eq!(json.matches("\"check_failed\"").count(), 5000);
+}
+
+#[test]
+fn names_and_causes_cannot_break_out_of_any_view() {
+    let name = "<b>\"} 1\nOK|x=1\r\x1b[2J\x7f\u{9b}\u{202e}é";
+    let views = views(&cache(vec![failed_check(name).affecting([name])]));
+    for view in &views {
+        assert!(
+            !view.contains(['\r', '\x1b', '\x7f', '\u{9b}', '\u{202e}']) && !view.contains("\nOK"),
+            "{view}"
+        );
+    }
+    let [_, line, _, json, page, _] = views;
+    assert_eq!((line.lines().count(), line.matches('|').count()), (1, 1), "{line}");
+    assert_eq!(
+        serde_json::from_str::<Value>(&json).unwrap()["health"]["problems"][0]["object"]["name"],
+        name
+    );
+    assert!(page.contains("&lt;b&gt;&quot;} 1") && !page.contains("<b>\""), "{page}");
+}
+
+#[test]
+fn a_name_or_vip_selects_its_instances_with_their_problems_and_those_of_the_node() {
+    let cache = cache(vec![failed_check("haproxy"), config_error()]);
+    for (name, instances, problems) in [
+        ("web", &["web"][..], &["check_failed", "config_error"][..]),
+        ("10.0.0.100", &["web"], &["check_failed", "config_error"]),
+        ("10.0.0.100/24", &["web"], &["check_failed", "config_error"]),
+        ("FD00:0:0::0100", &["db"], &["config_error"]),
+        ("[fd00::100]", &["db"], &["config_error"]),
+        ("fe80::52%eth0", &["db"], &["config_error"]),
+        ("site", &["web", "db"], &["check_failed", "config_error"]),
+    ] {
+        let node = cache.node(Some(name)).unwrap();
+        assert_eq!(node.instances.iter().map(|one| &*one.name).collect::<Vec<_>>(), instances, "{name}");
+        assert_eq!(codes(&node), problems, "{name}");
+    }
+    assert!(cache.node(Some("10.0.0.10")).is_err());
+}
+
+#[test]
+fn why_explains_an_instance_a_sync_group_or_the_node() {
+    let parsed = |cache: &StateCache, name| {
+        serde_json::from_str::<Explanation>(&json_line(&cache.explain(name).unwrap())).unwrap()
+    };
+    let (single, pair) = (cache_of(WEB, Vec::new()), cache(Vec::new()));
+    for why in [parsed(&single, None), parsed(&pair, Some("10.0.0.100"))] {
+        assert!(matches!(why, Explanation::Instance(why) if why.instance.name == "web"));
+    }
+    for name in [None, Some("site")] {
+        let text = explanation(&parsed(&pair, name), now(), Style::PLAIN);
+        for part in ["node1: OK", "web is MASTER since", "db is BACKUP since", "  db  BACKUP  start"] {
+            assert!(text.contains(part), "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_unresponsive_vrrp_process_is_critical_for_new_clients_and_an_error_for_old_ones() {
+    let cache = cache(vec![config_error()]);
+    let unavailable = cache.unavailable();
+    let json = json_line(&unavailable);
+    assert!(serde_json::from_str::<ErrorBody>(&json).is_ok() && !json.contains("\"instances\""), "{json}");
+    let (line, status) = check(&serde_json::from_str(&json).unwrap(), &[]);
+    assert_eq!(status, 2);
+    let why = explanation(&serde_json::from_str(&json).unwrap(), now(), Style::PLAIN);
+    let metrics = metrics::render_down(&[MetricNames::Vrrpd], Some(&unavailable.health));
+    for view in [line, why, metrics, web::document(&cache, false, now())] {
+        assert!(view.contains("process_unresponsive") && view.contains("config_error"), "{view}");
+        assert!(!view.contains("MASTER"), "{view}");
+    }
+}
+
+#[test]
+fn check_stays_truthful_against_a_daemon_that_sends_no_health() {
+    let since = "2026-12-18T12:00:00.000Z";
+    let lease = |no_master| json!({ "detail": "x", "since": since, "no_master": no_master });
+    let fence = json!({ "node": "b", "detail": "x", "since": since });
+    let admin = json!({ "since": since, "by": "root", "until": null, "until_boot": false });
+    for (field, value, expected) in [
+        ("priority", json!(150), 0),
+        ("priority", json!(90), 1),
+        ("state", json!("fault"), 2),
+        ("maintenance", admin.clone(), 1),
+        ("hold", admin, 1),
+        ("conflicts", json!([{ "kind": "second_master", "with": "b", "since": since, "detail": "x" }]), 2),
+        ("lacks_lease", lease(false), 0),
+        ("lacks_lease", lease(true), 1),
+        ("store_fault", lease(false), 1),
+        ("store_fault", lease(true), 2),
+        ("fence_fault", fence.clone(), 1),
+        ("waits_for_fence", fence, 2),
+        ("reload", json!({ "at": since, "applied": false }), 1),
+        ("balancing_fault", json!("no ip_vs"), 2),
+    ] {
+        let mut old =
+            serde_json::to_value(Node { health: None, ..cache(Vec::new()).node(None).unwrap() }).unwrap();
+        let is_of_node = matches!(field, "reload" | "balancing_fault");
+        (if is_of_node { &mut old } else { &mut old["instances"][0] })[field] = value;
+        let (line, status) = check(&serde_json::from_value(old).unwrap(), &[]);
+        assert_eq!(status, expected, "{field}: {line}");
+    }
+}
+
+#[test]
+fn watch_follows_a_vip_and_reports_when_its_problems_begin_and_end() {
+    let mut watch = Watch::new(&["10.0.0.100".to_owned()], false, Style::PLAIN);
+    let healthy = cache(Vec::new());
+    let first = watch.format(&json_line(&healthy.node(None).unwrap())).unwrap();
+    assert!(first.contains("\nweb ") && !first.contains("\ndb "), "{first}");
+    let change = |name| -> Change { healthy.last_change(name).unwrap().clone() };
+    assert_eq!(["web", "db"].map(|name| watch.format(&json_line(&change(name))).is_some()), [true, false]);
+
+    let mut event = |problems| watch.format(&json_line(&HealthEvent { health: cache(problems).health() }));
+    let elsewhere = Problem::new(Code::VipMissing, ObjectKind::Instance, "db", at(1), "x").affecting(["db"]);
+    assert_eq!(event(vec![elsewhere]), None);
+    let begun = event(vec![failed_check("disk")]).unwrap();
+    assert!(
+        begun.ends_with("  WARNING  check_failed  check disk  Check disk exited with status 7\n"),
+        "{begun}"
+    );
+    assert_eq!(event(vec![failed_check("disk")]), None);
+    assert!(event(Vec::new()).unwrap().ends_with("  RESOLVED  check_failed  check disk\n"));
+}

@@ -1,0 +1,154 @@
+//! Formats `vrrpd why`: the state in sentences, the problems, and the recent state changes with their causes.
+
+use std::slice;
+
+use chrono::{DateTime, Utc};
+
+use super::format::{self, cause, paragraphs, reason_text, time};
+use super::instances::{lease_state, master_address, tracked};
+use super::style::{Style, Tone};
+use super::{admin, legacy, monitors, problems, services, status, virtual_servers};
+use crate::api::{
+    BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, NodeExplanation, Quorum,
+    ServerExplanation, VirtualServer, Weight,
+};
+
+/// Limit on the instances, and on the virtual servers, that get a sentence when several are explained.
+const MAX_EXPLAINED: usize = 20;
+
+/// Formats the output of `vrrpd why`.
+pub fn explanation(explanation: &Explanation, now: DateTime<Utc>, style: Style) -> String {
+    match explanation {
+        Explanation::Instance(why) => instance(why, now, style),
+        Explanation::Server(why) => server(why, now, style),
+        Explanation::Node(why) => node(why, now, style),
+    }
+}
+
+fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> String {
+    let InstanceExplanation { instance, changes, .. } = why;
+    let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::instance_problems(instance)));
+    let mut lines = vec![instance_state(instance, changes)];
+    lines.extend(instance_details(instance));
+    lines.extend(why.bfd_problems.iter().map(bfd_problem));
+    paragraphs([
+        sentences(lines, style),
+        problems::list(&health, now, style),
+        monitors::tables(&why.monitors, now, style),
+        services::table(slice::from_ref(instance), style),
+        history(changes, style),
+    ])
+}
+
+fn server(why: &ServerExplanation, now: DateTime<Utc>, style: Style) -> String {
+    let server = &why.virtual_server;
+    let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::server_problems(server)));
+    let mut lines = vec![server_state(server)];
+    if let Some(sorry) = server.sorry_server.as_ref().filter(|sorry| sorry.used) {
+        lines.push(format!("The sorry server {} receives all traffic", sorry.address));
+    }
+    lines.extend(why.bfd_problems.iter().map(bfd_problem));
+    paragraphs([
+        sentences(lines, style),
+        problems::list(&health, now, style),
+        virtual_servers::table(slice::from_ref(server), now, style),
+        history(&why.changes, style),
+    ])
+}
+
+fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>, style: Style) -> String {
+    let mut lines = Vec::new();
+    lines.extend(node.instances.iter().take(MAX_EXPLAINED).map(|one| instance_state(one, changes)));
+    lines.extend(node.virtual_servers.iter().take(MAX_EXPLAINED).map(server_state));
+    if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
+        lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
+    }
+    paragraphs([status::opening(node, now, style), sentences(lines, style), history(changes, style)])
+}
+
+fn sentences(lines: Vec<String>, style: Style) -> String {
+    lines.iter().map(|line| style.sentence(line)).collect()
+}
+
+fn history(changes: &[Change], style: Style) -> String {
+    if changes.is_empty() {
+        return String::new();
+    }
+    let lines: String =
+        changes.iter().map(|change| format!("  {}\n", format::change(change, style))).collect();
+    format!("{}\n{lines}", style.paint(Tone::Heading, "Recent state changes, newest first:"))
+}
+
+fn instance_state(instance: &Instance, changes: &[Change]) -> String {
+    let last =
+        changes.iter().find(|change| change.name == instance.name).filter(|last| last.to == instance.state);
+    let reason = last.map_or_else(|| reason_text(&instance.reason, ""), cause);
+    let state = instance.state.to_ascii_uppercase();
+    format!("{} is {state} since {}: {reason}", instance.name, time(instance.since))
+}
+
+/// Describes what determines an instance's priority, what it is waiting for, and when it would take over.
+fn instance_details(instance: &Instance) -> Vec<String> {
+    let Instance { name, priority, configured_priority, .. } = instance;
+    let mut lines = Vec::new();
+    if !instance.faults.is_empty() {
+        lines.push(format!("{name} cannot become MASTER: {}", instance.faults.join(", ")));
+    }
+    lines.extend(admin::sentences(instance));
+    lines.extend(services::sentences(instance));
+    if let Some(fence) = &instance.waits_for_fence {
+        lines.push(format!("{name} is waiting for {} to be fenced: {}", fence.node, fence.detail));
+    }
+    if let Some(pending) = &instance.waits_for {
+        let (service, task, until) = (&pending.service, &pending.task, time(pending.until));
+        lines.push(format!("{name} is waiting for service {service} to {task}, until {until} at the latest"));
+    }
+    if let Some(lease) = &instance.missing_lease {
+        lines.push(format!(
+            "{name} has been {} since {}: {}",
+            lease_state(instance),
+            time(lease.since),
+            lease.detail
+        ));
+    }
+    if !instance.weights.is_empty() {
+        let weight = |one: &Weight| format!("{:+} from {}", one.weight, tracked(&one.tracked));
+        let weights = instance.weights.iter().map(weight).collect::<Vec<_>>().join(", ");
+        lines.push(format!(
+            "The effective priority is {priority}: {configured_priority} configured, {weights}"
+        ));
+    }
+    lines.extend(takeover_condition(instance));
+    lines
+}
+
+/// States when a backup will take over from the current master.
+fn takeover_condition(instance: &Instance) -> Option<String> {
+    let Some(master) = &instance.master else {
+        let is_waiting = instance.waits_for.is_some() || instance.missing_lease.is_some();
+        let is_listening = instance.takes_over_after.is_some() && !is_waiting;
+        return is_listening.then(|| "No advert from a MASTER has arrived yet".to_owned());
+    };
+    let condition = match instance.takes_over_after {
+        _ if master.is_self => return None,
+        Some(seconds) => format!("sends no advert for {seconds:.3} s"),
+        None if instance.needs_lease => "loses the etcd lease".to_owned(),
+        None => return None,
+    };
+    let (address, priority) = (master_address(instance), master.priority);
+    Some(format!(
+        "{address} is MASTER with priority {priority}. This node takes over if the MASTER releases the VIP or {condition}"
+    ))
+}
+
+fn server_state(server: &VirtualServer) -> String {
+    let (name, state, since) = (&server.name, server.state.to_ascii_uppercase(), time(server.since));
+    let Quorum { weight, needed, .. } = server.quorum;
+    format!(
+        "{name} is {state} since {since}: its live real servers have weight {weight}, and its quorum is {needed}"
+    )
+}
+
+fn bfd_problem(BfdProblem { session, detail, at, .. }: &BfdProblem) -> String {
+    format!("BFD session {session} at {}: {detail}", time(*at))
+}

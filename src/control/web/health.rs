@@ -1,0 +1,67 @@
+//! The top of the status page: the verdict and the problems.
+
+use chrono::{DateTime, Utc};
+use vrrpd_proto::health::Code;
+
+use super::html::Html;
+use super::table::{TIME_FORMAT, badge, class};
+use crate::api::{Health, Instance, Problem, Verdict};
+use crate::text::format::duration;
+use crate::text::{Tone, problems};
+
+/// Limit on the problems that the page shows.
+const MAX_PROBLEMS: usize = 50;
+
+/// Writes the page header: the node name, the verdict, and the number of instances in each state.
+pub(super) fn verdict(out: &mut Html, node: &str, health: &Health, instances: &[Instance]) {
+    out.element("<header class=\"", class(Tone::of_verdict(health.verdict)), "\">");
+    out.element("<h1>", node, "</h1>");
+    out.element("<p class=\"verdict\"><strong>", health.verdict.label(), "</strong> ");
+    out.element("", problems::summary(health), "</p><p class=\"counts\">");
+    for state in ["master", "backup", "fault", "init"] {
+        if let count @ 1.. = instances.iter().filter(|instance| instance.state == state).count() {
+            badge(out, Tone::of_state(state), &format!("{count} {}", state.to_ascii_uppercase()));
+        }
+    }
+    out.markup("</p></header>\n");
+}
+
+pub(super) fn problems(out: &mut Html, health: &Health, now: DateTime<Utc>) {
+    let listed = health.listed(MAX_PROBLEMS);
+    if listed.is_empty() {
+        return;
+    }
+    out.markup("<h2>Problems</h2>\n<ul class=\"problems\">\n");
+    for problem in &listed {
+        card(out, problem, now);
+    }
+    out.markup("</ul>\n");
+    if let more @ 1.. = health.problems.len() - listed.len() {
+        out.element(
+            "<p>",
+            more,
+            " more problems are not shown. <code>vrrpd status --json</code> lists them all.</p>\n",
+        );
+    }
+}
+
+fn card(out: &mut Html, problem: &Problem, now: DateTime<Utc>) {
+    let verdict = Verdict::from(problem.severity);
+    let tone = Tone::of_verdict(verdict);
+    out.element("<li class=\"", class(tone), "\"><h3>");
+    badge(out, tone, verdict.label());
+    let title = Code::from_name(&problem.code).map_or("Problem", Code::title);
+    out.element(" <span>", title, ": ");
+    out.element("", &problem.object.name, "</span></h3>");
+    out.element("<p>", &problem.cause, "</p><p><b>What to do:</b> ");
+    // Remedies mark commands and keywords with backticks.
+    for (index, part) in problem.remedy.split('`').enumerate() {
+        if index % 2 == 0 { out.text(part) } else { out.element("<code>", part, "</code>") }
+    }
+    out.element("</p><small><code>", &problem.code, "</code> &middot; since ");
+    out.text(&format!("{} ({} ago)", problem.since.local(TIME_FORMAT), duration(now - problem.since.0)));
+    if let Some(names) = problems::affected(problem) {
+        out.element(" &middot; affects ", names, "");
+    }
+    out.markup("</small></li>\n");
+}
