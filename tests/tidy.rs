@@ -4,6 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use vrrpd_proto::health::Code;
+
 /// The modules of a crate, from the lowest layer to the highest. A module may import only modules that are listed before it.
 /// The compiler enforces the layering between crates.
 const LAYERS: &[(&str, &[&str])] = &[
@@ -144,6 +146,25 @@ fn every_log_line_in_the_troubleshooting_table_exists() {
 }
 
 #[track_caller]
+#[test]
+fn every_problem_code_has_an_alert_a_dashboard_title_and_documentation() {
+    let guide = read("docs/operating.md");
+    let dashboard = read("examples/monitoring/grafana-dashboard.json");
+    // promtool verifies that each alert listed there fires for its code.
+    let rule_tests = read("examples/monitoring/prometheus-rules-tests.yml");
+    let mut missing = Vec::new();
+    for code in Code::ALL {
+        for (place, text, expected) in [
+            ("docs/operating.md", &guide, format!("\n| `{code}` | {} | ", code.severity().as_str())),
+            ("the dashboard", &dashboard, format!("\"{code}\": {{")),
+            ("the alert rule tests", &rule_tests, format!("code=\"{code}\"}}', value: 1}}")),
+        ] {
+            missing.extend((!text.contains(&expected)).then(|| format!("{code} is missing from {place}")));
+        }
+    }
+    assert_none(&missing);
+}
+
 fn assert_none(violations: &[String]) {
     assert!(violations.is_empty(), "\n{}", violations.join("\n"));
 }

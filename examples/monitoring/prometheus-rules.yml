@@ -1,13 +1,17 @@
-# Alerts for nodes with vrrpd, whose metrics Prometheus scrapes as the job "vrrpd":
+# Alert rules for vrrpd. They expect Prometheus to scrape each node in the job "vrrpd":
 #
 #   scrape_configs:
 #     - job_name: vrrpd
 #       static_configs:
 #         - targets: [10.0.0.1:9165, 10.0.0.2:9165]     # `@vrrpd metrics 10.0.0.1:9165` in global_defs
 #
+# Every problem code of `vrrpd status` has an alert. A rule without a `severity` label takes the problem's own: a failing
+# check is critical if it puts an instance into FAULT, and otherwise a warning. `A or on (instance) B` and `unless` keep one
+# cause from firing two alerts.
+#
 # Tests: promtool test rules examples/monitoring/prometheus-rules-tests.yml
 groups:
-  - name: vrrpd
+  - name: vrrpd-cluster
     rules:
       - alert: VrrpTwoNodesServe
         expr: sum by (address) (vrrpd_address_served) > 1
@@ -15,8 +19,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} nodes have {{ $labels.address }}"
-          description: "They do not hear each other: a firewall or a switch drops their adverts. tcpdump -ni INTERFACE proto 112 on each node shows who says what."
+          summary: "Split brain: {{ $value }} nodes hold the VIP {{ $labels.address }}"
+          description: "The nodes do not accept each other's adverts. Run `vrrpd status` on each, and allow VRRP (IP protocol 112) in both directions."
 
       - alert: VrrpNobodyServes
         expr: sum by (address) (vrrpd_address_served) == 0
@@ -24,8 +28,8 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "No node has {{ $labels.address }}"
-          description: "vrrpd status on each node says what keeps it from serving."
+          summary: "No node holds the VIP {{ $labels.address }}"
+          description: "Run `vrrpd why {{ $labels.address }}` on each node to see why it is not MASTER."
 
       - alert: VrrpNoReserve
         expr: sum by (address) (vrrpd_address_ready) < 2
@@ -33,25 +37,17 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "No second node would take {{ $labels.address }} over"
-          description: "For pairs and larger groups of nodes; leave it out where an address has one node."
+          summary: "The VIP {{ $labels.address }} has no standby node"
+          description: "A failover is not possible. Run `vrrpd status` on each node. Remove this rule for VIPs that have only one node."
 
       - alert: VrrpDaemonAway
-        expr: up{job="vrrpd"} == 0 or vrrpd_up == 0
+        expr: up{job="vrrpd"} == 0 or (vrrpd_up == 0 unless on (instance) vrrpd_problem{code="process_unresponsive"})
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "vrrpd on {{ $labels.instance }} does not answer"
-
-      - alert: VrrpInstanceInFault
-        expr: vrrpd_instance_state{state="fault"} == 1
-        for: 1m
-        labels:
-          severity: warning
-        annotations:
-          summary: "{{ $labels.name }} on {{ $labels.instance }} is in FAULT"
-          description: "vrrpd why {{ $labels.name }} says what is missing there."
+          summary: "vrrpd on {{ $labels.instance }} is not responding"
+          description: "Check the host, then run `systemctl status vrrpd` there."
 
       - alert: VrrpFlapping
         expr: sum by (instance, name) (increase(vrrpd_transitions_total{to="master"}[15m])) > 3
@@ -59,33 +55,178 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.name }} is flapping: {{ $labels.instance }} took it {{ $value | humanize }} times in 15 minutes"
+          summary: "{{ $labels.name }} is flapping: {{ $labels.instance }} became MASTER {{ $value | humanize }} times in 15 minutes"
+          description: "Run `vrrpd why {{ $labels.name }}` to see the cause of each transition."
 
+  - name: vrrpd-tracking
+    rules:
+      - alert: VrrpInterfaceDown
+        expr: vrrpd_problem{code="interface_down"}
+        for: 1m
+        annotations:
+          summary: "Interface {{ $labels.object }} is down on {{ $labels.instance }}"
+          description: "Check the link with `ip link`, then the cable and the switch port."
+
+      - alert: VrrpCheckFailed
+        expr: vrrpd_problem{code="check_failed"}
+        for: 1m
+        annotations:
+          summary: "Health check {{ $labels.object }} is failing on {{ $labels.instance }}"
+          description: "Run `vrrpd status` to see the script's exit status and output, and repair the service that it checks."
+
+      - alert: VrrpCheckDisabled
+        expr: vrrpd_problem{code="check_disabled"}
+        for: 5m
+        annotations:
+          summary: "Health check {{ $labels.object }} is not in effect on {{ $labels.instance }}"
+          description: "This check cannot cause a failover. Correct the script's path, permissions or user, then run `vrrpd reload`."
+
+      - alert: VrrpTrackFileFailed
+        expr: vrrpd_problem{code="track_file_failed"}
+        for: 1m
+        annotations:
+          summary: "Tracked file {{ $labels.object }} reports a failure on {{ $labels.instance }}"
+          description: "Find the program that wrote the value to the file, and repair what it monitors."
+
+      - alert: VrrpTrackProcessFailed
+        expr: vrrpd_problem{code="track_process_failed"}
+        for: 1m
+        annotations:
+          summary: "Tracked process {{ $labels.object }} is not running as configured on {{ $labels.instance }}"
+          description: "Start the process, or correct its `vrrp_track_process` block."
+
+      - alert: VrrpBfdDown
+        expr: vrrpd_problem{code="bfd_down"}
+        for: 1m
+        annotations:
+          summary: "BFD session {{ $labels.object }} is down on {{ $labels.instance }}"
+          description: "Check the path to the BFD neighbor, and that both sides have the same BFD settings."
+
+      # Silent while one of the alerts above names the cause.
+      - alert: VrrpInstanceInFault
+        expr: |
+          (vrrpd_instance_state{state="fault"} == 1 unless on (instance) vrrpd_problem{severity="critical", code=~"interface_down|check_failed|track_file_failed|track_process_failed|bfd_down"})
+          or on (instance) vrrpd_problem{code="instance_fault"}
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "VRRP instance {{ or $labels.name $labels.object }} is in FAULT on {{ $labels.instance }}"
+          description: "Run `vrrpd why {{ or $labels.name $labels.object }}` to see the cause."
+
+  - name: vrrpd-network
+    rules:
+      # For a peer that Prometheus does not scrape. Otherwise VrrpTwoNodesServe fires.
+      - alert: VrrpSplitBrain
+        expr: |
+          vrrpd_problem{code="split_brain"}
+          unless on (instance) (vrrpd_address_served == 1 and on (address) sum by (address) (vrrpd_address_served) > 1)
+          unless on (instance) vrrpd_problem{code=~"adverts_blocked|config_mismatch"}
+        for: 1m
+        annotations:
+          summary: "Split brain: {{ $labels.object }} is MASTER on {{ $labels.instance }} and on another node"
+          description: "Allow VRRP (IP protocol 112) between the nodes in both directions, and compare their configurations with `vrrpd check --cluster`."
+
+      - alert: VrrpAdvertsBlocked
+        expr: vrrpd_problem{code="adverts_blocked"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} drops incoming adverts for {{ $labels.object }}"
+          description: "Allow VRRP (IP protocol 112) in the host's firewall, and check the `rp_filter` sysctl."
+
+      - alert: VrrpAdvertSendFailed
+        expr: vrrpd_problem{code="advert_send_failed"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot send adverts for {{ $labels.object }}"
+          description: "Allow outgoing VRRP (IP protocol 112) in the host's firewall, and check the route to each `unicast_peer`."
+
+      - alert: VrrpDuplicateAddress
+        expr: vrrpd_problem{code="duplicate_address"}
+        for: 1m
+        annotations:
+          summary: "Another host uses a VIP that {{ $labels.instance }} holds for {{ $labels.object }}"
+          description: "Run `vrrpd status` to see the other host's MAC address, and remove the VIP from that host."
+
+      - alert: VrrpVridMismatch
+        expr: vrrpd_problem{code="vrid_mismatch"}
+        for: 1m
+        annotations:
+          summary: "VRID mismatch: {{ $labels.instance }} receives adverts for a VIP of {{ $labels.object }} from another virtual router"
+          description: "Use the same `virtual_router_id` on all nodes that share the VIP, and check `unicast_peer`."
+
+      - alert: VrrpConfigMismatch
+        expr: vrrpd_problem{code="config_mismatch"}
+        for: 1m
+        annotations:
+          summary: "The settings of {{ $labels.object }} on {{ $labels.instance }} differ from those of a peer"
+          description: "Compare the nodes' configurations with `vrrpd check --cluster`, correct the difference and reload."
+
+      - alert: VrrpVipMissing
+        expr: vrrpd_problem{code="vip_missing"}
+        for: 1m
+        annotations:
+          summary: "A VIP or route of {{ $labels.object }} is missing on {{ $labels.instance }}"
+          description: "Run `vrrpd status` to see the cause. Correct it, then run `vrrpd reload`."
+
+      # For versions of vrrpd that do not export vrrpd_problem.
       - alert: VrrpConflict
-        expr: vrrpd_instance_conflict == 1
+        expr: vrrpd_instance_conflict == 1 unless on (instance) vrrpd_health_status > 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "{{ $labels.name }} on {{ $labels.instance }} has a conflict: {{ $labels.kind }}"
-          description: "vrrpd why {{ $labels.name }} names the other router."
+          summary: "{{ $labels.name }} on {{ $labels.instance }} is in conflict with another host: {{ $labels.kind }}"
+          description: "Run `vrrpd why {{ $labels.name }}` to see the address of the other host."
 
       - alert: VrrpNodesDisagree
-        expr: sum by (instance, name) (increase(vrrpd_packets_rejected_total[10m])) > 5
+        expr: |
+          sum by (instance, name) (increase(vrrpd_packets_rejected_total[10m])) > 5
+          unless on (instance) vrrpd_problem{code="config_mismatch"}
         for: 1m
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} rejects adverts for {{ $labels.name }}"
-          description: "Interval, password or version differ between the nodes; vrrpd_packets_rejected_by_reason_total says which."
+          description: "The advert interval, password or VRRP version differs between the nodes. vrrpd_packets_rejected_by_reason_total shows which."
+
+  - name: vrrpd-services
+    rules:
+      - alert: VrrpEtcdUnavailable
+        expr: vrrpd_problem{code="etcd_unavailable"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot use etcd for the lease of {{ $labels.object }}"
+          description: "No node can take over without etcd. Run `etcdctl endpoint health`, then check the `lease` block's endpoints and credentials."
+
+      - alert: VrrpLeaseMissing
+        expr: vrrpd_problem{code="lease_missing"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} does not have the etcd lease of {{ $labels.object }}"
+          description: "Check that the lease holder's adverts reach this node, and that all nodes have the same `lease` block."
+
+      - alert: VrrpFencingPending
+        expr: vrrpd_problem{code="fencing_pending"}
+        for: 1m
+        annotations:
+          summary: "{{ $labels.instance }} cannot start its services until {{ $labels.object }} is fenced"
+          description: "Check the fence agent and the BMC. If you have verified that the node is powered off, run `vrrpd fenced NODE`."
+
+      - alert: VrrpFencingUnavailable
+        expr: vrrpd_problem{code="fencing_unavailable"}
+        for: 5m
+        annotations:
+          summary: "The fencing test for {{ $labels.object }} fails on {{ $labels.instance }}"
+          description: "Check the BMC and the parameters in the `fence` block."
 
       - alert: VrrpServiceStopFailed
-        expr: vrrpd_takeover_stop_failed == 1
+        expr: vrrpd_takeover_stop_failed == 1 or on (instance) vrrpd_problem{code="service_stop_failed"}
         labels:
           severity: critical
         annotations:
-          summary: "A service of {{ $labels.takeover }} failed to stop on {{ $labels.instance }} and may still run there"
-          description: "vrrpd status names it. Stop it by hand, then run vrrpd service NAME cleanup."
+          summary: "A service failed to stop on {{ $labels.instance }} and may still run there ({{ or $labels.takeover $labels.object }})"
+          description: "Run `vrrpd status` to see the service. Stop it by hand, then run `vrrpd service NAME cleanup`."
 
       - alert: VrrpServiceBlocksVip
         expr: vrrpd_takeover_vip_blocked == 1
@@ -94,16 +235,18 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} won the election for {{ $labels.takeover }}, but a service keeps the VIP down"
-          description: "vrrpd status names the service and shows its exit reason."
+          description: "Run `vrrpd status` to see the service and its exit reason."
 
       - alert: VrrpServiceFailed
-        expr: vrrpd_service_failed == 1
+        expr: |
+          vrrpd_service_failed == 1
+          or on (instance) (vrrpd_problem{code="service_failed"} unless on (instance) vrrpd_takeover_gave_up == 1)
         for: 1m
         labels:
           severity: warning
         annotations:
-          summary: "Service {{ $labels.service }} has failed on {{ $labels.instance }}"
-          description: "vrrpd status shows its exit reason; vrrpd service {{ $labels.service }} cleanup clears the failure."
+          summary: "Service {{ or $labels.service $labels.object }} has failed on {{ $labels.instance }}"
+          description: "Run `vrrpd status` to see its exit reason. After the repair, run `vrrpd service {{ or $labels.service $labels.object }} cleanup`."
 
       - alert: VrrpServicesGivenUp
         expr: vrrpd_takeover_gave_up == 1
@@ -111,48 +254,101 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} has the lowest priority for {{ $labels.takeover }} because its services failed"
-          description: "vrrpd status names the service; vrrpd service NAME cleanup restores the priority."
+          summary: "{{ $labels.instance }} has the lowest priority for {{ $labels.takeover }} because a service failed"
+          description: "Run `vrrpd status` to see the service. `vrrpd service NAME cleanup` restores the priority."
 
-      - alert: VrrpServiceUnmanaged
-        expr: vrrpd_service_unmanaged == 1
-        for: 1h
-        labels:
-          severity: warning
-        annotations:
-          summary: "Service {{ $labels.service }} on {{ $labels.instance }} has not been monitored for an hour"
-          description: "vrrpd service {{ $labels.service }} manage resumes its monitoring."
-
+  - name: vrrpd-load-balancer
+    rules:
       - alert: VirtualServerWithoutQuorum
-        expr: vrrpd_virtual_server_up == 0
+        expr: vrrpd_virtual_server_up == 0 or on (instance) vrrpd_problem{code="quorum_lost"}
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "Too few real servers of {{ $labels.virtual_server }} are up on {{ $labels.instance }}"
-          description: "vrrpd status {{ $labels.virtual_server }} says what each check found."
+          summary: "Virtual server {{ or $labels.virtual_server $labels.object }} is down on {{ $labels.instance }}"
+          description: "It has lost its quorum or is missing from the IPVS table. Run `vrrpd why {{ or $labels.virtual_server $labels.object }}` to see the health check results."
 
       - alert: RealServerDown
-        expr: vrrpd_real_server_up == 0
+        expr: vrrpd_real_server_up == 0 or on (instance) vrrpd_problem{code=~"real_server_down|real_server_drained"}
         for: 5m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.real_server }} of {{ $labels.virtual_server }} gets no traffic from {{ $labels.instance }}"
+          summary: "Real server {{ or $labels.real_server $labels.object }}{{ with $labels.virtual_server }} of {{ . }}{{ end }} receives no traffic from {{ $labels.instance }}"
+          description: "Run `vrrpd status` to see its health check results. If it is drained, run `vrrpd server VIRTUAL REAL ready` when the work is done."
+
+      - alert: VirtualServerRejected
+        expr: vrrpd_problem{code="ipvs_rejected"}
+        for: 1m
+        annotations:
+          summary: "The kernel on {{ $labels.instance }} rejects the IPVS configuration of {{ $labels.object }}"
+          description: "Check that the `ip_vs` module and the scheduler's module can be loaded, then run `vrrpd reload`."
+
+  - name: vrrpd-daemon
+    rules:
+      - alert: VrrpConfigurationError
+        expr: vrrpd_problem{code="config_error"}
+        for: 5m
+        annotations:
+          summary: "The running configuration on {{ $labels.instance }} has errors ({{ $labels.object }})"
+          description: "vrrpd ignores the faulty lines. Correct the errors that `vrrpd check` lists, then run `vrrpd reload`."
 
       - alert: VrrpConfigurationRefused
-        expr: vrrpd_config_last_reload_successful == 0
+        expr: vrrpd_config_last_reload_successful == 0 or on (instance) vrrpd_problem{code="reload_rejected"}
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} runs an old configuration, since the new one cannot be used"
-          description: "vrrpd -t names the line."
+          summary: "The last reload on {{ $labels.instance }} was rejected"
+          description: "The previous configuration is still running. Correct the errors that `vrrpd check` lists, then run `vrrpd reload`."
 
+      # The problem can clear between two restarts.
+      - alert: VrrpProcessRestarting
+        expr: max_over_time(vrrpd_problem{code="process_restarting"}[2m])
+        for: 3m
+        annotations:
+          summary: "vrrpd's {{ $labels.object }} process keeps restarting on {{ $labels.instance }}"
+          description: "Look for the cause of the exit in the daemon's log and in the kernel log."
+
+      - alert: VrrpProcessUnresponsive
+        expr: vrrpd_problem{code="process_unresponsive"}
+        for: 1m
+        annotations:
+          summary: "vrrpd's {{ $labels.object }} process is not responding on {{ $labels.instance }}"
+          description: "Check the host for overload, swapping or a stopped process."
+
+      - alert: VrrpHistoryUnavailable
+        expr: vrrpd_problem{code="history_unavailable"}
+        for: 15m
+        annotations:
+          summary: "vrrpd cannot use its history file {{ $labels.object }} on {{ $labels.instance }}"
+          description: "Free disk space or correct the permissions of the file. Failover is not affected."
+
+  - name: vrrpd-forgotten-commands
+    rules:
       - alert: VrrpMaintenanceForgotten
-        expr: vrrpd_instance_maintenance == 1
+        expr: vrrpd_instance_maintenance == 1 or on (instance) vrrpd_problem{code="maintenance"}
         for: 24h
         labels:
           severity: info
         annotations:
-          summary: "{{ $labels.name }} on {{ $labels.instance }} has been in maintenance for a day"
+          summary: "{{ or $labels.name $labels.object }} has been in maintenance on {{ $labels.instance }} for a day"
+          description: "This node does not take over. Run `vrrpd maintenance off NAME` when the work is done."
+
+      - alert: VrrpSwitchoverHoldForgotten
+        expr: vrrpd_problem{code="switchover_hold"}
+        for: 1h
+        labels:
+          severity: info
+        annotations:
+          summary: "Preemption of {{ $labels.object }} has been suspended on {{ $labels.instance }} for an hour"
+          description: "Run `vrrpd switchover --back {{ $labels.object }}` to end the hold."
+
+      - alert: VrrpServiceUnmanaged
+        expr: vrrpd_service_unmanaged == 1 or on (instance) vrrpd_problem{code="service_unmanaged"}
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "Service {{ or $labels.service $labels.object }} has been unmanaged on {{ $labels.instance }} for an hour"
+          description: "Run `vrrpd service {{ or $labels.service $labels.object }} manage` to resume its monitoring."

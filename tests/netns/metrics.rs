@@ -124,8 +124,9 @@ fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
             result(&lab, "ALERTS{alertname=\"VrrpDaemonAway\",alertstate=\"pending\"}").is_some()
         });
         for expression in expressions() {
-            // No packet was rejected, and there are no virtual servers.
-            let silent = ["rejected_by_reason", "virtual_server", "real_server"];
+            // No packet was rejected, and there are no problems, virtual servers, BFD sessions or services.
+            let silent =
+                ["rejected_by_reason", "_problem", "virtual_server", "real_server", "_bfd_", "_service_"];
             let is_silent = silent.iter().any(|part| expression.contains(part));
             assert_eq!(result(&lab, &expression).is_none(), is_silent, "{expression}");
         }
