@@ -237,9 +237,12 @@ fn server_takes_an_action_and_names_what_is_wrong() {
         ("server fwmark:3 10.0.0.5:80 explode", "invalid value 'explode'"),
         ("server fwmark:3 10.0.0.5:80 weight", "<N>"),
         ("server fwmark:3 10.0.0.5:80 weight -1", "unexpected argument '-1'"),
-        ("server fwmark:3 10.0.0.5:80 weight 65536", "a weight is a number from 0 to 65535"),
+        ("server fwmark:3 10.0.0.5:80 weight 65536", "the weight must be between 0 and 65535"),
         ("server fwmark:3 10.0.0.5:80 drain 5", "only `weight` takes a number"),
-        ("server fwmark:3 10.0.0.5:80 ready --for 2h", "`ready` has no end"),
+        (
+            "server fwmark:3 10.0.0.5:80 ready --for 2h",
+            "--for applies to `drain` and `weight`, not to `ready`",
+        ),
         ("server fwmark:3 10.0.0.5:80 drain --for 2", "expected a time such as 90s"),
         ("server fwmark:3 10.0.0.5:80 drain --reson x", "did you mean `--reason`?"),
     ] {

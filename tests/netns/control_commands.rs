@@ -77,7 +77,9 @@ fn only_root_and_the_control_group_may_send_commands() {
         assert_eq!(status, Some(0), "{output}");
         assert_eq!(run_command(&node, &["announce", "--all"]).0, Some(1), "less than a second later");
         // The log line is written after the response.
-        lab.wait(LIMIT, "the user is logged", || node.count_log("asked for by nobody (uid 65534)") == 1);
+        lab.wait(LIMIT, "the user is logged", || {
+            node.count_log("announce of web requested by nobody (uid 65534)") == 1
+        });
         let (status, output) = run_command(&node, &["announce", "wbe"]);
         assert_eq!(status, Some(2));
         assert!(output.contains("did you mean \"web\""), "{output}");

@@ -216,7 +216,7 @@ fn failed_fencing_blocks_the_failover_until_an_operator_confirms_it() {
     // The option form `--fenced` is equivalent to the subcommand.
     let (status, output) = run_command(second, &["--fenced", "node1"]);
     assert_eq!(status, Some(0), "{output}");
-    assert!(output.contains("node1 counts as switched off"), "{output}");
+    assert!(output.contains("node1 is recorded as fenced"), "{output}");
     cluster.wait_for_failover();
     assert_eq!(run_command(second, &["fenced", "node2"]).0, Some(1), "a node cannot confirm its own fencing");
 }

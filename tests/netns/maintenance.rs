@@ -41,7 +41,7 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
         lab.wait(LIMIT, "node 2 runs", || second.count_log("Startup complete") > 0);
         run_ok(&second, &["wait", "web", "served"]);
         let output = run_ok(&first, &["maintenance", "on", "web", "--reason", "new kernel"]);
-        assert!(output.contains("10.0.0.2 serves web"), "{output}");
+        assert!(output.contains("10.0.0.2 is MASTER with priority 100"), "{output}");
         assert!(second.has_address(VIP) && !first.has_address(VIP));
         let stays_out = |what: &str| {
             lab.assert_holds(Duration::from_millis(800), what, || !first.has_address(VIP));

@@ -1,5 +1,6 @@
 //! `vrrpd switchover` with a keepalived peer: the VIP moves there and back while a client pings it.
 
+mod with_checks;
 mod with_services;
 
 use std::process::{Command, Stdio};
@@ -45,18 +46,18 @@ fn there_and_back(protocol: Protocol) {
     let lost = count_lost_pings(&pair.lab, protocol, || {
         let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(0), "{output}");
-        assert!(output.contains("the address was served throughout"), "{output}");
+        assert!(output.contains("the VIP moved without interruption"), "{output}");
         pair.lab.wait(LIMIT, "node 2 holds the VIP alone", || {
             pair.backup.has_address(vip) && !pair.master.has_address(vip)
         });
         let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
         assert_eq!(status, Some(1), "{output}");
-        assert!(output.contains("run this there"), "{output}");
+        assert!(output.contains("run the command on the MASTER"), "{output}");
         let stays = || pair.backup.has_address(vip) && !pair.master.has_address(vip);
         pair.lab.assert_holds(protocol.master_down(HIGH) * 2, "the VIP stays on the peer", stays);
         assert!(run_command(&pair.master, &["status"]).1.contains("held after a switchover"));
         let (status, output) = run_command(&pair.master, &["switchover", "--back", "VI_1"]);
-        assert_eq!((status, output.as_str()), (Some(0), "this node serves VI_1\n"));
+        assert_eq!((status, output.as_str()), (Some(0), "VI_1: this node is MASTER\n"));
         pair.lab.wait(LIMIT, "node 1 holds the VIP alone", || {
             pair.master.has_address(vip) && !pair.backup.has_address(vip)
         });
@@ -90,7 +91,7 @@ fn peers_that_never_preempt_get_a_release_and_take_over_within_an_interval() {
         let lost = count_lost_pings(&pair.lab, protocol, || {
             let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
             assert_eq!(status, Some(0), "{output}");
-            assert!(output.contains("nobody did for 0."), "{output}");
+            assert!(output.contains("the interruption lasted 0."), "{output}");
             pair.lab.wait(LIMIT, "node 2 holds the VIP", || {
                 pair.backup.has_address(vip) && !pair.master.has_address(vip)
             });

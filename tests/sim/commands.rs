@@ -1,5 +1,6 @@
 //! `switchover` and `maintenance` commands for instances without services, also under random faults.
 
+mod with_checks;
 mod with_services;
 
 use std::sync::Arc;

@@ -1,7 +1,11 @@
 //! Operator commands, their validation, and their form as HTTP requests.
 
-use serde::{Deserialize, Serialize};
+use std::time::Duration;
+
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Map, Value};
+use vrrpd_model::text::visible;
 use vrrpd_proto::engine::ServiceAction;
 
 /// An operator command. It is sent as `POST /v1/NAME`, with its fields as the JSON body.
@@ -29,7 +33,7 @@ pub enum ControlCommand {
         name: String,
         action: ServiceAction,
         /// Seconds after which an unmanaged service is managed again.
-        #[serde(default, rename = "for")]
+        #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
         lasts: Option<u64>,
     },
     /// Move the VIPs to another node, or back to this one.
@@ -43,14 +47,15 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Move the VIP even if a service fails to stop. Omitted when false, because older daemons reject unknown fields.
+        /// Move the VIP even if the peer's checks seem to be failing or a service fails to stop. Omitted when false,
+        /// because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
         /// Undo an earlier switchover.
         #[serde(default)]
         back: bool,
         /// Seconds after which this node may take the VIPs back.
-        #[serde(default, rename = "for")]
+        #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
         lasts: Option<u64>,
     },
     /// Confirm manually that nodes are powered off, so that they need no fencing.
@@ -72,7 +77,7 @@ pub enum ControlCommand {
         #[serde(default)]
         reason: String,
         /// Seconds after which the maintenance ends.
-        #[serde(default, rename = "for")]
+        #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
         lasts: Option<u64>,
         /// End the maintenance at the next reboot.
         #[serde(default)]
@@ -80,7 +85,7 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Enter maintenance even if no other node takes over.
+        /// Enter maintenance even if no other node takes over, or its checks seem to be failing.
         #[serde(default)]
         force: bool,
     },
@@ -94,6 +99,26 @@ const MAX_NAMES: usize = 1000;
 /// Limit on the length of a maintenance reason, in bytes.
 const MAX_REASON_LEN: usize = 1024;
 
+/// Reads a number of seconds and rounds it up. Durations are always sent as integers, because older daemons reject
+/// fractions.
+fn whole_seconds<'de, D: Deserializer<'de>, T: From<u32>>(deserializer: D) -> Result<Option<T>, D::Error> {
+    let Some(seconds) = Option::<f64>::deserialize(deserializer)? else { return Ok(None) };
+    let duration = Duration::try_from_secs_f64(seconds.ceil()).ok();
+    let whole = duration.and_then(|duration| u32::try_from(duration.as_secs()).ok());
+    whole
+        .map(|seconds| Some(seconds.into()))
+        .ok_or_else(|| D::Error::custom(InvalidCommand::DurationOutOfRange))
+}
+
+/// Formats the names in a command for a progress message.
+fn summary(names: &[String]) -> String {
+    match names {
+        [] => "all instances".to_owned(),
+        [name] => visible(name).into_owned(),
+        [first, rest @ ..] => format!("{} and {} more", visible(first), rest.len()),
+    }
+}
+
 impl ControlCommand {
     /// Returns the command if its fields are within their limits and consistent with each other.
     pub fn validate(self) -> Result<Self, InvalidCommand> {
@@ -104,6 +129,8 @@ impl ControlCommand {
                 return Err(InvalidCommand::DurationNotAllowed(*action));
             }
             Self::Service { lasts: Some(seconds), .. }
+            | Self::Switchover { lasts: Some(seconds), .. }
+            | Self::Maintenance { lasts: Some(seconds), .. }
                 if !(1..=u64::from(MAX_COMMAND_SECONDS)).contains(seconds) =>
             {
                 return Err(InvalidCommand::DurationOutOfRange);
@@ -147,6 +174,33 @@ impl ControlCommand {
         )
     }
 
+    /// Returns a line that says what the command waits for, or `None` if the daemon replies at once.
+    pub fn progress(&self) -> Option<String> {
+        let what = match self {
+            Self::Reload { .. } => "vrrpd to read and apply the configuration".to_owned(),
+            Self::Upgrade { .. } => {
+                "the installed binary to check the configuration and take over".to_owned()
+            }
+            Self::Switchover { names, back: true, .. } => {
+                format!("this node to take over {}", summary(names))
+            }
+            Self::Switchover { names, .. } | Self::Maintenance { on: true, names, .. } => {
+                format!("another node to take over {}", summary(names))
+            }
+            Self::Service { name, action: ServiceAction::Restart, .. } => {
+                format!("service {} and the services after it to stop and start", visible(name))
+            }
+            Self::Service { name, action: ServiceAction::Cleanup, .. } => {
+                format!("the probe of service {}", visible(name))
+            }
+            Self::Fenced { names } => format!("etcd to record that {} has been fenced", summary(names)),
+            Self::Announce { .. } | Self::Server(_) | Self::Service { .. } | Self::Maintenance { .. } => {
+                return None;
+            }
+        };
+        Some(format!("Waiting for {what} ..."))
+    }
+
     /// Returns the path and body of the HTTP request for this command.
     pub fn to_request(&self) -> (String, String) {
         let Ok(Value::Object(whole)) = serde_json::to_value(self) else { return Default::default() };
@@ -158,7 +212,7 @@ impl ControlCommand {
     /// `/v1/`.
     pub fn from_request(name: &str, body: &[u8]) -> Result<Self, InvalidCommand> {
         let malformed = |error: serde_json::Error| {
-            InvalidCommand::Malformed(error.to_string().replace("unknown variant", "unknown order"))
+            InvalidCommand::Malformed(error.to_string().replace("unknown variant", "unknown command"))
         };
         let body = if body.trim_ascii().is_empty() { b"{}" } else { body };
         let fields: Value = serde_json::from_slice(body).map_err(malformed)?;
@@ -181,7 +235,7 @@ pub struct RealServerCommand {
     pub real_server: String,
     pub task: RealServerAction,
     /// Seconds after which the real server override expires.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_seconds")]
     pub seconds: Option<u32>,
     /// The operator's reason for the real server override, shown by `vrrpd status` and `vrrpd why`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -231,37 +285,44 @@ pub enum InvalidCommand {
     Malformed(String),
     #[error("--for applies to `unmanage`, not to `{0}`")]
     DurationNotAllowed(ServiceAction),
-    #[error("--for takes from one second to 366 days")]
+    #[error("--for must be between 1 second and 366 days")]
     DurationOutOfRange,
-    #[error("a node is to be named")]
+    #[error("name at least one node")]
     NoNode,
     #[error("--back cannot be combined with --release, --force or --for")]
     BackWithOptions,
-    #[error("a reason has at most {0} bytes")]
+    #[error("--reason must not be longer than {0} bytes")]
     ReasonTooLong(usize),
-    #[error("the end of a maintenance needs nothing but names")]
+    #[error("`maintenance off` cannot be combined with --reason, --for, --until-boot, --release or --force")]
     MaintenanceOffWithOptions,
-    #[error("there are --for and --until-boot")]
+    #[error("--for cannot be combined with --until-boot")]
     DurationAndUntilBoot,
-    #[error("an instance or a sync group is to be named, or --all")]
+    #[error("name an instance or a sync group, or use --all")]
     NoInstance,
-    #[error("an order has at most {0} names, or --all")]
+    #[error("too many names: give at most {0}, or use --all")]
     TooManyNames(usize),
-    #[error("there are names and --all")]
+    #[error("--all cannot be combined with names")]
     NamesAndAll,
-    #[error("a weight is a number from 0 to {0}")]
+    #[error("the weight must be between 0 and {0}")]
     WeightTooHigh(u32),
-    #[error("`ready` has no end")]
+    #[error("--for applies to `drain` and `weight`, not to `ready`")]
     ReadyWithDuration,
-    #[error("an order counts for at least a second")]
+    #[error("--for must be at least 1 second")]
     ZeroDuration,
-    #[error("a reason is one line of at most {0} bytes")]
+    #[error("--reason must be a single line of at most {0} bytes")]
     ReasonNotOneLine(usize),
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_fractional_duration_is_rounded_up_and_sent_as_an_integer() {
+        let command = ControlCommand::from_request("switchover", br#"{"all":true,"for":1.5}"#).unwrap();
+        let body: Value = serde_json::from_str(&command.to_request().1).unwrap();
+        assert_eq!(body["for"].as_u64(), Some(2));
+    }
 
     #[test]
     fn invalid_requests_are_rejected() {
@@ -279,6 +340,9 @@ mod tests {
             ("service", r#"{"name":"db"}"#),
             ("service", r#"{"name":"db","action":"stop"}"#),
             ("service", r#"{"name":"db","action":"unmanage","for":0}"#),
+            ("switchover", r#"{"all":true,"for":1e19}"#),
+            ("maintenance", r#"{"on":true,"all":true,"for":-5}"#),
+            ("maintenance", r#"{"on":true,"all":true,"for":0}"#),
             ("reload", "{"),
             ("explode", "{}"),
         ] {

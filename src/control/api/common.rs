@@ -92,7 +92,7 @@ pub struct AdminStatus {
 }
 
 impl From<&CommandInfo> for AdminStatus {
-    fn from(CommandInfo { at, by, reason, until, until_boot }: &CommandInfo) -> Self {
+    fn from(CommandInfo { at, by, reason, until, until_boot, .. }: &CommandInfo) -> Self {
         let time = |seconds| Timestamp::from_unix(Duration::from_secs(seconds));
         let (since, until) = (time(*at), until.map(time));
         Self { since, by: by.clone(), reason: reason.clone(), until, until_boot: *until_boot }

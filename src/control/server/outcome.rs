@@ -2,13 +2,17 @@
 
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{
-    Abort, Failback, FailedService, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome,
+    Abort, CurrentMaster, DegradedPeer, Failback, FailedService, OperatorReply, ServiceAction,
+    ServiceOutcome, ServiceReply, TargetOutcome,
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::vrrp::State;
 
 use crate::api::{Outcome, RefusalReason, service_state_name};
+
+/// The state of this node after a command that was undone incompletely.
+const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
 
 /// Converts the VRRP engine's reply to an operator command into a message and a success or failure. The
 /// command succeeds only if it did so for every instance that it named.
@@ -19,13 +23,18 @@ pub fn outcome_of(reply: &OperatorReply) -> Outcome {
             message: format!("no instance or sync group \"{name}\""),
             did_you_mean: suggestion.clone(),
         },
-        OperatorReply::Busy(name) => {
-            Outcome::refused(RefusalReason::Busy, format!("{name}: the order before this one has not ended"))
-        }
+        OperatorReply::Busy(name) => Outcome::refused(
+            RefusalReason::Busy,
+            format!("{name}: another command is still in progress; try again when it has finished"),
+        ),
         OperatorReply::Service(reply) => service_outcome(reply),
         OperatorReply::Ended(outcomes) => {
             let text: Vec<String> = outcomes.iter().map(|(name, outcome)| message(name, outcome)).collect();
-            let text = if text.is_empty() { "there is nothing to do".to_owned() } else { text.join("\n") };
+            let text = if text.is_empty() {
+                "Nothing to do: the command applies to no instance on this node".to_owned()
+            } else {
+                text.join("\n")
+            };
             if outcomes.iter().all(|(_, outcome)| is_done(outcome)) {
                 Outcome::Done(text)
             } else {
@@ -65,50 +74,70 @@ fn is_done(outcome: &TargetOutcome) -> bool {
             | ConfirmationResult::TimedOut,
         )
         | TargetOutcome::NoFence
+        | TargetOutcome::PeerDegraded { .. }
+        | TargetOutcome::NothingToUndo { .. }
         | TargetOutcome::Removed => false,
     }
 }
 
 fn message(name: &str, outcome: &TargetOutcome) -> String {
     match outcome {
-        TargetOutcome::Announced => format!("{name}: its addresses have been announced"),
-        TargetOutcome::TooSoon => format!("{name}: its addresses have been announced less than a second ago"),
+        TargetOutcome::Announced => {
+            format!("{name}: sent gratuitous ARP or neighbor advertisements for the VIPs")
+        }
+        TargetOutcome::TooSoon => {
+            format!("{name}: the VIPs were announced less than a second ago; try again")
+        }
         TargetOutcome::NotMaster(State::Master, _) => {
-            format!("{name} listens for another master before it says anything")
+            format!(
+                "{name} was stalled and is checking whether another node is MASTER; try again in a moment"
+            )
         }
         TargetOutcome::NotMaster(state, Some((from, _))) => {
-            format!("{name} is {state} here; {from} serves it, so run this there")
+            format!("{name} is {state} on this node; run the command on the MASTER, {from}")
         }
         TargetOutcome::NotMaster(state, None) => {
-            format!("{name} is {state} here, and no other node is heard")
+            format!(
+                "{name} is {state} on this node, and no MASTER is advertising; `vrrpd why {name}` shows the cause"
+            )
         }
         TargetOutcome::HandedOver(master, gap, way_back) => {
             let how = if gap.is_zero() {
-                "the address was served throughout".to_owned()
+                "the VIP moved without interruption".to_owned()
             } else {
-                format!("nobody did for {:.3} s", gap.as_secs_f64())
+                format!("the interruption lasted {:.3} s", gap.as_secs_f64())
             };
             let peer = master.map_or("another node".to_owned(), |(from, _)| from.to_string());
-            format!("{peer} serves {name}; {how}. {}.", undo_hint(name, &peer, *way_back))
+            format!("{name}: {}; {how}. {}.", master_text(*master), undo_hint(name, &peer, *way_back))
         }
-        TargetOutcome::Unconfirmed { peer, is_conclusive, failback: way_back } => {
+        TargetOutcome::PeerDegraded { peer: DegradedPeer { address, priority, floor }, is_back } => format!(
+            "{name}: the checks on {address} are probably failing: its priority is {priority}, and this node would have \
+             {floor} if all its own checks failed. The command was undone: {}. Run `vrrpd status` on {address}, or add \
+             --force to hand over anyway.",
+            if *is_back { "this node is MASTER" } else { NOT_UP }
+        ),
+        TargetOutcome::NothingToUndo { is_master } => {
+            let subject = if name.is_empty() { String::new() } else { format!("{name}: ") };
+            let state = if *is_master { ", which is already MASTER" } else { "" };
+            format!(
+                "{subject}there is no switchover to undo on this node{state}. Run `vrrpd switchover --back` on the node \
+                 that handed the VIP over"
+            )
+        }
+        TargetOutcome::Unconfirmed { peer, priority, is_conclusive, failback: way_back } => {
             let meaning = if *is_conclusive {
                 "It has advertised for longer than their timeouts, so a failed start would have shown by now"
             } else {
                 "With `on_fail retry` it advertises even if a start fails"
             };
             format!(
-                "{peer} is MASTER for {name}, but its confirmation that the services have started did not arrive. {meaning}; \
+                "{name}: {peer} is MASTER with priority {priority}, but its confirmation that the services have started did not arrive. {meaning}; \
                  check `vrrpd status` there. {}.",
                 undo_hint(name, &peer.to_string(), *way_back)
             )
         }
         TargetOutcome::RolledBack(abort, is_up) => {
-            let state = if *is_up {
-                "this node is MASTER, with the VIP and all services"
-            } else {
-                "the VIP or a service is not up on this node yet, so check `vrrpd status`"
-            };
+            let state = if *is_up { "this node is MASTER, with the VIP and all services" } else { NOT_UP };
             let advice = match abort {
                 Abort::StopFailed(_) | Abort::StopTimedOut => {
                     "Fix the service and try again, or add --force to risk running it on both nodes"
@@ -136,18 +165,19 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
             format!("{name} became MASTER here, but its services have not started; check `vrrpd status`")
         }
         TargetOutcome::Cancelled => {
-            format!("{name}: cancelled by a later command before a peer had started the services")
+            format!("{name}: canceled by a later command before a peer had started the services")
         }
         TargetOutcome::InMaintenanceUnverified(peer) => {
             format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")
         }
         TargetOutcome::NoPeerTookOver(time, was_released) => {
-            let hint = if *was_released {
-                ""
-            } else {
-                ". Is the other node up? One with `nopreempt` takes over only with --release"
-            };
-            format!("{name}: no node took over in {:.1} s; still MASTER{hint}", time.as_secs_f64())
+            let hint =
+                if *was_released { "" } else { ". A node with `nopreempt` takes over only with --release" };
+            format!(
+                "{name}: no node took over within {:.1} s, so this node is still MASTER. Check that vrrpd runs on the other \
+                 node and is not in FAULT or maintenance{hint}",
+                time.as_secs_f64()
+            )
         }
         TargetOutcome::LeaseUnavailable(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
@@ -158,31 +188,29 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
              --force to stop it anyway"
         ),
         TargetOutcome::EtcdUnreachable => format!(
-            "{name}: the store does not answer, and without it no other node takes over; `vrrpd maintenance on {name} --force` \
-             gives the address up all the same"
+            "{name}: still MASTER, because etcd is unreachable and no other node can take over without it. `vrrpd \
+             maintenance on {name} --force` releases the VIP anyway"
         ),
-        TargetOutcome::InMaintenance(Some((from, _))) => {
-            format!("{name} is in maintenance; {from} serves it")
-        }
-        TargetOutcome::InMaintenance(None) => {
-            format!("{name} is in maintenance, and no other node has been heard that serves it")
-        }
-        TargetOutcome::IsMaster => format!("this node serves {name}"),
-        TargetOutcome::Rejoined(ours, true, Some((from, theirs))) if theirs < ours => {
-            format!("{name} takes part again; with priority {ours} it is to take over from {from} ({theirs})")
-        }
-        TargetOutcome::Rejoined(ours, _, Some((from, theirs))) => format!(
-            "{name} takes part again; {from} ({theirs}) goes on to serve it, this node with {ours} stands by"
+        TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(*master)),
+        TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
+        TargetOutcome::Rejoined(ours, true, Some((from, theirs))) if theirs < ours => format!(
+            "{name} is out of maintenance; this node (priority {ours}) will take over from {from} (priority {theirs})"
         ),
-        TargetOutcome::Rejoined(_, _, None) => format!("{name} takes part again; no other node is heard"),
+        TargetOutcome::Rejoined(ours, _, master) => {
+            format!("{name} is out of maintenance, with priority {ours}; {}", master_text(*master))
+        }
         TargetOutcome::StaysBackup(ours, Some((from, theirs))) => format!(
-            "{from} still serves {name}, with priority {theirs}, ours is {ours}; `vrrpd switchover {name}` there \
-             brings it here"
+            "{name}: {from} (priority {theirs}) is still MASTER, and this node has priority {ours}. To move the VIP \
+             here, run `vrrpd switchover {name}` on {from}"
         ),
-        TargetOutcome::StaysBackup(..) => format!("{name} is not MASTER, and no other node is heard"),
+        TargetOutcome::StaysBackup(..) => {
+            format!(
+                "{name} is not MASTER, and no other node is advertising; `vrrpd why {name}` shows the cause"
+            )
+        }
         TargetOutcome::Fenced(node, outcome) => match outcome {
             ConfirmationResult::Done => {
-                format!("{name}: {node} counts as switched off; its services may start elsewhere")
+                format!("{name}: {node} is recorded as fenced; its services can now start on another node")
             }
             ConfirmationResult::NoRecord => format!("{name}: no node is waiting for {node} to be fenced"),
             ConfirmationResult::Unknown(suggestion) => {
@@ -191,26 +219,38 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
                 format!("{name}: there is no `fence {node}`{}", suggestion.unwrap_or_default())
             }
             ConfirmationResult::HoldsLease => format!(
-                "{name}: the lease of {node} has not ended, so it may not be off. If it is, say so again in a moment"
+                "{name}: {node} still holds the lease, so it may be running. If it is powered off, try again when the \
+                 lease has expired"
             ),
-            ConfirmationResult::LocalNode => format!("{name}: {node} is this node, which is not off"),
-            ConfirmationResult::TimedOut => format!("{name}: the store does not answer; nothing was changed"),
+            ConfirmationResult::LocalNode => {
+                format!("{name}: {node} is this node; name the node that is powered off")
+            }
+            ConfirmationResult::TimedOut => format!("{name}: etcd is unreachable; nothing was changed"),
         },
-        TargetOutcome::NoFence => "no vrrp_takeover here has a `fence`".to_owned(),
-        TargetOutcome::Removed => format!("{name} has left the configuration meanwhile"),
+        TargetOutcome::NoFence => {
+            "Fencing is not configured: no vrrp_takeover has a `fence` block".to_owned()
+        }
+        TargetOutcome::Removed => format!("{name} was removed by a reload before the command completed"),
+    }
+}
+
+fn master_text(master: CurrentMaster) -> String {
+    match master {
+        Some((address, priority)) => format!("{address} is MASTER with priority {priority}"),
+        None => "no other node is advertising as MASTER".to_owned(),
     }
 }
 
 fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
     match way_back {
         Failback::MaintenanceOff => {
-            format!("{name} is in maintenance here until `vrrpd maintenance off {name}`")
+            format!("This node stays in maintenance until `vrrpd maintenance off {name}`")
         }
         Failback::SwitchoverBack => {
-            format!("It stays there; `vrrpd switchover --back {name}` brings it back")
+            format!("To move the VIP back, run `vrrpd switchover --back {name}` on this node")
         }
         Failback::SwitchoverOnPeer => {
-            format!("It stays there; `vrrpd switchover {name}` on {peer} brings it back")
+            format!("To move the VIP back, run `vrrpd switchover {name}` on {peer}")
         }
     }
 }
@@ -272,7 +312,7 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             };
             Outcome::Done(format!(
                 "Service {service} is unmanaged: it is not monitored, started or recovered. {effect}. \
-                 `vrrpd service {service} manage` ends that."
+                 Run `vrrpd service {service} manage` to resume."
             ))
         }
         ServiceOutcome::Managed => Outcome::Done(format!("Service {service} is managed")),

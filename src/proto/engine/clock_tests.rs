@@ -5,6 +5,7 @@ use vrrpd_model::units::{AdvertInterval, Centiseconds, IfIndex, IfName, MacAddr,
 
 use super::tests::{multicast, started};
 use super::*;
+use crate::engine::CommandInfo;
 use crate::track::Link;
 use crate::vrrp;
 
@@ -70,4 +71,26 @@ fn repeated_clock_jumps_back_off() {
     let alternating = |n: u64| UNIX + Duration::from_secs(60 * (n % 2));
     let times: Vec<u64> = (1..900).filter(|n| announced(&mut engine, 1 + n, alternating(*n)) > 0).collect();
     assert!((1..5).contains(&times.len()), "{times:?}");
+}
+
+#[test]
+fn a_time_limit_follows_a_suspend_but_no_step_of_the_wall_clock() {
+    const HOUR: Duration = Duration::from_secs(3_600);
+    let start = Instant::ZERO + Duration::from_secs(1_000);
+    let mut engine = masters([multicast(51, &["10.0.0.100"])]);
+    engine.handle(start, Event::Clock(UNIX), &mut Vec::new());
+    let at = engine.unix_time(start).as_secs();
+    let info = Arc::new(CommandInfo { at, until: Some(at + 2 * 3_600), ..CommandInfo::default() });
+    let action = OperatorAction::EnterMaintenance { release: true, force: true };
+    let command = OperatorCommand { id: 1, names: Vec::new(), action, info };
+    // Returns the time limit on both clocks after `event`.
+    let mut limit_after = |event| {
+        engine.handle(start, event, &mut Vec::new());
+        let info = &engine.admin.get(engine.instances.id(0)).unwrap().info;
+        (engine.admin.deadline().unwrap().since(start), Duration::from_secs(info.until.unwrap() - at))
+    };
+    assert_eq!(limit_after(Event::Command(command)), (HOUR * 2, HOUR * 2));
+    assert_eq!(limit_after(Event::Clock(UNIX + HOUR * 5)), (HOUR * 2, HOUR * 7));
+    assert_eq!(limit_after(Event::Clock(UNIX - HOUR)), (HOUR * 2, HOUR));
+    assert_eq!(limit_after(Event::Suspended(HOUR)), (HOUR, HOUR));
 }

@@ -15,7 +15,7 @@ use super::action::{Action, Listen};
 use super::assess::{self, Contribution, HostView, contributions};
 use super::check_queue::CheckQueue;
 use super::commands::{
-    AdminOverride, AdminStates, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
+    AdminOverride, AdminStates, Clock, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, ServiceCommands, TargetOutcome, Unmanaged,
 };
 use super::event::{Event, FailedVirtualServers, IpvsStatus};
@@ -43,7 +43,7 @@ use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, Link, LinkAddress, LinkDelays, ScriptMonitor};
 use crate::vrrp::{
-    self, AdminState, Announcement, Conflict, Fault, Instance, InstanceConditions, InstanceId,
+    self, AdminState, Announcement, Conflict, Fault, Handover, Instance, InstanceConditions, InstanceId,
     InterfaceAddress, NoticeKind, ResumeState, Routing, State, StepDown,
 };
 
@@ -505,7 +505,7 @@ impl Engine {
                 self.reassess_all(now, 0..self.instances.len(), out);
             }
             Event::Reload(model) => self.begin_reload(now, *model, out),
-            Event::Command(command) => self.accept_command(now, &command, out),
+            Event::Command(command) => self.accept_command(now, command, out),
             Event::ClearCounters => self.instances.iter_mut().for_each(Instance::clear_counters),
             Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {}
             Event::Stop => self.stop(now, out),
@@ -536,8 +536,8 @@ impl Engine {
             self.pacing.deadline(),
             self.is_reloading().then_some(now),
             self.commands.deadline(),
-            self.admin.deadline(self.unix_at_zero),
-            self.service_commands.deadline(self.unix_at_zero),
+            self.admin.deadline(),
+            self.service_commands.deadline(),
             self.takeovers.deadline(),
         ]);
     }
@@ -577,9 +577,9 @@ impl Engine {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
         }
-        let expired = self.admin.expire(self.unix_time(now), &self.model, &self.instances);
+        let expired = self.admin.expire(now, &self.model, &self.instances);
         self.apply_admin_states(now, &expired, out);
-        self.service_commands.expire(now, self.unix_at_zero, &mut self.takeovers);
+        self.service_commands.expire(now, &mut self.takeovers);
         self.continue_reload(now, out);
     }
 }
@@ -617,6 +617,7 @@ impl Engine {
     /// Starts every instance, in the state that the previous VRRP process left if there was one.
     fn start(&mut self, now: Instant, saved: &[ResumeState], out: &mut Vec<Action>) {
         self.stage = Stage::Running;
+        self.synchronize_time_limits(now, Duration::ZERO);
         self.own_interfaces.ensure_all(now, &self.interfaces, out);
         self.statics.add_missing(&self.model.statics, &self.interfaces, out);
         let mut by_key: HashMap<_, VecDeque<&ResumeState>> = HashMap::new();
@@ -906,9 +907,12 @@ impl Engine {
     fn receive(&mut self, now: Instant, listen: Listen, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         let Ok(vrid) = vrid(datagram.payload) else { return };
         match self.instances.recipient(listen, vrid, datagram, &self.index, &self.interfaces) {
-            Recipient::Slot(slot) => self.run_member(now, slot, StepDown::Silent, out, |instance, out| {
-                instance.receive(now, datagram, out)
-            }),
+            Recipient::Slot(slot) => {
+                self.run_member(now, slot, StepDown::Silent, out, |instance, out| {
+                    instance.receive(now, datagram, out)
+                });
+                self.review_hold(now, slot, out);
+            }
             Recipient::OtherSocket => {}
             Recipient::None => {
                 if self.model.global.log_unknown_vrids && self.index.with_vrid(vrid).is_empty() {
@@ -1248,6 +1252,7 @@ impl Engine {
     fn on_suspend(&mut self, now: Instant, duration: Duration, out: &mut Vec<Action>) {
         // Added here, so that the `Event::Clock` that follows is not taken for a jump.
         self.unix_at_zero += duration;
+        self.synchronize_time_limits(now, duration);
         if !self.is_running() {
             return;
         }
@@ -1271,6 +1276,7 @@ impl Engine {
         for instance in self.instances.iter_mut() {
             instance.set_clock(unix_at_zero);
         }
+        self.synchronize_time_limits(now, Duration::ZERO);
         let jump = unix_at_zero.abs_diff(before);
         if before.is_zero() || jump < MIN_CLOCK_JUMP || !self.is_running() {
             return;
@@ -1288,6 +1294,17 @@ impl Engine {
                 jump.as_secs_f64()
             );
         }
+    }
+
+    /// Updates the time limits of operator commands after a change of the clocks.
+    fn synchronize_time_limits(&mut self, now: Instant, suspended: Duration) {
+        let clock = self.clock(now, suspended);
+        self.admin.synchronize(clock);
+        self.service_commands.synchronize(clock);
+    }
+
+    fn clock(&self, now: Instant, suspended: Duration) -> Clock {
+        Clock { now, unix_at_zero: self.unix_at_zero, suspended }
     }
 
     fn unix_time(&self, now: Instant) -> Duration {
@@ -1403,8 +1420,11 @@ impl Engine {
 
 /// Operator commands: running them and applying their effects.
 impl Engine {
-    fn accept_command(&mut self, now: Instant, command: &OperatorCommand, out: &mut Vec<Action>) {
+    fn accept_command(&mut self, now: Instant, mut command: OperatorCommand, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
+        if let Some(info) = command.info.synchronized(self.clock(now, Duration::ZERO)) {
+            command.info = info;
+        }
         if command.action == OperatorAction::ConfirmFenced {
             if !self.takeovers.confirm_fenced(now, command.id, &command.names) {
                 let outcomes = vec![("".into(), TargetOutcome::NoFence)];
@@ -1413,9 +1433,9 @@ impl Engine {
             return;
         }
         let (commands, view) = self.commands_and_view();
-        match commands.defer(command, view) {
+        match commands.defer(&command, view) {
             Some(slots) => self.run_coordinator(now, out, |takeovers, cx| takeovers.probe_leases(&slots, cx)),
-            None => self.execute_command(now, command, out),
+            None => self.execute_command(now, &command, out),
         }
     }
 
@@ -1462,7 +1482,7 @@ impl Engine {
             if let Some(mut outcome) = outcome {
                 self.run_commands(now, out, |commands, view, out| {
                     switchover.update_failback(&mut outcome, view);
-                    commands.finish(switchover, outcome, out);
+                    commands.finish(switchover, outcome, view, out);
                 });
                 next = index;
             } else {
@@ -1511,6 +1531,18 @@ impl Engine {
                     self.groups.notify(*slot, &self.instances, out);
                 }
             }
+            CommandEffect::SetHandover(slot, handover) => {
+                self.instances[slot].set_handover(handover);
+                self.review_hold(now, slot, out);
+            }
+            CommandEffect::Reclaim(slots) => {
+                for slot in &slots {
+                    self.run_instance(now, *slot, out, |instance, out| instance.reclaim(now, out));
+                }
+                if let Some(slot) = slots.first() {
+                    self.groups.notify(*slot, &self.instances, out);
+                }
+            }
             CommandEffect::Announce(slot) => {
                 self.run_instance(now, slot, out, |instance, out| instance.announce_again(out));
             }
@@ -1519,6 +1551,24 @@ impl Engine {
             }
             CommandEffect::RefreshClaimFilter => out.push(Action::RefreshClaimFilter),
         }
+    }
+
+    /// Ends the hold of an instance and its sync group if the master's priority has fallen since the switchover.
+    fn review_hold(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
+        let instance = &self.instances[slot];
+        // A switchover in progress judges the peer itself.
+        if self.admin.is_empty() || instance.handover() != Handover::Idle {
+            return;
+        }
+        let Some((master, priority)) = instance.master() else { return };
+        let Some(before) = self.admin.record_master(self.instances.id(slot), priority) else { return };
+        let name = &instance.settings().name;
+        info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
+        for member in self.groups.siblings(slot).into_iter().chain([slot]) {
+            self.admin.end_hold(self.instances.id(member));
+        }
+        self.is_timer_only = false;
+        self.apply_admin_states(now, &[slot], out);
     }
 
     /// Applies changed administrative states (maintenance or switchover) to the given instances and their

@@ -27,8 +27,8 @@ mod tracking;
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
 pub use commands::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, Failback, OperatorAction, OperatorCommand,
-    OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, OperatorAction,
+    OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};

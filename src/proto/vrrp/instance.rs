@@ -19,6 +19,7 @@ use super::authenticator::{Authenticator, ReplayState};
 use super::conditions::{Fault, InstanceConditions, Path, ReleasePath};
 use super::conflict::{Confirmation, Conflict, Conflicts, Difference, MIN_DURATION};
 use super::counters::{CompactCounters, Counters};
+use super::handover::Handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
@@ -86,6 +87,7 @@ pub struct Instance {
     is_withheld: bool,
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
+    handover: Handover,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -135,6 +137,7 @@ impl Instance {
             grouped: false,
             is_withheld: false,
             lease: LeaseStatus::default(),
+            handover: Handover::Idle,
             settings,
         }
     }
@@ -450,6 +453,9 @@ impl Instance {
     fn reason_to_claim(&self, now: Instant) -> Reason {
         let Phase::Backup(backup) = self.phase else { return Reason::Start };
         let last = self.master.map(|(from, _)| from);
+        if let (Handover::Reclaiming, Some((from, priority))) = (self.handover, backup.lower_master) {
+            return Reason::Preempted(from, priority);
+        }
         if now < backup.since + self.wait(backup.wait) {
             // The timer of another member of the sync group has expired.
             return Reason::Group;
@@ -773,7 +779,8 @@ impl Instance {
                 Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
             return false;
         };
-        let is_offered = self.is_offered(from, priority);
+        let is_reclaiming = self.handover == Handover::Reclaiming && priority < self.conditions.priority;
+        let is_offered = is_reclaiming || self.is_offered(from, priority);
         let is_accepted = self.accepts_master(priority) && !is_offered;
         let preempt_at = match self.settings.preemption {
             Preemption::Delayed(delay) if !is_accepted && !is_offered => {
@@ -850,6 +857,14 @@ impl Instance {
                 "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
             );
         }
+        if let Handover::Leaving { refuses, .. } = self.handover
+            && self.conditions.admin_state == AdminState::Yielding
+            && refuses.contains(priority)
+        {
+            // The switchover restores the priority and calls `reclaim` in the same event.
+            self.handover = Handover::Refused(from, priority);
+            return;
+        }
         let loses = self.peer_wins(priority, from);
         if loses && self.stays_by_lease(now, (from, priority), out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
@@ -886,7 +901,7 @@ impl Instance {
         self.withdraw(out);
         self.set_master(peer, interval);
         let why = if self.conditions.admin_state == AdminState::Yielding {
-            Reason::Switchover(Some(peer))
+            self.handover.reason(Some(peer))
         } else {
             Reason::HigherPriority(peer.0, peer.1)
         };
@@ -1283,6 +1298,9 @@ impl Instance {
         if self.is_master() {
             self.withdraw(out);
             self.is_withheld = true;
+            if matches!(self.handover, Handover::Leaving { .. }) {
+                self.reason = self.handover.reason(None);
+            }
             info!(instance = %self.name, "its addresses wait for services");
             self.notify(NoticeKind::Entered(State::Backup), out);
         }
@@ -1656,7 +1674,30 @@ impl Instance {
     /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
     /// [`AdminState::Hold`].
     pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.resign(now, Wait::Handover, Reason::Switchover(None), out);
+        self.resign(now, Wait::Handover, self.handover.reason(None), out);
+    }
+
+    pub fn handover(&self) -> Handover {
+        self.handover
+    }
+
+    pub fn set_handover(&mut self, handover: Handover) {
+        self.advert_cache.invalidate();
+        self.handover = handover;
+    }
+
+    /// Takes the VIPs back at once from a lower-priority peer that has just become MASTER. An instance that lacks its
+    /// lease must preempt the peer instead, which [`Handover::Reclaiming`] makes it do.
+    pub fn reclaim(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.restart_bursts(now) {
+            self.advertise(now, out);
+            self.announce_again(out);
+        } else if self.may_claim()
+            && let Phase::Backup(backup) = &mut self.phase
+        {
+            backup.lower_master = self.master;
+            self.become_master(now, out);
+        }
     }
 
     /// Returns the peer that currently advertises as master, unless it has sent priority 0.

@@ -41,6 +41,8 @@ pub enum Reason {
     Services,
     /// The etcd lease has ended.
     Lease,
+    /// An operator put this node into maintenance mode, and the peer with this address and priority took over.
+    MaintenanceHandover(IpAddr, Priority),
 }
 
 impl Reason {
@@ -59,7 +61,7 @@ impl Reason {
             Self::AddressRemoved => "address_removed",
             Self::Stalled => "stalled",
             Self::Switchover(_) => "switchover",
-            Self::Maintenance => "maintenance",
+            Self::Maintenance | Self::MaintenanceHandover(..) => "maintenance",
             Self::Services => "services",
             Self::Lease => "lease",
         }
@@ -78,7 +80,9 @@ impl fmt::Display for Reason {
             }
             Self::Preempted(from, priority) => write!(f, "{from} has the lower priority, {priority}"),
             Self::Release(from) => write!(f, "{from} gave the address up"),
-            Self::HigherPriority(from, priority) | Self::Switchover(Some((from, priority))) => {
+            Self::HigherPriority(from, priority)
+            | Self::Switchover(Some((from, priority)))
+            | Self::MaintenanceHandover(from, priority) => {
                 write!(f, "{from}, priority {priority}")
             }
             Self::Start

@@ -85,7 +85,7 @@ fn the_peer_confirms_its_services_over_ipv4_and_ipv6_with_and_without_a_vmac() {
         for (vip, lines) in [(IPV4_VIP, "use_vmac"), (IPV6_VIP, ""), (IPV6_VIP, "use_vmac")] {
             scope.spawn(move || {
                 let pair = Pair::new(vip, lines, ["address", "db"]);
-                pair.expect(0, &["switchover", "web"], 0, "serves web", 1);
+                pair.expect(0, &["switchover", "web"], 0, "is MASTER with priority 100", 1);
             });
         }
     });

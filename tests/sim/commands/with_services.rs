@@ -153,7 +153,10 @@ fn a_healthy_move_returns_when_the_last_service_has_started_on_the_peer() {
             let mut cluster = Cluster::new(2, layout);
             cluster.lan.set_agent(1, "app", Start, AgentBehavior::Sluggish).unwrap();
             let reply = cluster.run(0, task);
-            assert!(reply.succeeded && reply.text.contains("serves VI"), "{case}: {reply:?}");
+            assert!(
+                reply.succeeded && reply.text.contains("is MASTER with priority 150"),
+                "{case}: {reply:?}"
+            );
             assert!((secs(3)..ms(3_500)).contains(&reply.took), "{case}: {reply:?}");
             assert_eq!(cluster.active(), Some(1), "{case}");
         }

@@ -20,10 +20,9 @@ use vrrpd_proto::engine::{AdminOverride, OperatorCommand, Unmanaged};
 use vrrpd_proto::vrrp::AdminState;
 
 use super::socket::CommandId;
-use crate::cli::Options;
+use crate::daemon::process::pid_paths::PidPaths;
+use crate::daemon::process::state_directory::is_volatile;
 
-/// Directory of the maintenance file for a daemon whose VRRP pid file is under `/run`.
-const DIRECTORY: &str = "/var/lib/vrrpd";
 const NAME: &str = "maintenance";
 /// Format version of the maintenance file.
 const FORMAT: u32 = 1;
@@ -74,9 +73,9 @@ pub(crate) struct AdminStore {
 }
 
 impl AdminStore {
-    /// Loads the maintenance file of the daemon with this VRRP pid file.
-    pub(crate) fn load(pid_file: &Path) -> Self {
-        let file = state_path(pid_file);
+    /// Loads the maintenance file of the daemon with these pid files.
+    pub(crate) fn load(paths: &PidPaths) -> Self {
+        let file = paths.state_file(NAME);
         // A node that wrongly leaves maintenance is better than a VIP that no node holds.
         let (instances, unmanaged) = read(&file, &boot_id()).unwrap_or_else(|error| {
             let file = file.display();
@@ -159,25 +158,27 @@ impl AdminStore {
         !self.writes.is_empty()
     }
 
+    /// Returns a warning for the operator if a state that should survive a reboot is stored under `/run`.
+    pub(crate) fn reboot_warning(&self) -> Option<String> {
+        let must_survive =
+            !self.unmanaged.is_empty() || self.instances.iter().any(|(_, admin)| survives_reboot(admin));
+        (must_survive && is_volatile(&self.file)).then(|| {
+            format!(
+                "Warning: a reboot ends maintenance and `unmanage`, because they are stored in {}. To keep them, make \
+                 /var/lib/vrrpd writable for the daemon's user and restart vrrpd",
+                self.file.display()
+            )
+        })
+    }
+
     /// Returns the path of the maintenance file.
     pub(crate) fn file(&self) -> &Path {
         &self.file
     }
 }
 
-/// Returns the path of the maintenance file, which must survive a reboot. It is next to the VRRP pid file, or
-/// in `/var/lib` if the pid file is under `/run`.
-fn state_path(pid_file: &Path) -> PathBuf {
-    if pid_file == Path::new(Options::VRRP_PID_FILE) {
-        return Path::new(DIRECTORY).join(NAME);
-    }
-    if ["/run", "/var/run"].iter().any(|directory| pid_file.starts_with(directory)) {
-        let flat = pid_file.display().to_string().trim_start_matches('/').replace('/', "-");
-        return Path::new(DIRECTORY).join(format!("{NAME}-{flat}"));
-    }
-    let mut directory = pid_file.to_owned().into_os_string();
-    directory.push(".d");
-    PathBuf::from(directory).join(NAME)
+fn survives_reboot(admin: &AdminOverride) -> bool {
+    admin.state == AdminState::Maintenance && !admin.info.until_boot
 }
 
 fn boot_id() -> String {
@@ -198,14 +199,23 @@ fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Default::default()),
         bytes => bytes?,
     };
-    let AdminFile { format, boot: stored_boot, instances, unmanaged_services } =
+    let AdminFile { format, boot: stored_boot, mut instances, mut unmanaged_services } =
         serde_json::from_slice(&bytes)?;
     if format != FORMAT {
-        return Err(io::Error::other(format!("it has the form {format}, not {FORMAT}")));
+        return Err(io::Error::other(format!(
+            "its format version is {format}, but only {FORMAT} is supported"
+        )));
+    }
+    if stored_boot != boot || boot.is_empty() {
+        // The monotonic clock restarts at every boot.
+        for info in
+            instances.iter_mut().map(|entry| &mut entry.admin.info).chain(unmanaged_services.values_mut())
+        {
+            Arc::make_mut(info).expires = None;
+        }
     }
     let is_kept = |admin: &AdminOverride| {
-        admin.state == AdminState::Maintenance && !admin.info.until_boot
-            || stored_boot == boot && admin.state != AdminState::Ordinary
+        survives_reboot(admin) || stored_boot == boot && admin.state != AdminState::Ordinary
     };
     let entries = instances.into_iter().filter(|entry| is_kept(&entry.admin));
     Ok((entries.map(|entry| (entry.instance, entry.admin)).collect(), unmanaged_services))
@@ -245,7 +255,7 @@ fn temporary_path(file: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use vrrpd_model::config::VrrpInstance;
-    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
+    use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
     use vrrpd_proto::engine::CommandInfo;
 
     use super::*;
@@ -253,9 +263,15 @@ mod tests {
     fn admin(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceKey, AdminOverride) {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
         let key = VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval).key();
-        let remark =
-            CommandInfo { at: 1, by: "alice".into(), reason: "ü\n".into(), until: Some(9), until_boot };
-        (key, AdminOverride { state: duty, info: remark.into() })
+        let remark = CommandInfo {
+            at: 1,
+            by: "alice".into(),
+            reason: "ü\n".into(),
+            until: Some(9),
+            until_boot,
+            expires: None,
+        };
+        (key, AdminOverride { state: duty, info: remark.into(), master_priority: None })
     }
 
     #[test]
@@ -292,13 +308,16 @@ mod tests {
     }
 
     #[test]
-    fn each_daemon_has_a_file_of_its_own_that_outlives_a_boot() {
-        for (pid_file, expected) in [
-            ("/run/vrrp.pid", "/var/lib/vrrpd/maintenance"),
-            ("/run/keepalived/vrrp_a.pid", "/var/lib/vrrpd/maintenance-run-keepalived-vrrp_a.pid"),
-            ("/srv/a/vrrp.pid", "/srv/a/vrrp.pid.d/maintenance"),
-        ] {
-            assert_eq!(state_path(Path::new(pid_file)), Path::new(expected));
-        }
+    fn monotonic_time_limits_are_dropped_after_a_reboot() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join(NAME);
+        let (key, without) = admin(1, AdminState::Maintenance, false);
+        let info =
+            Arc::new(CommandInfo { expires: Some(Instant::ZERO), ..CommandInfo::clone(&without.info) });
+        let states = [(key, AdminOverride { info: info.clone(), ..without.clone() })];
+        replace(&file, &serialize(&states, &Unmanaged::from([("db".to_owned(), info)])).unwrap()).unwrap();
+        assert_eq!(read(&file, &boot_id()).unwrap().0, states);
+        let (states, unmanaged) = read(&file, "another").unwrap();
+        assert_eq!((&states[0].1, &unmanaged["db"]), (&without, &without.info));
     }
 }

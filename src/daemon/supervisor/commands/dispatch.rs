@@ -3,6 +3,7 @@
 use std::io;
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of};
@@ -54,7 +55,7 @@ impl Commands {
     pub(crate) fn new(paths: &PidPaths, inherited: Option<OwnedFd>) -> Self {
         Self {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
-            admin_state: AdminStore::load(&paths.worker),
+            admin_state: AdminStore::load(paths),
             awaiting_vrrp: Vec::new(),
             awaiting_reload: Vec::new(),
             awaiting_next_reload: Vec::new(),
@@ -103,27 +104,22 @@ impl Commands {
             ControlCommand::Server(command) => return Some(Request::Server { id, by, command }),
             ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());
-                // Times are stored in whole seconds. Monitoring must not resume early, in the middle of manual work.
-                (
-                    vec![name],
-                    OperatorAction::Service(action),
-                    command_info(&by, lasts.map(|seconds| seconds + 1)),
-                )
+                (vec![name], OperatorAction::Service(action), command_info(&by, lasts))
             }
             ControlCommand::Announce { names, .. } => {
-                info!("announcements of {} asked for by {by}", describe(&names));
+                info!("announce of {} requested by {by}", describe(&names));
                 (names, OperatorAction::Announce, CommandInfo::default())
             }
             ControlCommand::Fenced { names } => {
-                info!("{} switched off: so says {by}", describe(&names));
+                info!("fencing of {} confirmed manually by {by}", describe(&names));
                 (names, OperatorAction::ConfirmFenced, CommandInfo::default())
             }
             ControlCommand::Switchover { names, back: true, .. } => {
-                info!("the way back of {} asked for by {by}", describe(&names));
+                info!("switchover --back of {} requested by {by}", describe(&names));
                 (names, OperatorAction::Return, CommandInfo::default())
             }
             ControlCommand::Switchover { names, release, force, lasts, .. } => {
-                info!("switchover of {} asked for by {by}", describe(&names));
+                info!("switchover of {} requested by {by}", describe(&names));
                 let task = if force {
                     OperatorAction::ForceSwitchOver { release }
                 } else {
@@ -132,11 +128,11 @@ impl Commands {
                 (names, task, command_info(&by, lasts))
             }
             ControlCommand::Maintenance { on: false, names, .. } => {
-                info!("end of the maintenance of {} asked for by {by}", describe(&names));
+                info!("end of maintenance of {} requested by {by}", describe(&names));
                 (names, OperatorAction::LeaveMaintenance, CommandInfo::default())
             }
             ControlCommand::Maintenance { names, reason, lasts, until_boot, release, force, .. } => {
-                info!("maintenance of {} asked for by {by}", describe(&names));
+                info!("maintenance of {} requested by {by}", describe(&names));
                 let info = CommandInfo { reason, until_boot, ..command_info(&by, lasts) };
                 (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
@@ -156,16 +152,20 @@ impl Commands {
 
     fn continue_after_write(&mut self, then: AfterWrite, result: io::Result<()>) -> Option<Request> {
         let file = self.admin_state.file().display();
-        let failure = result.err().map(|error| format!("{file} cannot be written: {error}"));
+        let failure = result.err().map(|error| format!("Cannot write {file}: {error}"));
         match (then, failure) {
             (AfterWrite::Begin(command), None) => return Some(Request::Vrrp(command)),
             (AfterWrite::Begin(command), Some(failure)) => {
                 self.reply(command.id, Outcome::Failed(failure + "; nothing was changed"));
             }
             (AfterWrite::Reply(id, mut outcome), failure) => {
-                if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, failure)
+                if let (Outcome::Done(text) | Outcome::Failed(text), Some(failure)) = (&mut outcome, &failure)
                 {
-                    *text = format!("{text}\n{failure}; this will not outlive the daemon");
+                    *text = format!("{text}\n{failure}; the change will be lost when vrrpd restarts");
+                } else if let Outcome::Done(text) = &mut outcome
+                    && let Some(warning) = self.admin_state.reboot_warning()
+                {
+                    *text = format!("{text}\n{warning}");
                 }
                 self.reply(id, outcome);
             }
@@ -180,7 +180,7 @@ impl Commands {
         if is_running {
             self.awaiting_vrrp.push(id);
         } else {
-            self.reply(id, Outcome::refused(RefusalReason::Unavailable, "no worker runs that could do it"));
+            self.reply(id, Outcome::refused(RefusalReason::Unavailable, "The VRRP process is not running; try again when `vrrpd status` shows that it has restarted"));
         }
         is_running
     }
@@ -196,7 +196,7 @@ impl Commands {
     /// Fails the commands that the VRRP process had not answered when it exited.
     pub(crate) fn vrrp_exited(&mut self) {
         for id in std::mem::take(&mut self.awaiting_vrrp) {
-            let message = "the worker died meanwhile, another one goes on; nothing of the order counts";
+            let message = "The VRRP process exited before the command completed; check `vrrpd status` and run the command again";
             self.reply(id, Outcome::Failed(message.to_owned()));
         }
     }
@@ -243,7 +243,8 @@ impl Commands {
 fn command_info(by: &Requester, duration: Option<u64>) -> CommandInfo {
     let at = kernel::unix_time().as_secs();
     let until = duration.map(|seconds| at.saturating_add(seconds));
-    CommandInfo { at, by: by.name_or_uid(), until, ..CommandInfo::default() }
+    let expires = duration.map(|seconds| kernel::now() + Duration::from_secs(seconds));
+    CommandInfo { at, by: by.name_or_uid(), until, expires, ..CommandInfo::default() }
 }
 
 /// Formats the VRRP instance names given in an operator command for the log, shortening a long list.

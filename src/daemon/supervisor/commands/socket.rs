@@ -224,7 +224,8 @@ async fn serve_client(mut stream: UnixStream, gid: Option<u32>, sender: mpsc::Se
         // The client has disconnected. Its command is executed anyway.
         _ = stream.read_u8() => return,
     };
-    let ended = |_| Outcome::refused(RefusalReason::Unavailable, "the daemon has ended");
+    let ended =
+        |_| Outcome::refused(RefusalReason::Unavailable, "vrrpd shut down before the command completed");
     write_outcome(&mut stream, outcome.unwrap_or_else(ended)).await;
 }
 
@@ -240,7 +241,12 @@ async fn receive(stream: &mut UnixStream, gid: Option<u32>) -> Result<Received, 
 /// Checks whether a client may send operator commands. The kernel reports the credentials of the process that
 /// called `connect`, even if another process holds the socket now.
 async fn authorize(stream: &UnixStream, gid: Option<u32>) -> Result<Requester, Outcome> {
-    let denied = || Outcome::refused(RefusalReason::NotPermitted, "this user may not steer the daemon");
+    let denied = || {
+        Outcome::refused(
+            RefusalReason::NotPermitted,
+            "Permission denied: only root and members of `control_group` may run this command",
+        )
+    };
     let credentials = stream.peer_cred().map_err(|_| denied())?;
     let is_member = |gid: u32| {
         credentials.gid() == gid || os::peer_groups(stream.as_fd()).is_ok_and(|groups| groups.contains(&gid))

@@ -1,14 +1,13 @@
 //! The administrative state of each instance: the lasting effect of `maintenance` and `switchover`.
 
 use std::collections::HashMap;
-use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
 use vrrpd_model::config::{InstanceKey, Model};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Priority};
 
-use super::message::AdminOverride;
+use super::message::{AdminOverride, Clock};
 use crate::engine::instances::Instances;
 use crate::vrrp::{AdminState, InstanceId};
 
@@ -19,8 +18,8 @@ pub(in crate::engine) struct AdminStates {
     by_id: FxHashMap<InstanceId, AdminOverride>,
     /// Whether an administrative state has changed since the states were last saved.
     has_changed: bool,
-    /// When the first administrative state with a time limit expires, since the Unix epoch.
-    first_expiry: Option<Duration>,
+    /// When the first administrative state with a time limit expires.
+    first_expiry: Option<Instant>,
 }
 
 impl AdminStates {
@@ -40,10 +39,9 @@ impl AdminStates {
         self.has_changed
     }
 
-    /// Returns when the first administrative state expires. `unix_at_zero` is the wall clock at
-    /// [`Instant::ZERO`].
-    pub(crate) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
-        self.first_expiry.map(|expiry| Instant::ZERO + expiry.saturating_sub(unix_at_zero))
+    /// Returns when the first administrative state expires.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.first_expiry
     }
 
     pub(crate) fn set(&mut self, id: InstanceId, state: &AdminOverride) {
@@ -53,11 +51,30 @@ impl AdminStates {
             self.by_id.insert(id, state.clone());
         }
         self.has_changed = true;
-        let expiry = state.info.until.map(Duration::from_secs);
-        self.first_expiry = self.first_expiry.into_iter().chain(expiry).min();
+        self.first_expiry = Instant::earliest(&[self.first_expiry, state.info.expires]);
     }
 
-    /// Clears [`AdminState::Hold`] for an instance that has become MASTER, which means that its peer is gone.
+    /// Records the priority that the master of the instance `id` advertises, if the instance is on hold. The first
+    /// one is the priority at the handover. Returns that priority if `priority` is lower, so that the hold must end.
+    pub(crate) fn record_master(&mut self, id: InstanceId, priority: Priority) -> Option<Priority> {
+        let hold = self.by_id.get_mut(&id).filter(|entry| entry.state == AdminState::Hold)?;
+        self.has_changed |= hold.master_priority.is_none();
+        let at_handover = *hold.master_priority.get_or_insert(priority);
+        (priority < at_handover).then_some(at_handover)
+    }
+
+    /// Updates the time limits after a start, a suspend or a step of the wall clock.
+    pub(crate) fn synchronize(&mut self, clock: Clock) {
+        for entry in self.by_id.values_mut() {
+            if let Some(info) = entry.info.synchronized(clock) {
+                entry.info = info;
+                self.has_changed = true;
+            }
+        }
+        self.first_expiry = self.by_id.values().filter_map(|entry| entry.info.expires).min();
+    }
+
+    /// Clears [`AdminState::Hold`] for an instance that has become MASTER, or whose master's priority has fallen.
     pub(crate) fn end_hold(&mut self, id: InstanceId) {
         if self.state(id) == AdminState::Hold {
             self.set(id, &AdminOverride::default());
@@ -73,16 +90,20 @@ impl AdminStates {
 
     /// Resets the administrative states whose time limit has passed, and returns the indexes of their
     /// instances.
-    pub(crate) fn expire(&mut self, unix_time: Duration, model: &Model, instances: &Instances) -> Vec<usize> {
+    pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<usize> {
         let mut expired = Vec::new();
-        if self.first_expiry.is_none_or(|expiry| expiry > unix_time) {
+        if self.first_expiry.is_none_or(|expiry| expiry > now) {
             return expired;
         }
         for (slot, id) in instances.ids().enumerate() {
-            if let Some(AdminOverride { state, info }) = self.get(id)
-                && info.until.is_some_and(|until| Duration::from_secs(until) <= unix_time)
+            if let Some(AdminOverride { state, info, .. }) = self.get(id)
+                && info.expires.is_some_and(|expires| expires <= now)
             {
-                info!("({}) the time is over for which it was ordered: {state}", model.instances[slot].name);
+                info!(
+                    "({}) {} ended: the time given with --for has passed",
+                    model.instances[slot].name,
+                    describe(*state)
+                );
                 self.by_id.remove(&id);
                 expired.push(slot);
             }
@@ -101,7 +122,7 @@ impl AdminStates {
             }
         }
         for state in saved.into_values() {
-            self.discard("an instance", state);
+            self.discard("a saved instance", state);
         }
         self.has_changed = true;
         self.update_first_expiry(instances);
@@ -128,13 +149,17 @@ impl AdminStates {
 
     fn discard(&mut self, name: &str, state: &AdminOverride) {
         if state.state != AdminState::Ordinary {
-            info!("({name}) is no longer configured; what was ordered of it is forgotten: {}", state.state);
+            info!("{} of {name} ended: the instance is no longer configured", describe(state.state));
             self.has_changed = true;
         }
     }
 
     fn update_first_expiry(&mut self, instances: &Instances) {
-        let expiries = instances.ids().filter_map(|id| self.get(id)?.info.until);
-        self.first_expiry = expiries.min().map(Duration::from_secs);
+        self.first_expiry = instances.ids().filter_map(|id| self.get(id)?.info.expires).min();
     }
+}
+
+/// Names an administrative state in log messages.
+fn describe(state: AdminState) -> &'static str {
+    if state == AdminState::Maintenance { "maintenance" } else { "switchover hold" }
 }

@@ -7,12 +7,14 @@ use std::time::Duration;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{AdminOverride, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
+use super::message::{
+    AdminOverride, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome,
+};
 use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Announcement, InstanceId};
+use crate::vrrp::{AdminState, Announcement, Handover, InstanceId};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -170,6 +172,14 @@ impl Commands {
             seen.extend(slots.iter().copied());
             targets.push(Target { name, slots });
         }
+        let is_on_hold = |target: &Target| Unit::new(view, &target.slots).admin_state() == AdminState::Hold;
+        if command.action == OperatorAction::Return
+            && command.names.is_empty()
+            && !targets.iter().any(is_on_hold)
+        {
+            let is_master = view.instances.iter().any(|instance| instance.is_master());
+            return Err(OperatorReply::Ended(vec![("".into(), TargetOutcome::NothingToUndo { is_master })]));
+        }
         Ok(targets)
     }
 
@@ -192,7 +202,7 @@ impl Commands {
     ) -> Progress {
         let unit = Unit::new(view, &target.slots);
         if cancels_wait(command) {
-            self.cancel(unit, out);
+            self.cancel(unit, view, out);
         }
         let is_master = unit.is_master();
         // A command without names skips the targets to which it does not apply.
@@ -202,12 +212,14 @@ impl Commands {
             OperatorAction::Announce => {
                 return self.announce(now, unit, out).map_or(Progress::NoOutcome, Progress::Ended);
             }
-            OperatorAction::Return if is_master => return Progress::MayReturn,
             OperatorAction::Return if unit.admin_state() == AdminState::Hold => {
                 out.push(unit.set_state(AdminOverride::default()));
                 return Progress::MayReturn;
             }
             OperatorAction::Return if is_for_all => return Progress::NoOutcome,
+            OperatorAction::Return if is_master => {
+                return Progress::Ended(TargetOutcome::NothingToUndo { is_master });
+            }
             OperatorAction::Return => return Progress::Ended(unit.stays_backup()),
             OperatorAction::LeaveMaintenance => {
                 if unit.admin_state() != AdminState::Ordinary {
@@ -216,7 +228,7 @@ impl Commands {
                 return Progress::LeftMaintenance;
             }
             OperatorAction::EnterMaintenance { .. } if !is_master => {
-                out.push(unit.set_state(command.with(AdminState::Maintenance)));
+                out.push(unit.set_state(renewed_maintenance(command, unit)));
                 return Progress::EnteredMaintenance;
             }
             OperatorAction::SwitchOver { .. } | OperatorAction::ForceSwitchOver { .. } if !is_master => {
@@ -293,11 +305,11 @@ impl Commands {
     }
 
     /// Cancels the switchovers in progress for the instance or sync group `unit`.
-    fn cancel(&mut self, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
+    fn cancel(&mut self, unit: Unit<'_>, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
         for id in unit.ids() {
             if let Some(index) = self.switchovers.iter().position(|switchover| switchover.includes(id)) {
                 let switchover = self.switchovers.remove(index);
-                self.finish(switchover, TargetOutcome::Cancelled, out);
+                self.finish(switchover, TargetOutcome::Cancelled, view, out);
             }
         }
     }
@@ -321,13 +333,28 @@ impl Commands {
         &mut self,
         switchover: Switchover,
         outcome: TargetOutcome,
+        view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
+        out.extend(Unit::new(view, &switchover.slots(view.instances)).set_handover(|_| Handover::Idle));
         if switchover.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }
         self.add_outcomes(switchover.number(), switchover.into_outcomes(outcome));
     }
+}
+
+/// Returns the maintenance that `command` sets. If the instances are in maintenance already, that keeps its start
+/// time, and also its author and reason unless the command gives a new reason.
+fn renewed_maintenance(command: &OperatorCommand, unit: Unit<'_>) -> AdminOverride {
+    let mut maintenance = command.with(AdminState::Maintenance);
+    if let Some(AdminOverride { info: earlier, .. }) = unit.maintenance() {
+        let keeps_reason = command.info.reason.is_empty() && !earlier.reason.is_empty();
+        let CommandInfo { by, reason, .. } =
+            CommandInfo::clone(if keeps_reason { earlier } else { &command.info });
+        maintenance.info = Arc::new(CommandInfo { at: earlier.at, by, reason, ..*command.info });
+    }
+    maintenance
 }
 
 /// Whether `command` undoes a switchover or maintenance. Such a command may cancel the wait for a peer's

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::units::Priority;
+use vrrpd_model::units::{Instant, Priority};
 
 use crate::takeover::coordinator::FailedService;
 use crate::takeover::fence::ConfirmationResult;
@@ -29,7 +29,7 @@ pub struct OperatorCommand {
 impl OperatorCommand {
     /// Returns the administrative state `state` with this command's author, reason and time limit.
     pub(super) fn with(&self, state: AdminState) -> AdminOverride {
-        AdminOverride { state, info: self.info.clone() }
+        AdminOverride { state, info: self.info.clone(), master_priority: None }
     }
 }
 
@@ -43,12 +43,55 @@ pub struct CommandInfo {
     /// The free text of `--reason`.
     #[serde(default)]
     pub reason: String,
-    /// When the command's effect expires, in seconds since the Unix epoch.
+    /// When the command's effect expires, in seconds since the Unix epoch. This is for display, and replaces `expires`
+    /// after a reboot.
     #[serde(default)]
     pub until: Option<u64>,
     /// Whether the command's effect ends at the next boot.
     #[serde(default)]
     pub until_boot: bool,
+    /// When the command's effect expires on the monotonic clock, which setting the system time does not move.
+    #[serde(default)]
+    pub expires: Option<Instant>,
+}
+
+impl CommandInfo {
+    /// Returns a copy with an updated time limit, or `None` if no update is needed. `expires` is derived from `until`
+    /// if it is missing. Otherwise `until` is derived from `expires`.
+    pub(in crate::engine) fn synchronized(&self, clock: Clock) -> Option<Arc<Self>> {
+        let until = Duration::from_secs(self.until?);
+        let expires = self.expires.map_or_else(
+            || {
+                // After a reboot, a host without a real-time clock may report a time before the command.
+                let unix_time = clock.unix(clock.now).max(Duration::from_secs(self.at));
+                clock.now + until.saturating_sub(unix_time)
+            },
+            |expires| expires - clock.suspended,
+        );
+        let actual = clock.unix(expires);
+        let is_current = self.expires == Some(expires) && actual.abs_diff(until) < MAX_CLOCK_ERROR;
+        let until = Some(actual.as_secs());
+        (!is_current).then(|| Arc::new(Self { until, expires: Some(expires), ..self.clone() }))
+    }
+}
+
+/// The largest difference between the two forms of a time limit that is not corrected. It covers their rounding.
+const MAX_CLOCK_ERROR: Duration = Duration::from_secs(2);
+
+/// A reading of the monotonic clock and the wall clock.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::engine) struct Clock {
+    pub(in crate::engine) now: Instant,
+    /// The Unix time at [`Instant::ZERO`].
+    pub(in crate::engine) unix_at_zero: Duration,
+    /// The length of a suspend that has just ended. It counts toward time limits, but the monotonic clock omits it.
+    pub(in crate::engine) suspended: Duration,
+}
+
+impl Clock {
+    fn unix(self, at: Instant) -> Duration {
+        self.unix_at_zero + at.since(Instant::ZERO)
+    }
 }
 
 /// The operation of an operator command.
@@ -61,7 +104,8 @@ pub enum OperatorAction {
         /// Remove the VIPs before a peer has become MASTER. A peer with `nopreempt` does not take over otherwise.
         release: bool,
     },
-    /// Move the VIPs to a peer even if a service fails to stop on this node (`switchover --force`).
+    /// Move the VIPs to a peer even if its checks seem to be failing, or a service fails to stop on this node
+    /// (`switchover --force`).
     ForceSwitchOver {
         /// Remove the VIPs before a peer has become MASTER.
         release: bool,
@@ -115,6 +159,7 @@ pub enum TargetOutcome {
     Unconfirmed {
         /// The source address of the peer's adverts.
         peer: IpAddr,
+        priority: Priority,
         /// Whether the peer's continued adverts imply that its services started, because a failed start would have made
         /// it release the VIP by now. False with `on_fail retry`.
         is_conclusive: bool,
@@ -166,6 +211,25 @@ pub enum TargetOutcome {
     NoFence,
     /// A reload removed the instance or sync group while the command was in progress.
     Removed,
+    /// The command was undone, because the checks of the peer that took over are probably failing.
+    PeerDegraded {
+        peer: DegradedPeer,
+        /// Whether this node has the VIPs and all services again.
+        is_back: bool,
+    },
+    /// `switchover --back` found no switchover to undo. The name is empty for `--all`.
+    NothingToUndo {
+        is_master: bool,
+    },
+}
+
+/// A peer whose priority suggests that its weighted checks are failing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DegradedPeer {
+    pub address: IpAddr,
+    pub priority: Priority,
+    /// The priority that this node would have if all its weighted checks failed.
+    pub floor: u8,
 }
 
 /// Why a switchover or maintenance command was undone.
@@ -203,12 +267,16 @@ pub struct AdminOverride {
     /// The author, reason and time limit of the command.
     #[serde(rename = "remark")]
     pub info: Arc<CommandInfo>,
+    /// With [`AdminState::Hold`], the new master's priority at the handover. The hold ends when the master advertises
+    /// less.
+    #[serde(default)]
+    pub master_priority: Option<Priority>,
 }
 
 impl AdminOverride {
     /// Returns a copy of this operator override with its state replaced by `state`.
     pub(super) fn with(&self, state: AdminState) -> Self {
-        Self { state, info: self.info.clone() }
+        Self { state, ..self.clone() }
     }
 }
 

@@ -9,16 +9,19 @@ mod admin;
 mod commands;
 mod message;
 mod peer_watch;
+mod reclaim;
 mod service_move;
 mod services;
 mod switchover;
 mod view;
+mod weights;
 
 pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
+pub(super) use message::Clock;
 pub use message::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, Failback, OperatorAction, OperatorCommand,
-    OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, OperatorAction,
+    OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub(super) use services::ServiceCommands;
 pub(super) use view::{CommandEffect, CommandView};

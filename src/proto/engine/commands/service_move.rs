@@ -21,6 +21,8 @@ pub(super) struct ServiceMove {
     phase: Phase,
     /// When the command began, which is also the start of the outage.
     since: Instant,
+    /// When this node released the VIP.
+    released_at: Option<Instant>,
     /// When the current phase of the switchover times out.
     until: Instant,
     /// The administrative state to set once the services have moved.
@@ -43,14 +45,14 @@ impl ServiceMove {
     /// Begins to move the services of an instance or sync group from this node, which is MASTER, to a peer.
     pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: AdminOverride, force: bool) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
-        Self { phase: Phase::Stopping, since: now, until, final_state, force }
+        Self { phase: Phase::Stopping, since: now, released_at: None, until, final_state, force }
     }
 
     /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
         let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
         let final_state = AdminOverride::default();
-        Self { phase: Phase::Starting(None), since: now, until, final_state, force: false }
+        Self { phase: Phase::Starting(None), since: now, released_at: None, until, final_state, force: false }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -60,6 +62,10 @@ impl ServiceMove {
     /// Whether the switchover is in the phase in which this node's services must stop.
     pub(super) fn is_stopping(&self) -> bool {
         matches!(self.phase, Phase::Stopping)
+    }
+
+    pub(super) fn released_at(&self) -> Option<Instant> {
+        self.released_at
     }
 
     pub(super) fn is_forced(&self) -> bool {
@@ -129,6 +135,7 @@ impl ServiceMove {
         let state = if self.is_final() { AdminState::Maintenance } else { AdminState::Hold };
         out.extend(unit.hand_over(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
+        self.released_at = Some(now);
         self.until = now + time_to_elect(unit);
     }
 
@@ -165,7 +172,7 @@ impl ServiceMove {
         // A peer keeps advertising without the VIP if a failed start is followed by a failed stop.
         let is_stalled = !watch.has_announcement() && expects_announcement(unit);
         let is_late = now >= self.until;
-        let Some((peer, _)) = master.filter(|_| change != Some(PeerChange::Exhausted)) else {
+        let Some((peer, priority)) = master.filter(|_| change != Some(PeerChange::Exhausted)) else {
             if master.is_none() && !is_late {
                 return None;
             }
@@ -189,7 +196,12 @@ impl ServiceMove {
         } else if is_confirmed {
             TargetOutcome::HandedOver(master, now.since(self.since), failback)
         } else {
-            TargetOutcome::Unconfirmed { peer, is_conclusive: !takeovers.retries_in_place(), failback }
+            TargetOutcome::Unconfirmed {
+                peer,
+                priority,
+                is_conclusive: !takeovers.retries_in_place(),
+                failback,
+            }
         })
     }
 

@@ -9,7 +9,9 @@ use vrrpd_model::config::VrrpService;
 use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 
-use super::message::{CommandInfo, OperatorCommand, ServiceAction, ServiceOutcome, ServiceReply, Unmanaged};
+use super::message::{
+    Clock, CommandInfo, OperatorCommand, ServiceAction, ServiceOutcome, ServiceReply, Unmanaged,
+};
 use crate::takeover::coordinator::{Coordinator, FailurePenalty};
 use crate::takeover::services::{Condition, Failure, ServiceError, ServiceState, ServiceStatus, Takeover};
 
@@ -73,17 +75,26 @@ impl ServiceCommands {
         });
     }
 
-    /// Returns when the first `unmanage --for` or command in progress expires. `unix_at_zero` is the wall
-    /// clock at [`Instant::ZERO`].
-    pub(crate) fn deadline(&self, unix_at_zero: Duration) -> Option<Instant> {
-        let expiries = self.unmanaged.values().filter_map(|info| expiry(info, unix_at_zero));
+    /// Returns when the first `unmanage --for` or command in progress expires.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        let expiries = self.unmanaged.values().filter_map(|info| info.expires);
         expiries.chain(self.waiting.iter().map(Waiting::deadline)).min()
     }
 
+    /// Updates the time limits after a start, a suspend or a step of the wall clock.
+    pub(crate) fn synchronize(&mut self, clock: Clock) {
+        for info in self.unmanaged.values_mut() {
+            if let Some(updated) = info.synchronized(clock) {
+                *info = updated;
+                self.has_changed = true;
+            }
+        }
+    }
+
     /// Resumes the monitoring of services whose `unmanage --for` has expired.
-    pub(crate) fn expire(&mut self, now: Instant, unix_at_zero: Duration, takeovers: &mut Coordinator) {
+    pub(crate) fn expire(&mut self, now: Instant, takeovers: &mut Coordinator) {
         self.unmanaged.retain(|service, info| {
-            let has_expired = expiry(info, unix_at_zero).is_some_and(|at| at <= now);
+            let has_expired = info.expires.is_some_and(|at| at <= now);
             if has_expired {
                 info!("service {service} is managed again: `unmanage --for` has expired");
                 takeovers.set_managed(service, true);
@@ -265,8 +276,4 @@ fn rejected(error: ServiceError) -> ServiceOutcome {
 
 fn failures(takeover: &Takeover) -> impl Iterator<Item = (String, Failure)> {
     takeover.statuses().filter_map(|service| Some((service.name, service.last_failure?)))
-}
-
-fn expiry(info: &CommandInfo, unix_at_zero: Duration) -> Option<Instant> {
-    info.until.map(|until| Instant::ZERO + Duration::from_secs(until).saturating_sub(unix_at_zero))
 }

@@ -3,25 +3,24 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use tracing::info;
+use tracing::{info, warn};
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{AdminOverride, OperatorCommand, TargetOutcome};
+use super::message::{AdminOverride, DegradedPeer, OperatorCommand, TargetOutcome};
+use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
+use super::weights::degraded_priorities;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Announcement, Instance, InstanceId, State};
-
-/// How long the node that holds the lease may take to notice a preemption request in etcd.
-const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
+use crate::vrrp::{AdminState, Announcement, DegradedPriorities, Handover, Instance, InstanceId, State};
 
 /// How a command moves the VIPs away from this node.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct SwitchoverOptions {
     /// `--release`: remove the VIPs before a peer has become MASTER.
     pub(super) release: bool,
-    /// `--force`: proceed even if a service fails to stop or is unmanaged.
+    /// `--force`: proceed even if a service fails to stop or is unmanaged, or the peer's checks seem to be failing.
     pub(super) force: bool,
     /// The administrative state to set once the VIPs have moved.
     pub(super) state: AdminState,
@@ -61,6 +60,8 @@ enum Stage {
     Released,
     /// This node waits to become MASTER again after `vrrpd switchover --back`.
     Returning,
+    /// This node is taking the VIPs back from a peer whose checks are probably failing.
+    Reclaiming(Reclaim),
 }
 
 impl Switchover {
@@ -107,7 +108,11 @@ impl Switchover {
             out.push(unit.set_state(self.final_state.clone()));
             return Err(TargetOutcome::InMaintenance(None));
         }
-        info!("({}) another node is to take over", self.name);
+        info!("({}) handing the VIPs over to another node", self.name);
+        out.extend(unit.set_handover(|settings| Handover::Leaving {
+            is_maintenance: state == AdminState::Maintenance,
+            refuses: if force { DegradedPriorities::default() } else { degraded_priorities(settings) },
+        }));
         self.stage = if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
             Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force))
@@ -128,16 +133,10 @@ impl Switchover {
     /// Begins to wait for this node to become MASTER after `vrrpd switchover --back`. Returns the command's
     /// outcome as the error if it ends at once.
     pub(super) fn back(mut self, unit: Unit<'_>) -> Result<Self, TargetOutcome> {
-        if unit.is_fully_up() {
-            return Err(TargetOutcome::IsMaster);
-        }
-        if !unit.is_master() && !unit.preempts() {
+        if !unit.preempts() {
             return Err(unit.stays_backup());
         }
-        if unit.lease_needs().any(|needs_lease| needs_lease) {
-            // The peer reads the request from etcd, finishes a running start and stops its services.
-            self.until = self.until + unit.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME;
-        }
+        self.until = self.since + unit.return_timeout();
         Ok(self)
     }
 
@@ -155,7 +154,11 @@ impl Switchover {
     }
 
     pub(super) fn deadline(&self) -> Instant {
-        self.service_move().map_or(self.until, ServiceMove::deadline)
+        match &self.stage {
+            Stage::Services(services) => services.deadline(),
+            Stage::Reclaiming(reclaim) => reclaim.deadline(),
+            Stage::Stopping | Stage::Yielding | Stage::Released | Stage::Returning => self.until,
+        }
     }
 
     pub(super) fn has_services(&self) -> bool {
@@ -169,7 +172,12 @@ impl Switchover {
 
     /// Whether the instances' `vrrp_takeover` blocks must stop their services, so that a peer can take over.
     pub(crate) fn is_stopping(&self) -> bool {
-        matches!(self.stage, Stage::Stopping) || self.service_move().is_some_and(ServiceMove::is_stopping)
+        match &self.stage {
+            Stage::Stopping => true,
+            Stage::Services(services) => services.is_stopping(),
+            Stage::Reclaiming(reclaim) => reclaim.keeps_services_stopped(),
+            Stage::Yielding | Stage::Released | Stage::Returning => false,
+        }
     }
 
     /// Whether a command with `--force` is stopping the instances' services.
@@ -177,9 +185,9 @@ impl Switchover {
         self.service_move().is_some_and(|services| services.is_stopping() && services.is_forced())
     }
 
-    /// Whether this is a `vrrpd switchover --back` that waits for the instances to become MASTER again.
+    /// Whether the command waits for the instances to become MASTER again.
     pub(crate) fn is_returning(&self) -> bool {
-        matches!(self.stage, Stage::Returning)
+        matches!(self.stage, Stage::Returning | Stage::Reclaiming(_))
     }
 
     fn service_move(&self) -> Option<&ServiceMove> {
@@ -194,7 +202,8 @@ impl Switchover {
     /// deadline has passed. Clears the record of the state change.
     pub(super) fn take_due(&mut self, now: Instant) -> bool {
         // A switchover with services is always due, because their progress does not call `touch`.
-        std::mem::take(&mut self.is_touched) || now >= self.deadline() || self.has_services()
+        let follows_services = matches!(self.stage, Stage::Services(_) | Stage::Reclaiming(_));
+        std::mem::take(&mut self.is_touched) || now >= self.deadline() || follows_services
     }
 
     pub(super) fn record_announcement(
@@ -220,6 +229,9 @@ impl Switchover {
     pub(crate) fn next_stage(&mut self, now: Instant, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
         let slots = self.slots(view.instances);
         let unit = Unit::new(view, &slots);
+        if let Some(peer) = unit.degraded_peer() {
+            return self.refuse(now, peer, unit, out);
+        }
         match self.stage {
             Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
                 self.stage = Stage::Released;
@@ -234,6 +246,20 @@ impl Switchover {
         }
     }
 
+    /// Undoes the handover to a peer whose checks are probably failing.
+    fn refuse(&mut self, now: Instant, peer: DegradedPeer, unit: Unit<'_>, out: &mut Vec<CommandEffect>) {
+        warn!(
+            "({}) handover aborted: {} has priority {}, so its checks are probably failing; taking the VIP back",
+            self.name, peer.address, peer.priority
+        );
+        let released = self.service_move().and_then(ServiceMove::released_at).unwrap_or(self.since);
+        let tenure = now.since(released).saturating_sub(unit.skew_of(peer));
+        if self.has_services() {
+            out.push(CommandEffect::RefreshClaimFilter);
+        }
+        self.stage = Stage::Reclaiming(Reclaim::begin(now, peer, tenure, unit, out));
+    }
+
     /// Advances the switchover, and returns its outcome when it is over.
     pub(crate) fn advance(
         &mut self,
@@ -246,6 +272,9 @@ impl Switchover {
             return Some(TargetOutcome::Removed);
         }
         let unit = Unit::new(view, &slots);
+        if let Stage::Reclaiming(reclaim) = &mut self.stage {
+            return reclaim.advance(now, unit);
+        }
         if let Stage::Services(services) = &mut self.stage {
             let has_released = services.awaits_peer();
             let outcome = services.advance(now, unit, out)?;
@@ -281,7 +310,7 @@ impl Switchover {
         let handed_over =
             |outage| TargetOutcome::HandedOver(master, outage, unit.failback(self.final_state.state));
         match self.stage {
-            Stage::Services(_) => None,
+            Stage::Services(_) | Stage::Reclaiming(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
                 is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, false))
             }
@@ -290,7 +319,9 @@ impl Switchover {
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
                 is_late.then(|| unit.not_master())
             }
-            Stage::Stopping | Stage::Yielding => Some(handed_over(Duration::ZERO)),
+            Stage::Stopping | Stage::Yielding => {
+                (is_late || !unit.awaits_priority()).then(|| handed_over(Duration::ZERO))
+            }
             Stage::Released => {
                 let is_settled =
                     |member: &Instance| member.follows_a_master() || member.state() == State::Fault;

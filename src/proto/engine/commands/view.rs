@@ -3,14 +3,18 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
-use vrrpd_model::units::Priority;
+use vrrpd_model::units::{Priority, skew};
 
 use super::admin::AdminStates;
-use super::message::{AdminOverride, CurrentMaster, Failback, TargetOutcome};
+use super::message::{AdminOverride, CurrentMaster, DegradedPeer, Failback, TargetOutcome};
+use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{AdminState, Instance, InstanceId, State};
+use crate::vrrp::{AdminState, Handover, Instance, InstanceId, State};
+
+/// How long the node that holds the lease may take to notice a preemption request in etcd.
+const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
 
 /// A change that an operator command requests from the engine. A `usize` is the index of an instance in the
 /// configuration.
@@ -20,6 +24,10 @@ pub(in crate::engine) enum CommandEffect {
     SetState(Vec<usize>, AdminOverride),
     /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
     HandOver(Vec<usize>),
+    /// Set the part that the instance plays in a switchover.
+    SetHandover(usize, Handover),
+    /// Take the VIPs of the instances back from a peer. Must follow the `SetState` that restores their priority.
+    Reclaim(Vec<usize>),
     /// Announce the instance's VIPs again.
     Announce(usize),
     /// Let other backups become MASTER before the instance does.
@@ -81,6 +89,50 @@ impl<'a> Unit<'a> {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
 
+    /// Returns the engine requests that give each instance the part that `of` derives from its settings.
+    pub(super) fn set_handover(self, of: impl Fn(&VrrpInstance) -> Handover) -> Vec<CommandEffect> {
+        let members = self.slots.iter().zip(self.settings());
+        members.map(|(slot, settings)| CommandEffect::SetHandover(*slot, of(settings))).collect()
+    }
+
+    /// Returns the peer that is taking over, if its priority for any instance suggests that its checks are failing.
+    pub(super) fn degraded_peer(self) -> Option<DegradedPeer> {
+        self.instances().find_map(|instance| {
+            let (address, priority) = match instance.handover() {
+                Handover::Refused(address, priority) => (address, priority),
+                Handover::Leaving { refuses, .. } => {
+                    instance.active_master().filter(|(_, priority)| refuses.contains(*priority))?
+                }
+                Handover::Idle | Handover::Reclaiming => return None,
+            };
+            Some(DegradedPeer { address, priority, floor: degraded_priorities(instance.settings()).floor() })
+        })
+    }
+
+    /// Whether an instance with weighted checks has not received its new master's priority yet.
+    pub(super) fn awaits_priority(self) -> bool {
+        self.instances().any(|instance| {
+            matches!(instance.handover(), Handover::Leaving { refuses, .. } if !refuses.is_empty())
+                && instance.state() == State::Backup
+                && instance.active_master().is_none()
+        })
+    }
+
+    /// Returns the least time that `peer` needs to become MASTER after this node's priority 0 adverts.
+    pub(super) fn skew_of(self, peer: DegradedPeer) -> Duration {
+        self.settings()
+            .map(|settings| skew(peer.priority, settings.advert_interval))
+            .min()
+            .unwrap_or_default()
+    }
+
+    /// Returns the maintenance that an operator has set for one of the instances, if any.
+    pub(super) fn maintenance(self) -> Option<&'a AdminOverride> {
+        self.ids()
+            .filter_map(|id| self.view.admin.get(id))
+            .find(|entry| entry.state == AdminState::Maintenance)
+    }
+
     /// Whether the instance, or any member of its sync group, is MASTER.
     pub(super) fn is_master(self) -> bool {
         self.instances().any(|member| member.is_master())
@@ -120,9 +172,27 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns, for each instance of the sync group, whether it needs an etcd lease to be MASTER.
-    pub(super) fn lease_needs(self) -> impl Iterator<Item = bool> {
+    fn lease_needs(self) -> impl Iterator<Item = bool> {
         let takeovers = self.view.takeovers;
         self.slots.iter().map(|slot| takeovers.of_member(*slot).is_some_and(TakeoverEntry::needs_lease))
+    }
+
+    /// Whether any of the instances needs an etcd lease to be MASTER.
+    pub(super) fn needs_lease(self) -> bool {
+        self.lease_needs().any(|needs_lease| needs_lease)
+    }
+
+    /// Whether all services, if there are any, are protected by a lease. Only a lease makes a preempting node wait
+    /// until the peer has stopped its services.
+    pub(super) fn moves_services_by_lease(self) -> bool {
+        !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease)
+    }
+
+    /// Returns how long this node may need to preempt a peer.
+    pub(super) fn return_timeout(self) -> Duration {
+        // With a lease, the peer reads the request from etcd, finishes a running start and stops its services.
+        let lease = self.needs_lease().then(|| self.takeovers().time_to_stop() + PREEMPTION_NOTICE_TIME);
+        self.election_timeout() + lease.unwrap_or_default()
     }
 
     /// Returns how long a backup with the same configuration may need to become MASTER: its master-down interval, its
@@ -143,12 +213,11 @@ impl<'a> Unit<'a> {
     /// administrative state `state`.
     pub(super) fn failback(self, state: AdminState) -> Failback {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
-        // Only a lease makes a preempting node wait until the peer has stopped its services.
-        let is_orderly =
-            !self.takeovers().has_services() || self.lease_needs().all(|needs_lease| needs_lease);
         match state {
             AdminState::Maintenance => Failback::MaintenanceOff,
-            _ if self.preempts() && outranks_peer && is_orderly => Failback::SwitchoverBack,
+            _ if self.preempts() && outranks_peer && self.moves_services_by_lease() => {
+                Failback::SwitchoverBack
+            }
             _ => Failback::SwitchoverOnPeer,
         }
     }

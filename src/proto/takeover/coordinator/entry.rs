@@ -19,7 +19,7 @@ use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, 
 
 /// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
 /// priorities become MASTER at the same time, and the loser must receive the winner's advert first.
-const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
+pub(crate) const TIE_BREAK_DELAY: Duration = Duration::from_millis(100);
 
 /// One step in updating a `vrrp_takeover` block. The effects of each step must be applied to the instances
 /// before the next step runs.

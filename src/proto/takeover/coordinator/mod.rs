@@ -19,7 +19,7 @@ mod view;
 pub(crate) use coordinator::Coordinator;
 pub use effect::EtcdQuery;
 pub(crate) use effect::{MemberCommand, TakeoverEffect};
-pub(crate) use entry::{TakeoverEntry, TakeoverStep};
+pub(crate) use entry::{TIE_BREAK_DELAY, TakeoverEntry, TakeoverStep};
 
 pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
