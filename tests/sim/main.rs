@@ -20,6 +20,7 @@ mod groups;
 mod leases;
 mod preemption;
 mod rejected;
+mod scaling;
 mod service_commands;
 mod services;
 mod stalled;

@@ -16,12 +16,12 @@ use super::plan::{FullPlan, full_plan, plans};
 use super::pool::Pool;
 use super::pool::status::{StatusView, describe_real};
 use super::reload::Reload;
-use super::scheduler::{Location, Scheduler};
+use super::scheduler::{Location, Scheduler, check_at};
 use super::start::Start;
 use super::table::{Outage, Table};
 use super::{
-    Action, BalancerSnapshot, Change, CheckId, Event, RealServerOverride, ServiceId, StatusCursor,
-    StatusPage, TableEntry, TrafficCounters,
+    Action, BalancerSnapshot, Change, CheckId, DestinationId, Event, RealServerOverride, ServiceId,
+    StatusCursor, StatusPage, TableEntry, TrafficCounters,
 };
 use crate::bfd;
 
@@ -186,9 +186,20 @@ impl Balancer {
         })
     }
 
-    /// For each virtual server in configuration order, the real or sorry servers that get its traffic.
-    pub fn receivers(&self) -> Vec<Vec<String>> {
-        self.pools.iter().map(Pool::receivers).collect()
+    /// Returns the real and sorry servers, each with the index of its virtual server, its entry in the first IPVS service
+    /// of that virtual server, and its display name.
+    pub fn destinations(&self) -> impl Iterator<Item = (usize, ServiceId, DestinationId, String)> {
+        self.pools.iter().flat_map(|pool| {
+            pool.members().filter_map(move |member| {
+                let service = pool.plan.services.first()?;
+                Some((pool.index, *service, member.destination_in(service), pool.plan.title_of(member)))
+            })
+        })
+    }
+
+    /// Returns the weight that a destination has in the IPVS table; 0 if it is absent.
+    pub fn weight_of(&self, service: &ServiceId, destination: DestinationId) -> u32 {
+        self.table.destination(service, destination).map_or(0, |settings| settings.weight)
     }
 
     /// Returns the address of the real server that the health check `id` tests.
@@ -328,13 +339,10 @@ impl Balancer {
 
     fn apply_session(&mut self, now: Instant, name: &str, is_up: bool, out: &mut Vec<Action>) {
         let mut results = Vec::new();
-        for (pool_index, pool) in self.pools.iter_mut().enumerate() {
-            for (real_index, real) in pool.reals.iter_mut().enumerate() {
-                for (check_index, check) in real.checks.iter_mut().enumerate() {
-                    let location = [pool_index, real_index, check_index];
-                    results.extend(check.apply_session_state(name, is_up).map(|result| (location, result)));
-                }
-            }
+        for location in self.scheduler.checks_of_session(name) {
+            let check = check_at(&mut self.pools, location);
+            let result = check.and_then(|check| check.apply_session_state(name, is_up));
+            results.extend(result.map(|result| (location, result)));
         }
         for (location, result) in results {
             self.apply_result(now, location, &result, out);

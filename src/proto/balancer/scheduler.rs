@@ -9,6 +9,7 @@ use tracing::info;
 use vrrpd_model::units::Instant;
 
 use super::check::{Check, CheckResult};
+use super::check_plan::Subject;
 use super::plan::RealPlan;
 use super::pool::{Pool, Real};
 use super::{Action, CheckId, Outcome};
@@ -23,6 +24,8 @@ pub(super) type Location = [usize; 3];
 #[derive(Debug, Default)]
 pub(super) struct Scheduler {
     locations: FxHashMap<CheckId, Location>,
+    /// The `BFD_CHECK`s of each `bfd_instance`, by its name.
+    by_session: FxHashMap<String, BTreeSet<Location>>,
     /// The start time of each health check's next probe.
     due: BTreeSet<(Instant, CheckId)>,
     /// The addresses that are configured on this host, for `ha_suspend`.
@@ -42,9 +45,15 @@ impl Scheduler {
         self.locations.get(&id).copied()
     }
 
+    /// Returns the `BFD_CHECK`s of the `bfd_instance` called `name`, in configuration order.
+    pub(super) fn checks_of_session(&self, name: &str) -> impl Iterator<Item = Location> {
+        self.by_session.get(name).into_iter().flatten().copied()
+    }
+
     /// Replaces the registered health checks with those of the virtual servers in `pools`.
     pub(super) fn register_all(&mut self, now: Instant, pools: &mut [Pool], out: &mut Vec<Action>) {
         self.locations.clear();
+        self.by_session.clear();
         self.due.clear();
         self.locations.reserve(pools.iter().flat_map(|pool| &pool.reals).map(|real| real.checks.len()).sum());
         for pool in pools {
@@ -56,7 +65,11 @@ impl Scheduler {
     pub(super) fn register(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
         for (real_index, real) in pool.reals.iter().enumerate() {
             for (check_index, check) in real.checks.iter().enumerate() {
-                self.locations.insert(check.id, [pool.index, real_index, check_index]);
+                let location = [pool.index, real_index, check_index];
+                self.locations.insert(check.id, location);
+                if let Subject::Session(name) = &check.plan.subject {
+                    self.by_session.entry(name.clone()).or_default().insert(location);
+                }
                 self.due.extend(check.next.map(|at| (at, check.id)));
             }
         }
@@ -69,7 +82,12 @@ impl Scheduler {
     /// Removes the health checks of one virtual server from the timer queue.
     pub(super) fn unregister(&mut self, pool: &Pool) {
         for check in pool.checks() {
-            self.locations.remove(&check.id);
+            if let (Some(location), Subject::Session(name)) =
+                (self.locations.remove(&check.id), &check.plan.subject)
+                && let Some(checks) = self.by_session.get_mut(name)
+            {
+                checks.remove(&location);
+            }
             self.unschedule(check);
         }
     }
@@ -166,7 +184,7 @@ impl Scheduler {
     }
 }
 
-fn check_at(pools: &mut [Pool], [pool, real, check]: Location) -> Option<&mut Check> {
+pub(super) fn check_at(pools: &mut [Pool], [pool, real, check]: Location) -> Option<&mut Check> {
     pools.get_mut(pool)?.reals.get_mut(real)?.checks.get_mut(check)
 }
 

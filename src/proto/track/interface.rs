@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use rustc_hash::FxHashMap;
 use vrrpd_model::units::{Family, IfIndex, IfName, MacAddr};
 
+use super::address_table::{AddressTable, LinkAddress};
+
 /// A network interface as the kernel reports it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
@@ -66,45 +68,24 @@ pub enum StackingKind {
     OtherIpvlan,
 }
 
-/// An address on an interface, as the kernel reports it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub struct LinkAddress {
-    pub interface: IfIndex,
-    pub address: IpAddr,
-    pub prefix_len: u8,
-    /// Whether `IFA_F_SECONDARY` is set.
-    pub secondary: bool,
-    /// Whether `IFA_F_TENTATIVE` or `IFA_F_DADFAILED` is set, so that the address cannot be used as a source.
-    pub tentative: bool,
-}
-
 /// Every interface and address of this network namespace.
 #[derive(Clone, Debug, Default)]
 pub struct Interfaces {
-    links: FxHashMap<IfIndex, Entry>,
+    links: FxHashMap<IfIndex, Link>,
     by_name: FxHashMap<IfName, IfIndex>,
-}
-
-#[derive(Clone, Debug)]
-struct Entry {
-    link: Link,
-    /// The interface's addresses, in the order in which the kernel reported them.
-    addresses: Vec<LinkAddress>,
+    addresses: AddressTable,
 }
 
 impl Interfaces {
     /// Adds or updates an interface. Returns the affected names, which include the old name after a rename.
     pub fn insert(&mut self, link: Link) -> Vec<IfName> {
         let mut affected = vec![link.name.clone()];
-        let new = || Entry { link: link.clone(), addresses: Vec::new() };
-        let entry = self.links.entry(link.index).or_insert_with(new);
-        let old_name = std::mem::replace(&mut entry.link, link.clone()).name;
-        if old_name != link.name {
+        if let Some(old) = self.links.insert(link.index, link.clone()).filter(|old| old.name != link.name) {
             // Another interface may have taken the old name already.
-            if self.by_name.get(&old_name) == Some(&link.index) {
-                self.by_name.remove(&old_name);
+            if self.by_name.get(&old.name) == Some(&link.index) {
+                self.by_name.remove(&old.name);
             }
-            affected.push(old_name);
+            affected.push(old.name);
         }
         self.by_name.insert(link.name, link.index);
         affected
@@ -112,71 +93,64 @@ impl Interfaces {
 
     /// Removes an interface and returns its name, if it was known.
     pub fn remove(&mut self, index: IfIndex) -> Option<IfName> {
-        let entry = self.links.remove(&index)?;
+        let link = self.links.remove(&index)?;
+        self.addresses.remove_interface(index);
         // A new interface may have taken the name already.
-        if self.by_name.get(&entry.link.name) == Some(&index) {
-            self.by_name.remove(&entry.link.name);
+        if self.by_name.get(&link.name) == Some(&index) {
+            self.by_name.remove(&link.name);
         }
-        Some(entry.link.name)
+        Some(link.name)
     }
 
     /// Adds or updates an address. Returns the name of its interface, if that is known.
     pub fn insert_address(&mut self, address: LinkAddress) -> Option<IfName> {
-        let entry = self.links.get_mut(&address.interface)?;
-        match entry.addresses.iter_mut().find(|other| is_same(other, &address)) {
-            Some(other) => *other = address,
-            None => entry.addresses.push(address),
-        }
-        Some(entry.link.name.clone())
+        let link = self.links.get(&address.interface)?;
+        self.addresses.insert(address);
+        Some(link.name.clone())
     }
 
     /// Removes an address. Returns the name of its interface, if that is known.
     pub fn remove_address(&mut self, address: &LinkAddress) -> Option<IfName> {
-        let entry = self.links.get_mut(&address.interface)?;
-        entry.addresses.retain(|other| !is_same(other, address));
-        Some(entry.link.name.clone())
+        self.addresses.remove(address);
+        self.links.get(&address.interface).map(|link| link.name.clone())
     }
 
     /// Drops addresses from the interface cache before vrrpd deletes them. The cache would otherwise keep them, because
     /// the kernel's notifications of vrrpd's own deletions are filtered out.
     pub fn forget(&mut self, addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) {
         for (interface, address) in addresses {
-            if let Some(entry) = self.links.get_mut(&interface) {
-                entry.addresses.retain(|other| other.address != address);
-            }
+            self.addresses.remove_all_prefixes(interface, address);
         }
     }
 
     /// Returns all interfaces, sorted by index.
     pub fn all(&self) -> Vec<&Link> {
-        let mut links: Vec<&Link> = self.links.values().map(|entry| &entry.link).collect();
+        let mut links: Vec<&Link> = self.links.values().collect();
         links.sort_unstable_by_key(|link| link.index);
         links
     }
 
     pub fn by_index(&self, index: IfIndex) -> Option<&Link> {
-        self.links.get(&index).map(|entry| &entry.link)
+        self.links.get(&index)
     }
 
     pub fn by_name(&self, name: &IfName) -> Option<&Link> {
-        self.by_name.get(name).and_then(|index| self.links.get(index)).map(|entry| &entry.link)
+        self.by_name.get(name).and_then(|index| self.links.get(index))
     }
 
     /// Whether the interface has `address`, with any prefix length.
     pub fn has_address(&self, index: IfIndex, address: IpAddr) -> bool {
-        let entry = self.links.get(&index);
-        entry.is_some_and(|entry| entry.addresses.iter().any(|other| other.address == address))
+        self.addresses.contains(index, address)
     }
 
     /// Whether an interface of this host has the MAC address `mac`.
     pub fn has_mac(&self, mac: MacAddr) -> bool {
-        self.links.values().any(|entry| entry.link.mac == Some(mac))
+        self.links.values().any(|link| link.mac == Some(mac))
     }
 
     /// Returns an interface that has `address`, if any.
     pub fn holding(&self, address: IpAddr) -> Option<&Link> {
-        let holds = |entry: &&Entry| entry.addresses.iter().any(|other| other.address == address);
-        self.links.values().find(holds).map(|entry| &entry.link)
+        self.links.get(&self.addresses.interface_of(address)?)
     }
 
     /// Selects the source address for adverts: the interface's first usable address that is not `excluded`.
@@ -187,7 +161,6 @@ impl Interfaces {
         family: Family,
         excluded: impl Fn(IpAddr) -> bool,
     ) -> Option<IpAddr> {
-        let entry = self.links.get(&index)?;
         let usable = |address: &&LinkAddress| {
             !address.tentative
                 && !excluded(address.address)
@@ -196,16 +169,11 @@ impl Interfaces {
                     IpAddr::V6(address) => family == Family::V6 && address.is_unicast_link_local(),
                 }
         };
-        let mut candidates = entry.addresses.iter().filter(usable);
+        let mut candidates = self.addresses.on(index).filter(usable);
         let first = candidates.next()?;
         let primary = std::iter::once(first).chain(candidates).find(|address| !address.secondary);
         Some(primary.unwrap_or(first).address)
     }
-}
-
-/// Whether two addresses are the same to the kernel, which compares interface, address and prefix length.
-fn is_same(one: &LinkAddress, other: &LinkAddress) -> bool {
-    (one.interface, one.address, one.prefix_len) == (other.interface, other.address, other.prefix_len)
 }
 
 #[cfg(test)]

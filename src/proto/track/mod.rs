@@ -1,6 +1,7 @@
 //! Tracked objects that affect an instance's priority or put it in FAULT: interfaces, scripts, files and
 //! processes.
 
+mod address_table;
 mod file;
 mod interface;
 mod link_delay;
@@ -8,8 +9,9 @@ mod process;
 mod run_result;
 mod script;
 
+pub use address_table::LinkAddress;
 pub use file::{Effect, effect_of_file, number_in_file};
-pub use interface::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
+pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
 pub use process::{Quorum, matches_process, needs_command_line};
 pub use run_result::{RunEnd, RunResult};

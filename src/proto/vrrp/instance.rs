@@ -1245,8 +1245,7 @@ impl Instance {
         }
         let (Some(old), Some(new)) = (&before.path, &self.conditions.path) else { return };
         let added = without(&new.addresses, &old.addresses);
-        let moved =
-            !added.is_empty() || new.announcements.iter().any(|item| !old.announcements.contains(item));
+        let moved = !added.is_empty() || !without(&new.announcements, &old.announcements).is_empty();
         // These VIPs vanished with their interface. Whatever uses the addresses there later must not be
         // blocked.
         self.unblock(&without(&old.addresses, &new.addresses), out);

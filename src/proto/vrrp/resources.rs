@@ -29,6 +29,10 @@ impl HeldResources {
 
 /// Returns the elements of `all` that are not in `others`.
 pub(super) fn without<T: Clone + PartialEq>(all: &[T], others: &[T]) -> Arc<[T]> {
+    // Usually nothing has changed, and the search below takes quadratic time.
+    if all == others {
+        return Arc::default();
+    }
     all.iter().filter(|item| !others.contains(item)).cloned().collect()
 }
 

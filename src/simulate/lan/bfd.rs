@@ -1,6 +1,7 @@
 //! Pairs the BFD sessions of the simulated hosts. Both ends run the real BFD state machine.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::net::IpAddr;
 
 use vrrpd_model::config::{BfdInstance, Model};
 use vrrpd_model::units::IfIndex;
@@ -21,21 +22,21 @@ pub(super) struct BfdPacket {
 /// Pairs the BFD sessions of all hosts. `before` is the pairing before the last reload.
 pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPeers> {
     let mut all: Vec<BfdPeers> = vec![BfdPeers::new(); hosts.len()];
-    for (host, one) in hosts.iter().enumerate() {
+    let watched: Vec<HashSet<IpAddr>> = hosts
+        .iter()
+        .map(|model| model.bfd_instances.iter().map(|session| session.neighbor).collect())
+        .collect();
+    for (host, one) in hosts.iter().enumerate().filter(|(_, one)| !one.bfd_instances.is_empty()) {
+        let mut candidates: Vec<_> =
+            hosts.iter().map(|other| Candidates::new(other, &watched[host])).collect();
         for session in &one.bfd_instances {
             if all[host].contains_key(&session.name) {
                 continue;
             }
-            let others = hosts.iter().enumerate().filter(|(other, _)| *other != host);
-            let mut others =
-                others.flat_map(|(other, of)| of.bfd_instances.iter().map(move |it| (other, of, it)));
-            let fits = |(other, of, theirs): &(usize, &&Model, &BfdInstance)| {
-                !all[*other].contains_key(&theirs.name)
-                    && session.multihop == theirs.multihop
-                    && leads_to(session, of, theirs)
-                    && leads_to(theirs, one, session)
-            };
-            if let Some((other, _, theirs)) = others.find(fits) {
+            // A host that monitors the session's neighbor address cannot own that address. This rules out `host` too.
+            let mut others = (0..hosts.len()).filter(|other| !watched[*other].contains(&session.neighbor));
+            let end = others.find_map(|other| Some((other, candidates[other].find(session, &all[other])?)));
+            if let Some((other, theirs)) = end {
                 all[host].insert(session.name.clone(), Some((other, theirs.name.clone())));
                 all[other].insert(theirs.name.clone(), Some((host, session.name.clone())));
             } else if before.get(host).is_some_and(|ends| ends.contains_key(&session.name)) {
@@ -46,11 +47,45 @@ pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPee
     all
 }
 
-/// Whether BFD session `other`, on the host with configuration `model`, can be the remote end of session `one`. A host
-/// that monitors the neighbor address of `one` cannot own that address, so it is ruled out.
-fn leads_to(one: &BfdInstance, model: &Model, other: &BfdInstance) -> bool {
-    let watches = model.bfd_instances.iter().any(|session| session.neighbor == one.neighbor);
-    !watches && other.source.is_none_or(|source| source == one.neighbor)
+/// Whether a BFD session is multihop, its source address if it has one, and its neighbor address. Every session is also
+/// listed without the neighbor address, for a peer that has no source address to compare with it.
+type Key = (bool, Option<IpAddr>, Option<IpAddr>);
+
+/// The BFD sessions of one host that may lead to another host.
+struct Candidates<'m> {
+    sessions: &'m [BfdInstance],
+    /// The indexes of the sessions, in configuration order.
+    by_key: HashMap<Key, VecDeque<usize>>,
+}
+
+impl<'m> Candidates<'m> {
+    /// Collects the sessions of `model` that may lead to a host that monitors the addresses `watched`.
+    fn new(model: &'m Model, watched: &HashSet<IpAddr>) -> Self {
+        let sessions = model.bfd_instances.as_slice();
+        let mut by_key: HashMap<Key, VecDeque<usize>> = HashMap::new();
+        for (index, session) in
+            sessions.iter().enumerate().filter(|(_, one)| !watched.contains(&one.neighbor))
+        {
+            for neighbor in [Some(session.neighbor), None] {
+                by_key.entry((session.multihop, session.source, neighbor)).or_default().push_back(index);
+            }
+        }
+        Self { sessions, by_key }
+    }
+
+    /// Returns the first session that can be the remote end of `session` and is not in `paired`.
+    fn find(&mut self, session: &BfdInstance, paired: &BfdPeers) -> Option<&'m BfdInstance> {
+        let sessions = self.sessions;
+        let first_with_source = |source| {
+            let indexes = self.by_key.get_mut(&(session.multihop, source, session.source))?;
+            while paired.contains_key(&sessions[*indexes.front()?].name) {
+                indexes.pop_front();
+            }
+            indexes.front().copied()
+        };
+        let first = [Some(session.neighbor), None].into_iter().filter_map(first_with_source).min()?;
+        sessions.get(first)
+    }
 }
 
 /// Returns a separate interface for the BFD session at `index`, because several sessions may have the same

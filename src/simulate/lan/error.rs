@@ -11,13 +11,13 @@ pub enum Error {
     #[error("there is no host {0}")]
     NoHost(usize),
     /// There are more hosts than the simulation has addresses for.
-    #[error("more than {0} hosts")]
+    #[error("cannot simulate more than {0} nodes")]
     TooManyHosts(usize),
     /// The host has no interface of this name.
     #[error("host {0} has no interface {1}")]
     NoInterface(usize, IfName),
     /// Two interfaces of the host have this name.
-    #[error("host {0} has two interfaces {1}")]
+    #[error("host {0} has two interfaces named {1}")]
     DuplicateInterface(usize, IfName),
     /// The host's configuration has no `vrrp_script` of this name.
     #[error("host {0} has no check `{1}`")]
@@ -26,6 +26,6 @@ pub enum Error {
     #[error("host {0} has no BFD session `{1}`")]
     NoSession(usize, String),
     /// The operation is not possible in the simulated host's current state.
-    #[error("host {0} cannot do that while it is {1:?}")]
+    #[error("the operation is not possible while host {0} is in state {1:?}")]
     WrongState(usize, HostState),
 }

@@ -143,6 +143,8 @@ pub struct Host {
     pub(super) etcd_client_since: Option<Instant>,
     /// The BFD sessions with other simulated hosts, or `None` while no BFD process runs.
     pub(super) sessions: Option<Sessions>,
+    /// The index of each BFD session in `sessions`, by name.
+    pub(super) session_indexes: BTreeMap<String, usize>,
     /// BFD packets that arrived while the daemon was paused.
     pub(super) session_packets: Vec<BfdPacket>,
     /// Names of the BFD sessions whose path is down.
@@ -210,7 +212,8 @@ impl Host {
     /// Returns when the simulated host acquired `address`, or `None` if it does not have it. The permanent addresses of
     /// a powered-on host give [`Instant::ZERO`].
     pub fn holds_since(&self, address: IpAddr) -> Option<Instant> {
-        let held = self.held.iter().filter(|((held, _), _)| *held == address).map(|(_, held)| held.since);
+        let entries = self.held.range((address, FIRST_INDEX)..).take_while(|((held, _), _)| *held == address);
+        let held = entries.map(|(_, held)| held.since);
         let is_own = self.state != HostState::Off && self.ports.iter().any(|port| port.has(address));
         held.min().or(is_own.then_some(Instant::ZERO))
     }

@@ -343,6 +343,8 @@ impl<W: Observer> Lan<W> {
             for index in 0..sessions.all().len() {
                 sessions.set_scope(index, Some(scope_of(index)));
             }
+            node.session_indexes =
+                sessions.all().iter().map(|session| session.config().name.clone()).zip(0..).collect();
         }
     }
 
@@ -440,11 +442,9 @@ impl<W: Observer> Lan<W> {
     }
 
     fn receive_bfd(&mut self, host: usize, packet: &BfdPacket) {
-        let sessions = self.hosts[host].sessions.iter().flat_map(|sessions| sessions.all());
-        let mut blocks = sessions.map(|session| session.config()).enumerate();
-        let Some((index, session)) = blocks.find(|(_, session)| session.name == packet.session) else {
-            return;
-        };
+        let Host { sessions: Some(sessions), session_indexes, .. } = &self.hosts[host] else { return };
+        let Some(&index) = session_indexes.get(&packet.session) else { return };
+        let session = sessions.all()[index].config();
         let arrival = Arrival {
             source: session.neighbor,
             destination: session.source.unwrap_or(session.neighbor),

@@ -1,9 +1,10 @@
 //! Derives simulated hosts from configurations alone: their interfaces, network segments and own addresses.
 
+use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use vrrpd_model::config::{Model, Prefix, Transport, VrrpInstance};
-use vrrpd_model::units::IfName;
+use vrrpd_model::units::{IfName, Vrid};
 
 use super::host::MAX_HOSTS;
 use super::{Error, Interface, Machine};
@@ -22,27 +23,60 @@ pub fn wire(models: impl IntoIterator<Item = Model>) -> Result<Vec<Machine>, Err
     if models.len() > MAX_HOSTS {
         return Err(Error::TooManyHosts(MAX_HOSTS));
     }
+    let routers: Vec<Routers<'_>> = models.iter().map(index_routers).collect();
     let mut machines: Vec<Machine> = Vec::with_capacity(models.len());
+    // The segments of earlier hosts, by interface name and by the virtual routers on them.
+    let mut by_name: HashMap<IfName, usize> = HashMap::new();
+    let mut by_router: HashMap<RouterKey, usize> = HashMap::new();
     let mut segments = 0;
     for (number, model) in models.iter().enumerate() {
         let host = u8::try_from(number + 1).map_err(|_| Error::TooManyHosts(MAX_HOSTS))?;
+        let mut instances: HashMap<Option<IfName>, Vec<&VrrpInstance>> = HashMap::new();
+        for instance in &model.instances {
+            instances.entry(interface_of(instance)).or_default().push(instance);
+        }
+        let on = |name: &IfName| instances.get(&Some(name.clone())).map_or(&[][..], Vec::as_slice);
+        let keys_on = |name: &IfName| on(name).iter().flat_map(|instance| router_keys(instance));
         let mut interfaces = Vec::new();
         for name in interface_names(model) {
-            let segment = segment_of(&name, model, &machines).unwrap_or_else(|| {
+            let same_router = keys_on(&name).filter_map(|key| by_router.get(&key)).min();
+            let segment = same_router.or(by_name.get(&name)).copied().unwrap_or_else(|| {
                 segments += 1;
                 segments - 1
             });
-            let addresses = own_addresses(&name, number, &models, host);
+            let addresses = own_addresses(on(&name), number, &routers, host);
             interfaces.push(Interface { name, segment, addresses });
+        }
+        for Interface { name, segment, .. } in &interfaces {
+            by_name.entry(name.clone()).or_insert(*segment);
+            for key in keys_on(name) {
+                by_router.entry(key).or_insert(*segment);
+            }
         }
         machines.push(Machine { model: model.clone(), interfaces });
     }
     Ok(machines)
 }
 
+/// A VRID and one VIP. Instances on different hosts that have a key in common run the same virtual router.
+type RouterKey = (Vrid, IpAddr);
+
+/// The instances of one host.
+type Routers<'m> = HashMap<RouterKey, &'m VrrpInstance>;
+
+fn router_keys(instance: &VrrpInstance) -> impl Iterator<Item = RouterKey> {
+    instance.addresses.iter().map(|address| (instance.vrid, address.prefix.address()))
+}
+
+fn index_routers(model: &Model) -> Routers<'_> {
+    // Reversed, so that the first instance with a key is kept.
+    let instances = model.instances.iter().rev();
+    instances.flat_map(|instance| router_keys(instance).map(move |key| (key, &**instance))).collect()
+}
+
 /// Returns every interface that the configuration refers to and does not create itself.
 fn interface_names(model: &Model) -> Vec<IfName> {
-    let created: Vec<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
+    let mut seen: HashSet<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
     let of_instance = |instance: &VrrpInstance| {
         let tracked = instance.track_interfaces.iter().map(|tracked| &tracked.name);
         let addresses = instance.all_addresses().filter_map(|address| address.dev.as_ref());
@@ -52,13 +86,7 @@ fn interface_names(model: &Model) -> Vec<IfName> {
     };
     let of_instances = model.instances.iter().flat_map(|instance| of_instance(instance));
     let statics = model.statics.addresses.iter().filter_map(|address| address.dev.clone());
-    let mut names: Vec<IfName> = Vec::new();
-    for name in of_instances.chain(statics) {
-        if !names.contains(&name) && !created.contains(&name) {
-            names.push(name);
-        }
-    }
-    names
+    of_instances.chain(statics).filter(|name| seen.insert(name.clone())).collect()
 }
 
 /// Returns the interface on which an instance sends. A unicast instance that names none gets `eth0`.
@@ -67,38 +95,18 @@ fn interface_of(instance: &VrrpInstance) -> Option<IfName> {
     named.cloned().or_else(|| IfName::new("eth0"))
 }
 
-/// Returns the network segment for the interface `name`. Prefers a segment on which an earlier host runs the
-/// same virtual router, then one on which an earlier host has an interface of the same name.
-fn segment_of(name: &IfName, model: &Model, before: &[Machine]) -> Option<usize> {
-    let on = |name: &IfName, model: &Model| -> Vec<_> {
-        let there = model.instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
-        there.cloned().collect()
-    };
-    let ours = on(name, model);
-    let runs_same_router = |machine: &Machine, interface: &Interface| {
-        let theirs = on(&interface.name, &machine.model);
-        ours.iter().any(|ours| theirs.iter().any(|theirs| is_same_router(ours, theirs)))
-    };
-    let all = || before.iter().flat_map(|machine| machine.interfaces.iter().map(move |one| (machine, one)));
-    let same = all().find(|(machine, interface)| runs_same_router(machine, interface));
-    same.or_else(|| all().find(|(_, interface)| interface.name == *name)).map(|(_, found)| found.segment)
-}
-
-fn is_same_router(one: &VrrpInstance, other: &VrrpInstance) -> bool {
-    let shared = one.addresses.iter().any(|address| {
-        other.addresses.iter().any(|theirs| theirs.prefix.address() == address.prefix.address())
-    });
-    one.vrid == other.vrid && one.family == other.family && shared
-}
-
-fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Vec<Prefix> {
-    let mut addresses: Vec<IpAddr> = Vec::new();
-    let here =
-        models[number].instances.iter().filter(|instance| interface_of(instance).as_ref() == Some(name));
-    for instance in here {
-        let source = instance.source.or_else(|| address_in_peer_lists(instance, number, models));
-        addresses.extend(source.filter(|address| !addresses.contains(address)));
-    }
+/// Returns the addresses of the interface on which host `number` runs `instances`.
+fn own_addresses(
+    instances: &[&VrrpInstance],
+    number: usize,
+    routers: &[Routers<'_>],
+    host: u8,
+) -> Vec<Prefix> {
+    let mut seen = HashSet::new();
+    let sources = instances
+        .iter()
+        .filter_map(|instance| instance.source.or_else(|| address_in_peer_lists(instance, number, routers)));
+    let mut addresses: Vec<IpAddr> = sources.filter(|address| seen.insert(*address)).collect();
     // Every host has an address of each family.
     if !addresses.iter().any(IpAddr::is_ipv4) {
         addresses.push(Ipv4Addr::new(169, 254, 0, host).into());
@@ -113,13 +121,11 @@ fn own_addresses(name: &IfName, number: usize, models: &[Model], host: u8) -> Ve
 
 /// Infers a host's own address from `unicast_peer` lists: the address that all other hosts list for the
 /// virtual router, and that this host does not list.
-fn address_in_peer_lists(instance: &VrrpInstance, number: usize, models: &[Model]) -> Option<IpAddr> {
+fn address_in_peer_lists(instance: &VrrpInstance, number: usize, routers: &[Routers<'_>]) -> Option<IpAddr> {
     let own = peers(instance)?;
-    let others = models.iter().enumerate().filter(|(other, _)| *other != number);
-    let mut lists = others.filter_map(|(_, model)| {
-        let same = model.instances.iter().find(|other| is_same_router(instance, other))?;
-        peers(same)
-    });
+    let others = routers.iter().enumerate().filter(|(other, _)| *other != number);
+    let mut lists =
+        others.filter_map(|(_, theirs)| peers(router_keys(instance).find_map(|key| theirs.get(&key))?));
     let first = lists.next()?;
     let rest: Vec<Vec<IpAddr>> = lists.collect();
     let by_all = |address: &IpAddr| rest.iter().all(|list| list.contains(address));

@@ -10,25 +10,22 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{self, Action, Balancer, CheckId, Outcome, Probe, ProbeKind, TableEntry};
+use vrrpd_proto::balancer::{
+    self, Action, Balancer, Change, CheckId, DestinationId, Outcome, Probe, ProbeKind, ServiceId, TableEntry,
+};
 use vrrpd_proto::bfd::SessionUpdate;
 
 use super::event::{Effect, Event};
-use super::record::{Owners, Record};
+use super::record::Record;
 use super::report::{Traffic, VirtualServer};
 use super::time::{Time, periods};
+use super::traffic::{Timeline, merge};
 
 /// Duration of a health check that succeeds.
 const CHECK_DURATION: Duration = Duration::from_millis(10);
 /// Initial value of a simulated load balancer's clock. It is not zero, so that times in the past can be
 /// represented.
 const START_TIME: Duration = Duration::from_secs(1_000);
-
-/// A timeline of the real servers that get traffic. Each entry applies from its time until the next entry.
-type Timeline = Vec<(Time, Vec<String>)>;
-
-/// The numbers of the nodes that the clients of a virtual server reach, and the real servers that get traffic.
-type Reachable = (Vec<usize>, Vec<String>);
 
 /// A virtual server that one or more nodes configure.
 struct SharedServer {
@@ -63,6 +60,11 @@ struct Director<'m> {
     table: Vec<TableEntry>,
     /// Health checks in progress, by completion time, with whether they will succeed.
     checks: BTreeMap<(Instant, CheckId), bool>,
+    /// The completion time of each health check in `checks`.
+    check_ends: HashMap<CheckId, Instant>,
+    /// For each IPVS destination, the indexes of its virtual servers and its name in each. Empty until the load
+    /// balancer has started.
+    servers: HashMap<(ServiceId, DestinationId), Vec<(usize, String)>>,
     dead: BTreeSet<SocketAddr>,
     held: BTreeSet<IpAddr>,
     /// Whether each BFD session is up.
@@ -84,7 +86,9 @@ pub(super) fn balance(models: &[Model], events: &[Event], record: &Record, end: 
     for (node, model) in models.iter().enumerate() {
         let mut inputs = vec![(Time::default(), Input::Starts)];
         inputs.extend(events.iter().flat_map(|event| inputs_of(event, node)));
-        for (address, owners) in owners.iter().filter(|_| !model.virtual_servers.is_empty()) {
+        // Only `ha_suspend` depends on the addresses that the node holds.
+        let suspends = model.virtual_servers.iter().any(|server| server.ha_suspend);
+        for (address, owners) in owners.iter().filter(|_| suspends) {
             inputs.extend(
                 owners.iter().map(|(at, nodes)| (*at, Input::Holds(*address, nodes.contains(&node)))),
             );
@@ -114,12 +118,12 @@ pub(super) fn balance(models: &[Model], events: &[Event], record: &Record, end: 
     let virtual_server = |(name, server): (String, SharedServer)| {
         let owners = server.address.and_then(|address| owners.get(&address));
         let tables = server.indices.iter().map(|(node, index)| (*node, &timelines[*node][*index])).collect();
-        let timeline = merge_timelines(owners, &tables);
-        let spans = periods(&timeline, end).map(|(from, to, (nodes, reals))| Traffic {
+        let timeline = merge(owners, &tables);
+        let spans = periods(&timeline, end).map(|(from, to, (nodes, changes))| Traffic {
             from,
             to,
             directors: record.names(nodes),
-            real_servers: reals.clone(),
+            changes: changes.clone(),
         });
         VirtualServer { name, spans: spans.collect() }
     };
@@ -140,35 +144,6 @@ fn inputs_of(event: &Event, node: usize) -> Vec<(Time, Input)> {
     [Some((event.at, begin)), event.until.map(|at| (at, end))].into_iter().flatten().collect()
 }
 
-/// Merges the nodes' timelines into what clients see: the IPVS tables of the nodes that hold the VIP, or of
-/// all nodes if no instance manages that address.
-fn merge_timelines(owners: Option<&Owners>, tables: &HashMap<usize, &Timeline>) -> Vec<(Time, Reachable)> {
-    fn at<T>(list: &[(Time, T)], time: Time) -> Option<&T> {
-        let after = list.partition_point(|(since, _)| *since <= time);
-        after.checked_sub(1).and_then(|last| list.get(last)).map(|(_, what)| what)
-    }
-    let mut times: BTreeSet<_> = tables.values().flat_map(|table| table.iter().map(|(at, _)| *at)).collect();
-    times.extend(owners.iter().flat_map(|owners| owners.iter().map(|(at, _)| *at)));
-    let mut merged: Vec<(Time, Reachable)> = Vec::new();
-    for time in times {
-        let mut nodes: Vec<usize> = match owners {
-            Some(owners) => at(owners, time).cloned().unwrap_or_default(),
-            None => {
-                let directs = |node: &&usize| at(tables[node], time).is_some_and(|reals| !reals.is_empty());
-                tables.keys().filter(directs).copied().collect()
-            }
-        };
-        nodes.sort_unstable();
-        let reals = nodes.iter().filter_map(|node| at(tables.get(node)?, time)).flatten();
-        let reals: BTreeSet<_> = reals.collect();
-        let reachable = (nodes, reals.into_iter().cloned().collect());
-        if merged.last().is_none_or(|(_, before)| *before != reachable) {
-            merged.push((time, reachable));
-        }
-    }
-    merged
-}
-
 impl<'m> Director<'m> {
     fn new(model: &'m Model) -> Self {
         Self {
@@ -178,10 +153,12 @@ impl<'m> Director<'m> {
             is_frozen: false,
             table: Vec::new(),
             checks: BTreeMap::new(),
+            check_ends: HashMap::new(),
+            servers: HashMap::new(),
             dead: BTreeSet::new(),
             held: BTreeSet::new(),
             sessions: BTreeMap::new(),
-            timelines: vec![vec![(Time::default(), Vec::new())]; model.virtual_servers.len()],
+            timelines: vec![Vec::new(); model.virtual_servers.len()],
         }
     }
 
@@ -189,6 +166,7 @@ impl<'m> Director<'m> {
         match input {
             Input::Starts if !self.timelines.is_empty() => {
                 let table = std::mem::take(&mut self.table);
+                self.servers.clear();
                 self.balancer = Some(Balancer::new(self.model, &table, self.now));
                 for address in self.held.clone() {
                     self.dispatch(balancer::Event::AddressHeld(address, true));
@@ -205,8 +183,9 @@ impl<'m> Director<'m> {
             Input::Ends => {
                 self.balancer = None;
                 self.checks.clear();
-                let nothing = vec![Vec::new(); self.timelines.len()];
-                self.record(nothing);
+                for (service, destination) in self.servers.keys().copied().collect::<Vec<_>>() {
+                    self.record(service, destination, 0);
+                }
             }
             Input::Freezes => self.is_frozen = true,
             Input::Resumes => self.is_frozen = false,
@@ -240,28 +219,43 @@ impl<'m> Director<'m> {
             let ended = self.checks.first_key_value().filter(|((at, _), _)| *at <= next);
             if let Some((check, passes)) = ended.map(|(check, passes)| (*check, *passes)) {
                 self.checks.remove(&check);
-                let failed = || Outcome::Failed("it does not answer".to_owned());
+                let failed = || Outcome::Failed("no response".to_owned());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
                 self.dispatch(balancer::Event::Checked(check.1, found));
             } else {
                 self.dispatch(balancer::Event::Due);
+                if self.servers.is_empty() {
+                    self.record_start();
+                }
             }
         }
         self.now = self.now.max(end);
     }
 
     fn dispatch(&mut self, event: balancer::Event) {
-        let Some(balancer) = &mut self.balancer else { return };
         let mut actions = Vec::new();
-        balancer.handle(self.now, event, &mut actions);
+        if let Some(balancer) = &mut self.balancer {
+            balancer.handle(self.now, event, &mut actions);
+        }
         for action in &actions {
             match action {
                 Action::Check(id, probe) => {
-                    let is_dead = balancer.real_server_of(*id).is_some_and(|real| self.dead.contains(&real));
+                    let real = self.balancer.as_ref().and_then(|balancer| balancer.real_server_of(*id));
+                    let is_dead = real.is_some_and(|real| self.dead.contains(&real));
                     let takes = if is_dead { check_timeout(probe) } else { CHECK_DURATION };
                     self.checks.insert((self.now + takes, *id), !is_dead);
+                    self.check_ends.insert(*id, self.now + takes);
                 }
-                Action::Cancel(cancelled) => self.checks.retain(|(_, id), _| id != cancelled),
+                Action::Cancel(id) => {
+                    if let Some(end) = self.check_ends.remove(id) {
+                        self.checks.remove(&(end, *id));
+                    }
+                }
+                Action::Change(
+                    Change::AddDestination(service, id, settings)
+                    | Change::SetDestination(service, id, settings),
+                ) => self.record(*service, *id, settings.weight),
+                Action::Change(Change::RemoveDestination(service, id)) => self.record(*service, *id, 0),
                 Action::Change(_)
                 | Action::Run(_)
                 | Action::AwaitDownScripts
@@ -270,18 +264,26 @@ impl<'m> Director<'m> {
                 | Action::Mail { .. } => {}
             }
         }
-        if actions.iter().any(|action| matches!(action, Action::Change(_))) {
-            let receivers = balancer.receivers();
-            self.record(receivers);
+    }
+
+    /// Indexes the IPVS destinations of a load balancer that has just started, and records which get traffic.
+    fn record_start(&mut self) {
+        let Some(balancer) = &self.balancer else { return };
+        let mut current = Vec::new();
+        for (index, service, destination, name) in balancer.destinations() {
+            current.push((service, destination, balancer.weight_of(&service, destination)));
+            self.servers.entry((service, destination)).or_default().push((index, name));
+        }
+        for (service, destination, weight) in current {
+            self.record(service, destination, weight);
         }
     }
 
-    fn record(&mut self, receivers: Vec<Vec<String>>) {
+    /// Records the weight of an IPVS destination; 0 if it has been removed.
+    fn record(&mut self, service: ServiceId, destination: DestinationId, weight: u32) {
         let at = Time(self.now.since(Instant::ZERO + START_TIME));
-        for (timeline, now) in self.timelines.iter_mut().zip(receivers) {
-            if timeline.last().is_none_or(|(_, before)| *before != now) {
-                timeline.push((at, now));
-            }
+        for (index, name) in self.servers.get(&(service, destination)).into_iter().flatten() {
+            self.timelines[*index].push((at, (name.clone(), weight > 0)));
         }
     }
 }

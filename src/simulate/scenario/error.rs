@@ -31,39 +31,39 @@ pub enum ArgumentError {
     #[error(transparent)]
     Time(#[from] ParseTimeError),
     /// An event or expectation is scheduled after the end of the simulation, whose duration is given.
-    #[error("the trial ends after {0}")]
+    #[error("the simulation ends at {0}; use an earlier time or a longer --for")]
     AfterEnd(Time),
-    #[error("`{0}` is no ADDRESS:PORT")]
+    #[error("expected ADDRESS:PORT, found `{0}`")]
     NotSocketAddress(String),
-    #[error("`{0}` is neither ok nor fail")]
+    #[error("expected `ok` or `fail`, found `{0}`")]
     NotOkOrFail(String),
-    #[error("`{0}` is neither up nor down")]
+    #[error("expected `up` or `down`, found `{0}`")]
     NotUpOrDown(String),
     /// No node has this name, and none has a similar one.
-    #[error("no node `{name}`; there are {}", .nodes.join(", "))]
+    #[error("no node `{name}`; the nodes are {}", .nodes.join(", "))]
     UnknownNode { name: String, nodes: Vec<String> },
     #[error("no node `{name}`; did you mean `{suggestion}`?")]
     MisspeltNode { name: String, suggestion: String },
     /// `--cut` names the same node twice.
-    #[error("a node hears itself")]
+    #[error("expected two different nodes")]
     SameNode,
     /// `--cut` names two nodes that share no network segment.
-    #[error("they share no network")]
+    #[error("the two nodes are not on a common network")]
     NoSharedNetwork,
     #[error("no such instance; did you mean `{0}`?")]
     MisspeltInstance(String),
     /// An `--expect` option for a VRRP state names no instance, although there are several.
-    #[error("there are {count} instances; say which: {example}")]
+    #[error("there are {count} instances; name one, as in {example}")]
     AmbiguousInstance { count: usize, example: String },
-    #[error("there is no virtual server")]
+    #[error("no node has a virtual server")]
     NoVirtualServer,
     #[error("no real server {0}")]
     UnknownRealServer(SocketAddr),
     #[error("no real server {address}; did you mean {suggestion}?")]
     MisspeltRealServer { address: SocketAddr, suggestion: String },
-    #[error("it has no vrrp_script `{0}`")]
+    #[error("the node has no vrrp_script `{0}`")]
     UnknownScript(String),
-    #[error("it has no bfd_instance `{0}`")]
+    #[error("the node has no bfd_instance `{0}`")]
     UnknownSession(String),
     #[error(transparent)]
     Lan(lan::Error),

@@ -234,12 +234,12 @@ mod tests {
             (Kind::Kill, "a", "--kill a: expected NODE@TIME[+TIME]"),
             (Kind::Kill, "lb-3@5s", "--kill lb-3@5s: no node `lb-3`; did you mean `lb-1`?"),
             (Kind::Kill, "a@soon", "--kill a@soon: `soon` is no time; write 5s, 300ms or 1m30s"),
-            (Kind::Cut, "a-a@5s", "--cut a-a@5s: a node hears itself"),
+            (Kind::Cut, "a-a@5s", "--cut a-a@5s: expected two different nodes"),
             (Kind::Cut, "a@5s", "--cut a@5s: expected two nodes with a hyphen between them"),
             (Kind::Script, "chk@a@5s", "--script chk@a@5s: expected CHECK=fail|ok@NODE@TIME[+TIME]"),
-            (Kind::Server, "web=fail@5s", "--server web=fail@5s: `web` is no ADDRESS:PORT"),
-            (Kind::Bfd, "wan=fail@a@5s", "--bfd wan=fail@a@5s: `fail` is neither up nor down"),
-            (Kind::Script, "chk=bad@a@5s", "--script chk=bad@a@5s: `bad` is neither ok nor fail"),
+            (Kind::Server, "web=fail@5s", "--server web=fail@5s: expected ADDRESS:PORT, found `web`"),
+            (Kind::Bfd, "wan=fail@a@5s", "--bfd wan=fail@a@5s: expected `up` or `down`, found `fail`"),
+            (Kind::Script, "chk=bad@a@5s", "--script chk=bad@a@5s: expected `ok` or `fail`, found `bad`"),
         ];
         for (kind, argument, message) in cases {
             let error = Event::parse(kind, argument, &names()).unwrap_err();

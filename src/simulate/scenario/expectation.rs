@@ -9,12 +9,8 @@ use vrrpd_model::text::nearest;
 use super::balance::real_servers;
 use super::error::ArgumentError;
 use super::event::number_of;
-use super::report::{Change, ExpectationResult, Report, Traffic, VirtualServer};
+use super::report::{Change, ExpectationResult, Report, VirtualServer};
 use super::time::Time;
-
-/// How long two nodes may hold a VIP at once without failing `--expect one-owner`. In a handover both hold it
-/// until the old master receives the new master's advert, and slightly longer on a busy machine.
-const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
 
 /// The VRRP states that `--expect` accepts.
 const STATES: [&str; 3] = ["master", "backup", "fault"];
@@ -117,44 +113,54 @@ impl Expectation {
         let (met, found) = match &self.what {
             Expected::OneOwner => {
                 let spans = || selected().flat_map(|one| one.spans.iter().map(move |span| (one, span)));
-                let twice = spans().filter(|(_, span)| span.owners.len() > 1 && span.length() > HANDOVER);
+                let twice = spans().filter(|(_, span)| span.is_split_brain());
                 match twice.max_by_key(|(_, span)| span.length()) {
                     Some((address, span)) => {
                         let (owners, length) = (span.owners.join(" and "), span.length());
-                        (false, format!("{owners} had {} for {length} from {}", address.address, span.from))
+                        (
+                            false,
+                            format!(
+                                "split brain: {owners} held {} for {length}, starting at {}",
+                                address.address, span.from
+                            ),
+                        )
                     }
-                    None => (true, "never two at once".to_owned()),
+                    None => (true, "no split brain".to_owned()),
                 }
             }
-            Expected::Unserved(limit) => match selected()
-                .map(|one| (one.longest_gap(), one))
-                .max_by_key(|(gap, _)| *gap)
-            {
-                Some((None, address)) => (false, format!("nobody ever had {}", address.address)),
-                Some((Some(gap), address)) => (gap < *limit, format!("at most {gap} ({})", address.address)),
-                None => (false, "there is no address".to_owned()),
-            },
+            Expected::Unserved(limit) => {
+                match selected().map(|one| (one.longest_gap(), one)).max_by_key(|(gap, _)| *gap) {
+                    Some((None, address)) => (false, format!("no node ever held {}", address.address)),
+                    Some((Some(gap), address)) => {
+                        (gap < *limit, format!("the longest outage was {gap} ({})", address.address))
+                    }
+                    None => (false, "no VIP is configured".to_owned()),
+                }
+            }
             Expected::Traffic { real, at } => {
                 let real = real.to_string();
                 let now = |server: &VirtualServer| {
-                    let span = server.spans.iter().rfind(|span| span.from <= *at);
-                    span.is_some_and(|span| !span.directors.is_empty() && span.real_servers.contains(&real))
+                    let spans =
+                        server.map_spans(|span, servers| (span.from, servers.contains(real.as_str())));
+                    spans.iter().rfind(|(from, _)| from <= at).is_some_and(|(_, gets_traffic)| *gets_traffic)
                 };
                 match servers.iter().find(|server| now(server)) {
-                    Some(server) => (true, format!("it gets some of {}", server.name)),
-                    None => (false, "it gets none".to_owned()),
+                    Some(server) => (true, format!("{real} gets traffic from {}", server.name)),
+                    None => (false, format!("{real} gets no traffic")),
                 }
             }
             Expected::NoServer(limit) => {
-                let is_lost = |span: &&Traffic| !span.directors.is_empty() && span.real_servers.is_empty();
                 let lost = servers.iter().flat_map(|server| {
-                    server.spans.iter().filter(is_lost).map(move |span| (span.to.0 - span.from.0, server))
+                    let spans = server.map_spans(|span, servers| {
+                        (!span.directors.is_empty() && servers.is_empty()).then(|| (span.length(), server))
+                    });
+                    spans.into_iter().flatten()
                 });
                 match lost.max_by_key(|(length, _)| *length) {
                     Some((length, server)) => {
-                        (length < limit.0, format!("at most {} ({})", Time(length), server.name))
+                        (length < *limit, format!("{} had no real server for {length}", server.name))
                     }
-                    None => (true, "there always was one".to_owned()),
+                    None => (true, "a real server was always available".to_owned()),
                 }
             }
             Expected::State { state, node, at } => {
@@ -162,7 +168,7 @@ impl Expectation {
                     change.node_number == *node && is_selected(&change.instance) && change.at <= *at
                 };
                 let found = changes.iter().rev().find(before).map_or("off", |change| change.state);
-                (found == state, format!("it is {found}"))
+                (found == state, format!("{} is {}", report.nodes[*node], found.to_uppercase()))
             }
         };
         ExpectationResult { expected: self.text.clone(), met, found }

@@ -14,6 +14,7 @@ mod svg;
 mod tests;
 mod text;
 mod time;
+mod traffic;
 
 pub use error::{ArgumentError, Error};
 pub use event::Kind;

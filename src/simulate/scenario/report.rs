@@ -1,8 +1,13 @@
 //! The result of a scenario. Its serde form is the JSON output of `vrrpd --simulate`.
+
+use std::collections::BTreeSet;
 use std::net::IpAddr;
 
+use serde::ser::SerializeStruct;
+use serde::{Serialize, Serializer};
+
 use super::time::Time;
-use serde::Serialize;
+use super::traffic::{ServerChange, set_member};
 
 /// The result of a scenario. Within JSON schema 1, fields are only added. Times are seconds since the nodes
 /// started.
@@ -72,7 +77,7 @@ pub(super) struct Span {
 }
 
 /// A virtual server and the timeline of its traffic.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug)]
 pub(super) struct VirtualServer {
     pub(super) name: String,
     pub(super) spans: Vec<Traffic>,
@@ -84,7 +89,63 @@ pub(super) struct Traffic {
     pub(super) from: Time,
     pub(super) to: Time,
     pub(super) directors: Vec<String>,
-    pub(super) real_servers: Vec<String>,
+    /// The changes to the real servers since the previous period.
+    #[serde(skip)]
+    pub(super) changes: Vec<ServerChange>,
+}
+
+impl VirtualServer {
+    /// Calls `describe` with each period and the real servers that get traffic in it, and collects the results.
+    pub(super) fn map_spans<'s, T>(
+        &'s self,
+        describe: impl Fn(&'s Traffic, &BTreeSet<&'s str>) -> T,
+    ) -> Vec<T> {
+        let mut real_servers = BTreeSet::new();
+        let mut results = Vec::with_capacity(self.spans.len());
+        for span in &self.spans {
+            for (name, gets_traffic) in &span.changes {
+                set_member(&mut real_servers, name, *gets_traffic);
+            }
+            results.push(describe(span, &real_servers));
+        }
+        results
+    }
+}
+
+/// The JSON form lists all real servers in every period.
+impl Serialize for VirtualServer {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        #[derive(Serialize)]
+        struct Listed<'s> {
+            #[serde(flatten)]
+            span: &'s Traffic,
+            real_servers: Vec<&'s str>,
+        }
+        let spans =
+            self.map_spans(|span, servers| Listed { span, real_servers: servers.iter().copied().collect() });
+        let mut object = serializer.serialize_struct("VirtualServer", 2)?;
+        object.serialize_field("name", &self.name)?;
+        object.serialize_field("spans", &spans)?;
+        object.end()
+    }
+}
+
+impl Traffic {
+    pub(super) fn length(&self) -> Time {
+        Time(self.to.0.saturating_sub(self.from.0))
+    }
+}
+
+/// Maximum number of real servers that text and SVG reports list by address. For more, they give only the number.
+const MAX_LISTED_SERVERS: usize = 8;
+
+/// Describes the real servers that get traffic.
+pub(super) fn describe_servers(servers: &BTreeSet<&str>) -> String {
+    match servers.len() {
+        0 => "no real server".to_owned(),
+        count if count > MAX_LISTED_SERVERS => format!("{count} real servers"),
+        _ => servers.iter().copied().collect::<Vec<_>>().join(", "),
+    }
 }
 
 /// The result of one `--expect` option.
@@ -100,7 +161,15 @@ fn is_zero(number: &usize) -> bool {
     *number == 0
 }
 
+/// How long two nodes may hold a VIP at once without being in split brain. In a handover both hold it until the old
+/// master receives the new master's advert.
+const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
+
 impl Span {
+    pub(super) fn is_split_brain(&self) -> bool {
+        self.owners.len() > 1 && self.length() > HANDOVER
+    }
+
     pub(super) fn length(&self) -> Time {
         Time(self.to.0.saturating_sub(self.from.0))
     }

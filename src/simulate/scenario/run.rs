@@ -192,7 +192,7 @@ fn apply(
         Ok(()) => Ok(String::new()),
         // An event that the node's state makes redundant is reported, and is not an error.
         Err(lan::Error::WrongState(_, state)) => {
-            Ok(format!(", which changes nothing: it {} already", describe_state(state)))
+            Ok(format!(" (no effect: the node is {})", describe_state(state)))
         }
         Err(lan::Error::NoCheck(_, name)) => Err(ArgumentError::UnknownScript(name)),
         Err(lan::Error::NoSession(_, name)) => Err(ArgumentError::UnknownSession(name)),
@@ -202,11 +202,11 @@ fn apply(
 
 fn describe_state(state: HostState) -> &'static str {
     match state {
-        HostState::Off => "has no power",
-        HostState::Running => "runs",
-        HostState::Paused | HostState::Suspended => "stands still",
-        HostState::WorkerDead => "has crashed",
-        HostState::Stopped => "is stopped",
+        HostState::Off => "powered off",
+        HostState::Running => "running",
+        HostState::Paused | HostState::Suspended => "frozen",
+        HostState::WorkerDead => "running no daemon",
+        HostState::Stopped => "stopped",
     }
 }
 
@@ -218,31 +218,31 @@ fn shared_segments(one: &[Interface], other: &[Interface]) -> BTreeSet<usize> {
 fn describe(change: &Transition<'_>, names: &[String]) -> String {
     match (&change.event.effect, change.is_over) {
         (Effect::Kill(node), false) => format!("{} loses power", names[*node]),
-        (Effect::Crash(node), false) => format!("the daemon of {} dies", names[*node]),
-        (Effect::Stop(node), false) => format!("{} is stopped", names[*node]),
+        (Effect::Crash(node), false) => format!("vrrpd crashes on {}", names[*node]),
+        (Effect::Stop(node), false) => format!("vrrpd stops on {}", names[*node]),
         (Effect::Kill(node) | Effect::Crash(node) | Effect::Stop(node), true) => {
-            format!("{} starts again", names[*node])
+            format!("vrrpd starts on {}", names[*node])
         }
-        (Effect::Freeze(node), false) => format!("{} stands still", names[*node]),
-        (Effect::Freeze(node), true) => format!("{} goes on", names[*node]),
+        (Effect::Freeze(node), false) => format!("{} freezes", names[*node]),
+        (Effect::Freeze(node), true) => format!("{} resumes", names[*node]),
         (Effect::Cut(one, other), false) => {
-            format!("{} and {} no longer hear each other", names[*one], names[*other])
+            format!("the network between {} and {} fails", names[*one], names[*other])
         }
         (Effect::Cut(one, other), true) => {
-            format!("{} and {} hear each other again", names[*one], names[*other])
+            format!("the network between {} and {} recovers", names[*one], names[*other])
         }
         (Effect::Server { node, real, passes }, is_over) => {
-            let verb = if *passes == is_over { "does not answer" } else { "answers" };
-            let node_name = node.map(|node| format!(" {}", names[node])).unwrap_or_default();
-            format!("{real} {verb}{node_name}")
+            let verb = if *passes == is_over { "fails" } else { "passes" };
+            let node_name = node.map(|node| format!(" on {}", names[node])).unwrap_or_default();
+            format!("real server {real} {verb} its health checks{node_name}")
         }
         (Effect::Script { node, name, passes }, is_over) => {
-            let verb = if *passes == is_over { "fails" } else { "succeeds" };
-            format!("{name} {verb} on {}", names[*node])
+            let verb = if *passes == is_over { "fails" } else { "passes" };
+            format!("check {name} {verb} on {}", names[*node])
         }
         (Effect::Session { node, name, up }, is_over) => {
-            let verb = if *up == is_over { "has no path" } else { "has a path" };
-            format!("BFD session {name} of {} {verb}", names[*node])
+            let verb = if *up == is_over { "fails" } else { "recovers" };
+            format!("the path of BFD session {name} {verb} on {}", names[*node])
         }
     }
 }

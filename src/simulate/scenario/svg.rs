@@ -1,11 +1,12 @@
-//! Renders a report as an SVG timeline. Each instance has one row per node, coloured by state, and one row
+//! Renders a report as an SVG timeline. Each instance has one row per node, colored by state, and one row
 //! per VIP that highlights outages and split brains.
 
+use std::collections::HashSet;
 use std::fmt::Write;
 
 use vrrpd_model::text::visible;
 
-use super::report::{Address, Change, Report, VirtualServer};
+use super::report::{Address, Change, Report, VirtualServer, describe_servers};
 use super::time::Time;
 
 /// Maximum number of timeline rows in the SVG image.
@@ -34,14 +35,9 @@ impl Report {
     /// Renders the report as an SVG timeline, with one row for each node and each VIP.
     pub fn svg(&self) -> String {
         let mut picture = Picture { report: self, svg: String::new(), y: TOP, rows: 0 };
-        let mut instances: Vec<&str> = Vec::new();
-        for change in &self.changes {
-            if !instances.contains(&change.instance.as_str()) {
-                instances.push(&change.instance);
-            }
-        }
-        for instance in instances {
-            picture.instance(instance);
+        let mut seen = HashSet::new();
+        for change in self.changes.iter().filter(|change| seen.insert(change.instance.as_str())) {
+            picture.instance(&change.instance);
         }
         for server in &self.virtual_servers {
             picture.virtual_server(server);
@@ -64,7 +60,7 @@ impl Picture<'_> {
         let _ = writeln!(self.svg, r#"<text x="{x:.1}" y="{y:.1}" class="{class}">{}</text>"#, escaped(text));
     }
 
-    /// Draws a coloured bar for the period from `from` to `to` in the current row of the timeline.
+    /// Draws a colored bar for the period from `from` to `to` in the current row of the timeline.
     fn segment(&mut self, from: Time, to: Time, class: &str, what: &str) {
         let (x, end, y) = (self.x(from), self.x(to), self.y);
         // Even a period of zero length must be visible.
@@ -101,7 +97,12 @@ impl Picture<'_> {
             }
             let ends = changes.iter().skip(1).map(|change| change.at).chain([report.seconds]);
             for (change, end) in changes.iter().zip(ends) {
-                self.segment(change.at, end, change.state, &format!("{node} is {}", change.state));
+                self.segment(
+                    change.at,
+                    end,
+                    change.state,
+                    &format!("{node} is {}", change.state.to_uppercase()),
+                );
             }
             self.y += ROW_HEIGHT;
         }
@@ -116,12 +117,10 @@ impl Picture<'_> {
         if !self.begin_row(&server.name) {
             return;
         }
-        for span in &server.spans {
-            let (class, what) = match (&span.directors[..], &span.real_servers[..]) {
-                ([], _) => ("nobody", "nobody has the address".to_owned()),
-                (_, []) => ("nobody", "no real server".to_owned()),
-                (_, reals) => ("one", reals.join(", ")),
-            };
+        let spans = server.map_spans(|span, servers| (span, servers.is_empty(), describe_servers(servers)));
+        for (span, is_empty, servers) in spans {
+            let class = if is_empty { "nobody" } else { "one" };
+            let what = if span.directors.is_empty() { "no node holds the VIP".to_owned() } else { servers };
             self.segment(span.from, span.to, class, &what);
         }
         self.y += ROW_HEIGHT;
@@ -133,9 +132,12 @@ impl Picture<'_> {
         }
         for span in &address.spans {
             let (class, what) = match &span.owners[..] {
-                [] => ("nobody", "nobody has it".to_owned()),
-                [only] => ("one", format!("{only} has it")),
-                several => ("two", format!("{} have it at once", several.join(" and "))),
+                [] => ("nobody", "no node holds the VIP".to_owned()),
+                [only] => ("one", format!("{only} holds the VIP")),
+                several if span.is_split_brain() => {
+                    ("two", format!("split brain: {} hold the VIP", several.join(" and ")))
+                }
+                several => ("one", format!("handover between {}", several.join(" and "))),
             };
             self.segment(span.from, span.to, class, &what);
         }
@@ -185,14 +187,14 @@ impl Picture<'_> {
     }
 
     fn legend(&mut self, y: f64) {
-        let colours = [
-            ("master", "master, served"),
-            ("backup", "backup"),
-            ("nobody", "nobody serves, fault"),
-            ("two", "two serve at once"),
-            ("off", "off"),
+        let colors = [
+            ("master", "MASTER, VIP up"),
+            ("backup", "BACKUP"),
+            ("nobody", "FAULT, VIP down"),
+            ("two", "split brain"),
+            ("off", "off or stopped"),
         ];
-        for (index, (class, what)) in colours.into_iter().enumerate() {
+        for (index, (class, what)) in colors.into_iter().enumerate() {
             let x = LEFT + index as f64 * 150.0;
             let _ = writeln!(
                 self.svg,
@@ -203,7 +205,7 @@ impl Picture<'_> {
         }
         if self.rows > MAX_ROWS {
             let more = self.rows - MAX_ROWS;
-            self.text(4.0, y + 6.0, "small", &format!("{more} more lanes"));
+            self.text(4.0, y + 6.0, "small", &format!("{more} more rows"));
         }
     }
 }

@@ -60,6 +60,14 @@ fn a_cut_causes_a_split_brain() {
 }
 
 #[test]
+fn the_text_reports_a_split_brain_but_not_the_overlap_of_a_handover() {
+    let text = |event| run_scenario(pair(""), &plan(&[event], &[])).unwrap().text();
+    let failback = text((Kind::Kill, "a@10s+10s"));
+    assert!(!failback.contains("a and b") && !failback.contains("for 0.000 s"), "{failback}");
+    assert!(text((Kind::Cut, "a-b@10s+10s")).contains("SPLIT BRAIN: a and b for"));
+}
+
+#[test]
 fn crash_stop_freeze_and_script_events_differ_from_a_power_loss() {
     // The kernel keeps the VIP of a killed daemon.
     assert_eq!(met(&[(Kind::Crash, "a@10s")], &["one-owner", "master=b@20s"]), [false, true]);
@@ -84,7 +92,7 @@ fn the_report_renders_as_text_json_and_svg() {
         "-- a loses power --",
         "<b>  web MASTER  no advert of 169.254.0.1 for 3.609 s",
         "<b>  runs /bin/tell INSTANCE web MASTER 100",
-        "met: one-owner: never two at once",
+        "met: one-owner: no split brain",
     ] {
         assert!(text.contains(line), "{line}: {text}");
     }
@@ -99,10 +107,22 @@ fn the_report_renders_as_text_json_and_svg() {
 fn invalid_events_and_expectations_are_rejected() {
     type Case<'c> = (&'c [(Kind, &'c str)], &'c [&'c str], &'c str);
     let cases: [Case<'_>; 7] = [
-        (&[(Kind::Kill, "a@50s")], &[], "--kill a@50s: the trial ends after 40.000 s"),
-        (&[(Kind::Script, "ckh=fail@a@5s")], &[], "--script ckh=fail@a@5s: it has no vrrp_script `ckh`"),
-        (&[], &["master=b@50s"], "--expect master=b@50s: the trial ends after 40.000 s"),
-        (&[], &["master=c@5s"], "--expect master=c@5s: no node `c`; there are a, b"),
+        (
+            &[(Kind::Kill, "a@50s")],
+            &[],
+            "--kill a@50s: the simulation ends at 40.000 s; use an earlier time or a longer --for",
+        ),
+        (
+            &[(Kind::Script, "ckh=fail@a@5s")],
+            &[],
+            "--script ckh=fail@a@5s: the node has no vrrp_script `ckh`",
+        ),
+        (
+            &[],
+            &["master=b@50s"],
+            "--expect master=b@50s: the simulation ends at 40.000 s; use an earlier time or a longer --for",
+        ),
+        (&[], &["master=c@5s"], "--expect master=c@5s: no node `c`; the nodes are a, b"),
         (&[], &["wbe.master=a@5s"], "--expect wbe.master=a@5s: no such instance; did you mean `web`?"),
         (&[], &["unserved<soon"], "--expect unserved<soon: `soon` is no time; write 5s, 300ms or 1m30s"),
         (
@@ -120,10 +140,9 @@ fn invalid_events_and_expectations_are_rejected() {
 fn an_event_on_a_powered_off_node_is_reported_as_having_no_effect() {
     let events = [(Kind::Kill, "a@5s"), (Kind::Freeze, "a@6s+4s")];
     let text = run_scenario(pair(""), &plan(&events, &[])).unwrap().text();
-    for line in [
-        "6.000  -- a stands still, which changes nothing: it has no power already --",
-        "10.000  -- a goes on, which",
-    ] {
+    for line in
+        ["6.000  -- a freezes (no effect: the node is powered off) --", "10.000  -- a resumes (no effect"]
+    {
         assert!(text.contains(line), "{line}: {text}");
     }
 }
@@ -166,6 +185,10 @@ fn traffic_goes_to_healthy_real_servers() {
     let met: Vec<_> = report.expectations.iter().map(|one| (one.expected.as_str(), one.met)).collect();
     assert_eq!(met, expected, "{}", report.text());
     assert!(report.text().contains("a to 10.0.1.1:80, 10.0.1.2:80 for"), "{}", report.text());
+    let json: serde_json::Value = serde_json::from_str(&report.json()).unwrap();
+    let last = json["virtual_servers"][0]["spans"].as_array().unwrap().last().unwrap();
+    assert_eq!((&last["directors"], &last["to"]), (&serde_json::json!(["b"]), &serde_json::json!(40.0)));
+    assert_eq!(last["real_servers"], serde_json::json!(["10.0.1.1:80"]));
     let both = [(Kind::Server, "10.0.1.1:80=fail@10s"), (Kind::Server, "10.0.1.2:80=fail@10s")];
     let report = run_scenario(nodes(), &plan(&both, &["no-server<5s"])).unwrap();
     assert!(!report.is_met(), "{}", report.text());

@@ -2,17 +2,18 @@
 //! expectations.
 
 use std::fmt::Write;
+use std::time::Duration;
 
 use vrrpd_model::text::visible;
 
-use super::report::{Address, Report, VirtualServer};
+use super::report::{Address, Report, VirtualServer, describe_servers};
 use super::time::Time;
 
 /// Maximum number of lines in each section of a simulation's text report. JSON and SVG reports are not cut.
 const MAX_LINES: usize = 1_000;
 
-/// Maximum number of real servers that are listed by address. For more, only their number is printed.
-const MAX_LISTED_SERVERS: usize = 8;
+/// Periods shorter than this are left out, such as the overlap of two masters while an advert is in transit.
+const MIN_SPAN: Time = Time(Duration::from_millis(1));
 
 impl Report {
     /// Renders the report as text for a terminal.
@@ -58,30 +59,27 @@ impl Report {
 
 fn owners(text: &mut String, address: &Address) {
     let _ = writeln!(text, "{} ({})", address.address, visible(&address.instance));
-    for span in address.spans.iter().take(MAX_LINES) {
-        let nodes = match &span.owners[..] {
-            [] => "nobody".to_owned(),
-            [only] => visible(only).into_owned(),
-            several => format!("{} AT ONCE", visible(&several.join(" and "))),
+    for span in address.spans.iter().filter(|span| span.length() >= MIN_SPAN).take(MAX_LINES) {
+        let nodes = span.owners.join(" and ");
+        let holders = match span.owners.len() {
+            0 => "no node".to_owned(),
+            1 => nodes,
+            _ if span.is_split_brain() => format!("SPLIT BRAIN: {nodes}"),
+            _ => format!("{nodes} (handover)"),
         };
-        let _ = writeln!(text, "{:>10.3}  {nodes} for {}", span.from.seconds(), span.length());
+        let _ = writeln!(text, "{:>10.3}  {} for {}", span.from.seconds(), visible(&holders), span.length());
     }
 }
 
 fn traffic(text: &mut String, server: &VirtualServer) {
     let _ = writeln!(text, "{}", visible(&server.name));
-    for span in server.spans.iter().take(MAX_LINES) {
-        let (count, length) = (span.real_servers.len(), Time(span.to.0.saturating_sub(span.from.0)));
-        let servers = match count {
-            0 => "no real server".to_owned(),
-            _ if count > MAX_LISTED_SERVERS => format!("{count} real servers"),
-            _ => span.real_servers.join(", "),
-        };
-        let nodes = if span.directors.is_empty() {
-            "nobody".to_owned()
+    let spans = server.map_spans(|span, servers| (span, describe_servers(servers)));
+    for (span, servers) in spans.iter().filter(|(span, _)| span.length() >= MIN_SPAN).take(MAX_LINES) {
+        let route = if span.directors.is_empty() {
+            "no node".to_owned()
         } else {
             format!("{} to {servers}", visible(&span.directors.join(" and ")))
         };
-        let _ = writeln!(text, "{:>10.3}  {nodes} for {length}", span.from.seconds());
+        let _ = writeln!(text, "{:>10.3}  {route} for {}", span.from.seconds(), span.length());
     }
 }

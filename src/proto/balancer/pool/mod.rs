@@ -28,12 +28,37 @@ pub(super) struct Pool {
     pub(super) plan: Plan,
     pub(super) reals: Vec<Real>,
     has_quorum: bool,
+    /// The weights of `reals` when the quorum was last evaluated. A probe's result updates them without a recount, which
+    /// would make a round of probes take quadratic time.
+    weights: Weights,
     /// The quorum was derived from an existing IPVS table. Its notification waits until the health checks
     /// with `alpha` have passed.
     is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
     pub(super) is_suspended: bool,
     history: History,
+}
+
+/// The summed weights of real servers.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Weights {
+    /// The weight of the real servers that are up.
+    alive: u64,
+    total: u64,
+}
+
+impl Weights {
+    fn of(reals: &[Real]) -> Self {
+        let weight = |real: &Real| u64::from(real.weight);
+        let alive = reals.iter().filter(|real| real.is_alive).map(weight).sum();
+        Self { alive, total: reals.iter().map(weight).sum() }
+    }
+
+    /// Replaces the part `before` by `after`.
+    fn update(&mut self, before: Self, after: Self) {
+        self.alive = (self.alive + after.alive).saturating_sub(before.alive);
+        self.total = (self.total + after.total).saturating_sub(before.total);
+    }
 }
 
 /// A running real server with its health checks.
@@ -166,7 +191,18 @@ impl Pool {
     /// Creates a virtual server whose quorum has not been evaluated yet.
     pub(super) fn new(id: u32, index: usize, plan: Plan, reals: Vec<Real>) -> Self {
         let (has_quorum, history) = (false, History::default());
-        Self { id, index, plan, reals, has_quorum, is_unconfirmed: false, is_suspended: false, history }
+        let weights = Weights::of(&reals);
+        Self {
+            id,
+            index,
+            plan,
+            reals,
+            has_quorum,
+            weights,
+            is_unconfirmed: false,
+            is_suspended: false,
+            history,
+        }
     }
 
     pub(super) fn has_quorum(&self) -> bool {
@@ -193,15 +229,6 @@ impl Pool {
 
     pub(super) fn members(&self) -> impl Iterator<Item = &Member> {
         self.reals.iter().map(|real| &real.plan.member).chain(&self.plan.sorry)
-    }
-
-    /// Returns the display names of the real or sorry servers that get new connections.
-    pub(super) fn receivers(&self) -> Vec<String> {
-        if let Some(sorry) = self.plan.sorry.as_ref().filter(|_| self.is_sorry_active()) {
-            return vec![self.plan.title_of(sorry)];
-        }
-        let receives = |real: &&Real| self.table_weight(real).is_some_and(|weight| weight > 0);
-        self.reals.iter().filter(receives).map(|real| self.plan.title_of(&real.plan.member)).collect()
     }
 
     /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
@@ -270,6 +297,7 @@ impl Pool {
         table: &mut Table,
         out: &mut Vec<Action>,
     ) {
+        let before = Weights::of(&self.reals[index..=index]);
         let has_failed = matches!(result, CheckResult::Failed { .. });
         if has_failed {
             // The server gets no traffic, so the new weight is neither logged nor sent to the kernel.
@@ -285,7 +313,11 @@ impl Pool {
         if (has_failed && !self.reals[index].is_reported) || self.reals[index].is_up_report_due() {
             self.notify_real(index, out);
         }
-        self.apply_quorum(table, out);
+        self.weights.update(before, Weights::of(&self.reals[index..=index]));
+        #[cfg(test)]
+        assert_eq!(self.weights, Weights::of(&self.reals));
+        let change = self.assess_counted();
+        self.apply_quorum_change(change, table, out);
         self.record_transitions(now, [index], Cause::Check, out);
         if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.alerts_on_checks) {
             self.mail(index, body, out);
@@ -449,11 +481,17 @@ impl Pool {
 
     /// The total weight of the real servers that are up.
     fn alive_weight(&self) -> u64 {
-        self.reals.iter().filter(|real| real.is_alive).map(|real| u64::from(real.weight)).sum()
+        Weights::of(&self.reals).alive
     }
 
     /// Evaluates the virtual server's quorum. If it was gained or lost, logs and returns the change.
     pub(super) fn assess(&mut self) -> Option<QuorumChange> {
+        self.weights = Weights::of(&self.reals);
+        self.assess_counted()
+    }
+
+    /// Like [`Self::assess`], when `weights` is up to date.
+    fn assess_counted(&mut self) -> Option<QuorumChange> {
         let test = self.test_quorum(false);
         let change = if test.is_enough != self.has_quorum {
             self.has_quorum = test.is_enough;
@@ -471,6 +509,7 @@ impl Pool {
     /// Evaluates the quorum of a new virtual server, and returns the change to log and notify. Within the hysteresis,
     /// the result is `had_quorum`: whether its IPVS services had the quorum before.
     pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
+        self.weights = Weights::of(&self.reals);
         self.has_quorum = had_quorum;
         self.has_quorum = self.test_quorum(false).is_enough;
         // Scripts assume that a virtual server starts down, but keepalived reports an active sorry server.
@@ -507,9 +546,9 @@ impl Pool {
     /// Compares the total weight of the real servers that are up with the quorum, adjusted by the hysteresis.
     /// With `is_new`, uses the threshold for gaining the quorum.
     fn test_quorum(&self, is_new: bool) -> QuorumTest {
-        let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
+        let (Weights { alive, total }, quorum, hysteresis) =
+            (self.weights, self.plan.quorum, self.plan.hysteresis);
         // The upper threshold is capped at the total weight, so that it can be reached.
-        let total: u64 = self.reals.iter().map(|real| u64::from(real.weight)).sum();
         let margin = hysteresis.min(total.saturating_sub(quorum));
         let needed =
             if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + margin };
@@ -578,7 +617,8 @@ impl Pool {
             self.has_quorum = !has_sorry;
             return self.assess();
         }
-        let (alive, quorum, hysteresis) = (self.alive_weight(), self.plan.quorum, self.plan.hysteresis);
+        self.weights = Weights::of(&self.reals);
+        let (alive, quorum, hysteresis) = (self.weights.alive, self.plan.quorum, self.plan.hysteresis);
         self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
         let is_repeated = self.has_quorum && alive < quorum + hysteresis;
         is_repeated.then_some(QuorumChange::Repeated { alive })
@@ -612,7 +652,17 @@ impl Pool {
 
     /// Evaluates the quorum. On a change, adds or removes the sorry server and sends notifications.
     pub(super) fn apply_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
-        if let Some(change) = self.assess() {
+        let change = self.assess();
+        self.apply_quorum_change(change, table, out);
+    }
+
+    fn apply_quorum_change(
+        &mut self,
+        change: Option<QuorumChange>,
+        table: &mut Table,
+        out: &mut Vec<Action>,
+    ) {
+        if let Some(change) = change {
             if self.plan.sorry.is_some() {
                 self.claim_members(table);
                 table.emit_changes(out);

@@ -93,7 +93,9 @@ impl<W: Observer> Lan<W> {
             vrrp::Action::RemoveRouting(list) => self.hosts[host].remove_routing(list),
             vrrp::Action::BlockPackets(list) => self.hosts[host].blocked.extend(list.iter().map(ip)),
             vrrp::Action::UnblockPackets(list) => {
-                self.hosts[host].blocked.retain(|blocked| list.iter().all(|vip| ip(vip) != *blocked));
+                for vip in list.iter() {
+                    self.hosts[host].blocked.remove(&ip(vip));
+                }
             }
             vrrp::Action::Notify(Notice { kind: NoticeKind::Entered(_), .. }) => self.changed = self.now,
             vrrp::Action::Announce { addresses, .. } => {
@@ -272,7 +274,7 @@ impl<W: Observer> Lan<W> {
         let sent = self.now - clock_lag;
         let failure = |error: &str| etcd_response(worker, query, sent, Response::Failed(error.to_owned()));
         if etcd_client_since.is_some_and(|since| sent < since) {
-            return self.queue.push(self.now, host, failure("the store process has died"));
+            return self.queue.push(self.now, host, failure("the etcd client process exited"));
         }
         let is_delayed = self.random.chance(self.etcd.loss);
         let delay = if is_delayed { self.random.up_to(MAX_REQUEST_DELAY) } else { self.etcd_transit_time() };
