@@ -44,6 +44,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("only_root_and_the_control_group_may_send_commands", "it accepts commands only as signals"),
     ("a_hung_control_process_is_replaced_and_an_idle_one_is_not", "it has no control process"),
     ("a_reload_recreates_removed_control_sockets", "it has no control socket"),
+    ("the_status_of_one_instance_among_many_shows_its_checks", "it has no status interface"),
+    ("the_event_stream_reports_when_a_problem_begins_and_ends", "it has no status interface"),
     ("a_dead_control_process_is_replaced_without_affecting_vrrp", "it has no status interface"),
     ("a_late_or_restarted_bus_shows_instances_as_keepalived_does", "it looks for a bus only once"),
     ("every_call_that_the_bus_policy_allows_is_executed", "its log lines differ"),

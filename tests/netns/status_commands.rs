@@ -1,5 +1,7 @@
 //! The read-only subcommands `status`, `why`, `watch` and `wait`, and the control process that serves them.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -65,6 +67,24 @@ fn the_status_of_one_instance_among_many_shows_its_checks() {
         lab.wait(3 * LIMIT, "the check is shown as passing", || {
             run_command(&node, &["status", "i1"]).1.contains("proxy  PASSING")
         });
+    });
+}
+
+#[test]
+fn the_event_stream_reports_when_a_problem_begins_and_ends() {
+    fails_in_keepalived("the_event_stream_reports_when_a_problem_begins_and_ends", || {
+        let lab = Lab::new(1);
+        let node = lab.host(1).start(Program::Subject, &configuration(100));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+        lab.wait(LIMIT, "the node answers", || run_command(&node, &["status"]).0 == Some(0));
+        let mut stream = UnixStream::connect(node.directory().join("vrrp.pid.d/read.sock")).unwrap();
+        stream.set_read_timeout(Some(3 * LIMIT)).unwrap();
+        stream.write_all(b"GET /v1/events?health=1 HTTP/1.1\r\n\r\n").unwrap();
+        let mut events = BufReader::new(stream).lines().map(Result::unwrap);
+        for (link, expected) in [("down", "\"interface_down\""), ("up", "\"problems\":[]")] {
+            lab.host(1).ip(&format!("link set eth0 {link}"));
+            assert!(events.any(|line| line.starts_with("{\"health\":") && line.contains(expected)));
+        }
     });
 }
 
