@@ -14,6 +14,7 @@ use super::mail_limiter::MailLimiter;
 use super::overrides::Overrides;
 use super::plan::{FullPlan, full_plan, plans};
 use super::pool::Pool;
+use super::pool::problems::ProblemView;
 use super::pool::status::{StatusView, describe_real};
 use super::reload::Reload;
 use super::scheduler::{Location, Scheduler, check_at};
@@ -24,6 +25,12 @@ use super::{
     StatusCursor, StatusPage, TableEntry, TrafficCounters,
 };
 use crate::bfd;
+use crate::health::Problem;
+
+/// Maximum number of virtual and real servers that are examined for one page of health problems.
+const SERVERS_PER_PAGE: usize = 16_384;
+/// A page of health problems ends once it has this many.
+const PROBLEMS_PER_PAGE: usize = 128;
 
 /// The state of all virtual servers. It turns events into IPVS changes, health check probes and notifications.
 #[derive(Debug)]
@@ -44,6 +51,10 @@ pub struct Balancer {
     /// is filled first.
     unreported_start: Option<Start>,
     reloads: u32,
+    /// When the load balancer was created or last reloaded.
+    configured_at: Instant,
+    /// When a query for health problems first found a configured entry missing from the IPVS table.
+    incomplete_since: Option<Instant>,
     /// The kernel's most recent traffic counters; empty unless a status client has requested them.
     counters: TrafficCounters,
 }
@@ -88,6 +99,8 @@ impl Balancer {
             at_stop: model.global.balancing.at_stop,
             unreported_start: None,
             reloads: 0,
+            configured_at: now,
+            incomplete_since: None,
             counters: TrafficCounters::default(),
         }
     }
@@ -169,6 +182,26 @@ impl Balancer {
     pub fn status_page(&self, from: StatusCursor, limit: usize) -> StatusPage {
         let Self { pools, table, counters, .. } = self;
         StatusView { pools, table, counters }.page(from, limit, self.reloads)
+    }
+
+    /// Returns one page of health problems, starting at `from`, and the cursor of the next page. After a reload the
+    /// pages start again, so a problem may be reported twice.
+    pub fn problems(&mut self, now: Instant, from: StatusCursor) -> (Vec<Problem>, Option<StatusCursor>) {
+        if from == StatusCursor::default() {
+            self.incomplete_since = (!self.table.is_complete()).then(|| self.incomplete_since.unwrap_or(now));
+        }
+        let Self { ref pools, ref table, configured_at, incomplete_since, .. } = *self;
+        let (mut cursor, mut problems) = (from.validated(self.reloads), Vec::new());
+        for _ in 0..SERVERS_PER_PAGE {
+            let (server, item) = cursor.position();
+            let Some(pool) = pools.get(server) else { return (problems, None) };
+            if problems.len() >= PROBLEMS_PER_PAGE {
+                break;
+            }
+            let view = ProblemView { now, pool, table, configured_at, incomplete_since };
+            cursor.advance(view.add_item(item, &mut problems));
+        }
+        (problems, Some(cursor))
     }
 
     /// The state of all virtual servers, for dump files.
@@ -366,6 +399,7 @@ impl Balancer {
             return;
         }
         self.reloads = self.reloads.wrapping_add(1);
+        self.configured_at = now;
         let reload = Reload::new(now, &mut self.factory, &mut self.table, out);
         self.pools = reload.replace_all(std::mem::take(&mut self.pools), plans);
         self.activate_checks(now, out);
@@ -381,6 +415,7 @@ impl Balancer {
         out: &mut Vec<Action>,
     ) {
         self.reloads = self.reloads.wrapping_add(1);
+        self.configured_at = now;
         let key = |index: usize| match &self.phase {
             Phase::New(waiting, _) => waiting[index].0.key.clone(),
             Phase::Running | Phase::Stopped => self.pools[index].plan.key.clone(),

@@ -2,6 +2,7 @@
 
 use rustc_hash::FxHashMap;
 use tracing::warn;
+use vrrpd_model::units::Instant;
 
 use super::{DestinationId, ServiceId};
 
@@ -20,6 +21,8 @@ pub(super) struct Rejections {
 #[derive(Debug)]
 struct Rejection {
     reason: String,
+    /// When the kernel first rejected the entry.
+    since: Instant,
     /// The kernel's rejection counts as permanent rather than as a transient error, such as a lost netlink
     /// reply.
     is_confirmed: bool,
@@ -28,12 +31,14 @@ struct Rejection {
 impl Rejections {
     /// Records that the kernel rejected an IPVS entry, and logs it unless the previous attempt failed for the
     /// same reason.
-    pub(super) fn record(&mut self, entry: Entry, reason: &str) {
+    pub(super) fn record(&mut self, now: Instant, entry: Entry, reason: &str) {
         let previous = self.retried.remove(&entry).or_else(|| self.current.remove(&entry));
         if previous.as_ref().is_none_or(|previous| previous.reason != reason) {
             warn!("{reason}");
         }
-        self.current.insert(entry, Rejection { reason: reason.to_owned(), is_confirmed: previous.is_some() });
+        let since = previous.as_ref().map_or(now, |previous| previous.since);
+        self.current
+            .insert(entry, Rejection { reason: reason.to_owned(), since, is_confirmed: previous.is_some() });
     }
 
     /// Clears the rejections of IPVS entries that are about to be sent again or are no longer needed.
@@ -57,7 +62,16 @@ impl Rejections {
 
     /// Returns why the kernel rejected the last change of an IPVS entry, if it did.
     pub(super) fn reason(&self, entry: &Entry) -> Option<&str> {
-        self.current.get(entry).map(|rejection| &*rejection.reason)
+        self.get(entry).map(|(_, reason)| reason)
+    }
+
+    /// Returns since when and why the kernel has been rejecting an IPVS entry.
+    pub(super) fn get(&self, entry: &Entry) -> Option<(Instant, &str)> {
+        self.current.get(entry).map(|rejection| (rejection.since, &*rejection.reason))
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.current.is_empty()
     }
 
     /// Returns the IPVS services that the kernel has rejected permanently, with the reasons.

@@ -217,7 +217,7 @@ impl Table {
         let Some(entry_id) = self.revert(change) else { return };
         // The destinations of a rejected service fail too, with an error that would hide the cause.
         if entry_id.1.is_none() || !self.is_rejected(&entry_id.0) {
-            self.rejections.record(entry_id, reason);
+            self.rejections.record(now, entry_id, reason);
         }
         self.to_retry.push(entry_id);
         if now.since(std::mem::replace(&mut self.rejected_at, now)) > 2 * self.backoff.pause() {
@@ -293,6 +293,15 @@ impl Table {
     pub(super) fn any_service(&self) -> Option<ServiceId> {
         let configured = || self.configured().map(|(id, _)| *id);
         configured().find(|id| self.has(id)).or_else(|| configured().find(|id| !self.is_rejected(id)))
+    }
+
+    /// Whether the kernel has every IPVS service and destination that the configuration needs.
+    pub(super) fn is_complete(&self) -> bool {
+        let is_present =
+            |slot: &Slot<DestinationSettings>| slot.claims.is_empty() || slot.settings().is_some();
+        self.configured().all(|(_, service)| {
+            service.slot.presence != Presence::Absent && service.destinations.values().all(is_present)
+        })
     }
 
     /// Whether the kernel has none of the configured IPVS services.

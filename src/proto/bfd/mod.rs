@@ -12,7 +12,7 @@ pub use packet::{Diagnostic, LENGTH, MULTIHOP_PORT, Packet, PacketError, SINGLE_
 pub use scope::{Arrival, Scope, is_link_local, needs_interface};
 pub use session::{Action, Session};
 pub use sessions::{SessionAction, SessionUpdate, Sessions};
-pub use status::{STARTUP_GRACE, SessionError, SessionStatus};
+pub use status::{SessionError, SessionStatus};
 
 #[cfg(test)]
 pub(crate) mod tests;

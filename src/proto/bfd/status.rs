@@ -2,18 +2,13 @@
 //! down.
 
 use std::net::IpAddr;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
 use super::packet::{Diagnostic, State};
 use super::session::Session;
-use crate::health::{Code, ObjectKind, Problem};
-
-/// How long a new BFD session may take to come up before it is a health problem. The handshake needs up to three
-/// packets, at the default `idle_tx` of 1 s.
-pub const STARTUP_GRACE: Duration = Duration::from_secs(5);
+use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE};
 
 /// The status of one BFD session.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

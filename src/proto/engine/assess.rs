@@ -97,6 +97,15 @@ pub(super) fn contributions(settings: &VrrpInstance, host: &HostView<'_>) -> Vec
     assessment.contributions
 }
 
+/// Returns by how much each tracked object makes an instance's priority lower than on a healthy host. That includes
+/// the positive weight that a failed object withholds.
+pub(super) fn penalties(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<Contribution> {
+    let mut assessment = Assessment { counts_withheld: true, ..Assessment::default() };
+    assessment.tracked_objects(settings, host);
+    assessment.contributions.retain(|contribution| contribution.weight < 0);
+    assessment.contributions
+}
+
 /// Returns an interface on which a failing master can still send its priority 0 advert. Prefers the interface
 /// used so far, even if it was renamed, and falls back to a configured interface. If a VMAC was deleted, its
 /// parent is used.
@@ -142,9 +151,19 @@ struct Assessment {
     faults: Vec<Fault>,
     contributions: Vec<Contribution>,
     waiting: bool,
+    /// Whether the positive weight of a failed object is subtracted, instead of merely not being added.
+    counts_withheld: bool,
 }
 
 impl Assessment {
+    fn effect(&self, is_healthy: bool, weight: Weight, reverse: bool) -> Effect {
+        if self.counts_withheld && !is_healthy && !reverse && weight.get() > 0 {
+            Effect::Adds(-i64::from(weight.get()))
+        } else {
+            effect_of(is_healthy, weight, reverse)
+        }
+    }
+
     fn own_interface(&mut self, settings: &VrrpInstance, name: &IfName, link: Option<&Link>) {
         let Some(link) = link else { return self.faults.push(Fault::InterfaceMissing(name.clone())) };
         if !link.up && !settings.dont_track_primary {
@@ -179,7 +198,7 @@ impl Assessment {
     fn tracked_objects(&mut self, settings: &VrrpInstance, host: &HostView<'_>) {
         for tracked in &settings.track_interfaces {
             let up = host.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
-            let (effect, name) = (effect_of(up, tracked.weight, tracked.reverse), &tracked.name);
+            let (effect, name) = (self.effect(up, tracked.weight, tracked.reverse), &tracked.name);
             self.apply(
                 effect,
                 || Fault::InterfaceDown(name.clone()),
@@ -190,8 +209,8 @@ impl Assessment {
             let state = host.tracking.script_state(script.key);
             self.waiting |= state == ScriptState::Unknown && script.weight.is_fault();
             let effect = match state {
-                ScriptState::Up => effect_of(true, script.weight, script.reverse),
-                ScriptState::Down => effect_of(false, script.weight, script.reverse),
+                ScriptState::Up => self.effect(true, script.weight, script.reverse),
+                ScriptState::Down => self.effect(false, script.weight, script.reverse),
                 ScriptState::Unknown | ScriptState::Unproven => continue,
             };
             self.apply(
@@ -206,12 +225,12 @@ impl Assessment {
         }
         for process in &host.tracks.processes {
             let is_met = host.tracking.quorums()[process.key].is_met();
-            let (effect, name) = (effect_of(is_met, process.weight, process.reverse), &process.name);
+            let (effect, name) = (self.effect(is_met, process.weight, process.reverse), &process.name);
             self.apply(effect, || Fault::Process(name.clone()), || Tracked::Process(name.clone()));
         }
         for session in &settings.track_bfds {
             let up = host.tracking.is_session_up(&session.name);
-            let (effect, name) = (effect_of(up, session.weight, session.reverse), &session.name);
+            let (effect, name) = (self.effect(up, session.weight, session.reverse), &session.name);
             self.apply(effect, || Fault::Bfd { name: name.clone(), up }, || Tracked::Bfd(name.clone()));
         }
     }

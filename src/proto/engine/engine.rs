@@ -25,6 +25,7 @@ use super::index::Index;
 use super::instances::{Instances, Recipient, Removed};
 use super::own_interfaces::{OwnInterfaces, parent_announcement};
 use super::pacing::Pacing;
+use super::problems::{Impairments, ProblemView};
 use super::reload::{ReloadPlan, ReloadStep};
 use super::removals::Removals;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
@@ -73,6 +74,7 @@ pub struct Engine {
     interfaces: Interfaces,
     link_delays: LinkDelays,
     tracking: Tracking,
+    impairments: Impairments,
     balancer: IpvsStatus,
     /// The IPVS services that the checker process manages; see [`Self::set_virtual_services`].
     virtual_services: Vec<Service>,
@@ -125,6 +127,7 @@ impl Engine {
             interfaces: Interfaces::default(),
             link_delays: LinkDelays::default(),
             tracking: Tracking::default(),
+            impairments: Impairments::default(),
             balancer: IpvsStatus::All,
             virtual_services: Vec::new(),
             own_interfaces: OwnInterfaces::default(),
@@ -307,8 +310,21 @@ impl Engine {
 
     /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
     /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
-    pub fn problems(&self, _now: Instant, _first: usize) -> (Vec<Problem>, Option<usize>) {
-        (Vec::new(), None)
+    pub fn problems(&self, now: Instant, first: usize) -> (Vec<Problem>, Option<usize>) {
+        let view = ProblemView {
+            now,
+            unix_at_zero: self.unix_at_zero,
+            model: &self.model,
+            instances: &self.instances,
+            groups: &self.groups,
+            impairments: &self.impairments,
+            tracking: &self.tracking,
+            interfaces: &self.interfaces,
+            admin: &self.admin,
+            takeovers: &self.takeovers,
+            service_commands: &self.service_commands,
+        };
+        if self.is_running() { view.page(first) } else { (Vec::new(), None) }
     }
 
     fn basic_status(&self, slot: usize) -> InstanceStatus {
@@ -660,7 +676,7 @@ impl Engine {
         previous: Option<&ResumeState>,
         out: &mut Vec<Action>,
     ) {
-        let conditions = self.assess(slot);
+        let conditions = self.assess_new_settings(now, slot);
         let resources = assess::resources(self.instances[slot].settings(), &self.interfaces);
         self.instances.update_socket(slot, conditions.path.as_ref(), out);
         let is_resuming = self.takeovers.is_resuming(slot);
@@ -712,6 +728,7 @@ impl Engine {
                 instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
                 self.forward_actions(now, id, out);
                 self.admin.remove(id, &instance.settings().name);
+                self.impairments.remove(id);
                 self.instances.release_socket(listen, out);
             }
             ReloadStep::EnsureInterfaces => self.own_interfaces.ensure_all(now, &self.interfaces, out),
@@ -768,7 +785,7 @@ impl Engine {
     fn reconfigure_instance(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let settings = self.model.instances[slot].clone();
         info!("({}) configuration changed", settings.name);
-        let conditions = self.assess(slot);
+        let conditions = self.assess_new_settings(now, slot);
         self.instances.update_socket(slot, conditions.path.as_ref(), out);
         let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
         self.run_instance(now, slot, out, |instance, out| {
@@ -960,6 +977,7 @@ impl Engine {
     /// health has changed.
     fn reassess(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let own = self.assess_own(slot);
+        self.record_impairments(now, slot, &own, self.instances.pending(slot).is_some());
         let has_group_changed = self.groups.record_health(slot, &own);
         self.apply_conditions(now, slot, self.restrict(slot, own), out);
         if has_group_changed {
@@ -1012,6 +1030,18 @@ impl Engine {
     /// and `vrrp_takeover` block taken into account.
     fn assess(&self, slot: usize) -> InstanceConditions {
         self.restrict(slot, self.assess_own(slot))
+    }
+
+    /// Like [`Self::assess`], for an instance that is being started or reconfigured.
+    fn assess_new_settings(&mut self, now: Instant, slot: usize) -> InstanceConditions {
+        let own = self.assess_own(slot);
+        self.record_impairments(now, slot, &own, true);
+        self.restrict(slot, own)
+    }
+
+    fn record_impairments(&mut self, now: Instant, slot: usize, own: &InstanceConditions, is_initial: bool) {
+        let penalties = assess::penalties(&self.model.instances[slot], &self.host_view(slot));
+        self.impairments.record(now, self.instances.id(slot), &own.faults, penalties, is_initial);
     }
 
     /// Returns an instance's priority, faults and advert interface as determined by the host's interfaces and

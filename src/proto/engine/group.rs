@@ -185,7 +185,7 @@ impl SyncGroups {
 
     /// Returns all members of the instance's group, or none if it has no group.
     #[inline]
-    fn with_siblings(&self, slot: usize) -> &[usize] {
+    pub(super) fn with_siblings(&self, slot: usize) -> &[usize] {
         self.index_of(slot).map_or(&[], |group| &self.groups[group].members)
     }
 }

@@ -16,6 +16,7 @@ mod index;
 mod instances;
 mod own_interfaces;
 mod pacing;
+mod problems;
 mod reload;
 mod removals;
 mod schedule;

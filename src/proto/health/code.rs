@@ -54,6 +54,7 @@ pub enum Code {
     RealServerDrained,
     QuorumLost,
     IpvsRejected,
+    SyncDaemonFailed,
     ConfigError,
     ReloadRejected,
     ProcessRestarting,
@@ -98,6 +99,7 @@ impl Code {
         Self::RealServerDrained,
         Self::QuorumLost,
         Self::IpvsRejected,
+        Self::SyncDaemonFailed,
         Self::ConfigError,
         Self::ReloadRejected,
         Self::ProcessRestarting,
@@ -304,6 +306,13 @@ impl Code {
                 "IPVS service rejected",
                 "Check that the `ip_vs` module and the scheduler's module can be loaded, then run `vrrpd \
                  reload`.",
+            ),
+            Self::SyncDaemonFailed => (
+                "sync_daemon_failed",
+                Warning,
+                "IPVS sync daemon not running",
+                "Check the interface and the settings in `lvs_sync_daemon`. Until then a failover drops \
+                 established connections.",
             ),
             Self::ConfigError => (
                 "config_error",

@@ -73,6 +73,8 @@ pub struct Problem {
     affects: Vec<String>,
     since: Instant,
     cause: String,
+    /// Whether another process may report a more specific cause for the same problem.
+    is_cause_provisional: bool,
 }
 
 impl Problem {
@@ -91,12 +93,26 @@ impl Problem {
             cause.replace_range(end.unwrap_or(0).., "...");
         }
         let object = Object { kind, name: name.to_string() };
-        Self { code, severity: code.severity(), object, affects: Vec::new(), since, cause }
+        Self {
+            code,
+            severity: code.severity(),
+            object,
+            affects: Vec::new(),
+            since,
+            cause,
+            is_cause_provisional: false,
+        }
     }
 
     #[must_use]
     pub fn with_severity(self, severity: Severity) -> Self {
         Self { severity, ..self }
+    }
+
+    /// Makes [`merge`] prefer the cause in any other report of this problem.
+    #[must_use]
+    pub fn with_provisional_cause(self) -> Self {
+        Self { is_cause_provisional: true, ..self }
     }
 
     /// Adds the names of instances or virtual servers that the problem affects.
@@ -132,12 +148,13 @@ impl Problem {
         &self.cause
     }
 
-    /// Combines two reports of the same problem. The more severe one provides the cause.
+    /// Combines two reports of the same problem. The more severe one provides the cause, unless that is provisional.
     fn absorb(&mut self, other: Self) {
-        if other.severity > self.severity {
-            self.severity = other.severity;
+        if (!other.is_cause_provisional, other.severity) > (!self.is_cause_provisional, self.severity) {
             self.cause = other.cause;
+            self.is_cause_provisional = other.is_cause_provisional;
         }
+        self.severity = self.severity.max(other.severity);
         self.since = self.since.min(other.since);
         self.affects.extend(other.affects);
     }
@@ -183,6 +200,17 @@ mod tests {
         assert_eq!(first.cause(), "Check haproxy fails for db");
         assert_eq!(first.affects(), ["db", "web"]);
         assert_eq!(second.object().name, "disk");
+    }
+
+    #[test]
+    fn a_provisional_cause_gives_way_but_its_severity_stays() {
+        let provisional =
+            failed_check("a", 1, "web").with_severity(Severity::Critical).with_provisional_cause();
+        let specific = failed_check("a", 2, "db");
+        for reports in [[provisional.clone(), specific.clone()], [specific, provisional]] {
+            let merged = &merge(reports)[0];
+            assert_eq!((merged.severity(), merged.cause()), (Severity::Critical, "Check a fails for db"));
+        }
     }
 
     #[test]

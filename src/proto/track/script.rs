@@ -95,6 +95,8 @@ pub struct ScriptMonitor {
     refusal: Option<Arc<str>>,
     /// When the script entered its state.
     since: Instant,
+    /// Since when every attempt to start the script has failed for lack of resources.
+    postponed_since: Option<Instant>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -127,6 +129,7 @@ impl ScriptMonitor {
             last_failure: None,
             refusal: None,
             since: now,
+            postponed_since: None,
         }
     }
 
@@ -174,6 +177,11 @@ impl ScriptMonitor {
         })
     }
 
+    /// Returns since when the host has lacked the resources to start the script, once several retries have failed.
+    pub fn starved_since(&self, now: Instant) -> Option<Instant> {
+        self.postponed_since.filter(|since| now.since(*since) >= 3 * RETRY_INTERVAL)
+    }
+
     /// Returns the number of signals sent to the running script, or `None` if it is not running.
     pub fn kills(&self) -> Option<u32> {
         self.run.map(|run| run.kills)
@@ -215,6 +223,7 @@ impl ScriptMonitor {
 
     /// Restarts the timeout when the script's process has started, which can take a while on a busy host.
     pub fn started(&mut self, now: Instant) {
+        self.postponed_since = None;
         let time = self.timeout();
         if let Some(run) = self.run.as_mut().filter(|run| run.kills == 0) {
             run.kill_at = now + time;
@@ -223,6 +232,7 @@ impl ScriptMonitor {
 
     /// Processes the exit of a run. `output` is as in [`RunResult`]. Returns whether the script's state changed.
     pub fn handle_exit(&mut self, now: Instant, outcome: Outcome, output: Option<Arc<str>>) -> bool {
+        self.postponed_since = None;
         match self.run.take() {
             // The failure was counted when the run timed out.
             Some(run) if run.kills > 0 => {
@@ -241,6 +251,7 @@ impl ScriptMonitor {
     /// `rise` and `fall` counts are unchanged.
     pub fn postpone(&mut self, now: Instant) {
         self.run = None;
+        self.postponed_since.get_or_insert(now);
         self.next_run = self.next_run.min(now + RETRY_INTERVAL);
     }
 

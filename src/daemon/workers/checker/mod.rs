@@ -3,6 +3,7 @@
 //! It is a separate process so that a hang or crash delays no advert. The balancer in the protocol crate
 //! decides which real servers get traffic.
 
+mod lasting_error;
 mod namespace;
 mod probes;
 mod scripts;

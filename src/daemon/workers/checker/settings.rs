@@ -1,14 +1,17 @@
 //! IPVS settings outside the table: connection timeouts, sync daemons and firewall marks. Changes that the
 //! kernel rejects are retried.
 
+use std::fmt::Display;
 use std::future::pending;
 use std::time::Duration;
 
 use tracing::{error, warn};
 use vrrpd_model::config::{ConnectionTimeouts, Model};
 use vrrpd_model::units::Instant;
-use vrrpd_sys::kernel::{self, Ipvs, LinkChange, Marks, NetlinkError, Timeouts};
+use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
+use vrrpd_sys::kernel::{self, Ipvs, LinkChange, Marks, Timeouts};
 
+use super::lasting_error::LastingError;
 use super::namespace::within;
 use super::sync_daemon::SyncDaemons;
 use crate::daemon::ipc::checker::{FromChecker, UndoLog};
@@ -27,8 +30,8 @@ pub(super) struct IpvsSettings {
     marks: Option<Marks>,
     /// Name of the nftables table with a previous checker process's firewall marks, until it is reused or removed.
     old_marks: Option<String>,
-    /// The last logged error from installing the firewall marks.
-    marks_error: Option<NetlinkError>,
+    /// Why the firewall marks could not be installed.
+    marks_error: LastingError,
     reconciled_at: Instant,
     /// When the IPVS sync daemons and firewall marks are next checked and, if necessary, repaired.
     due_at: Option<Instant>,
@@ -45,7 +48,7 @@ impl IpvsSettings {
             sync_daemons: SyncDaemons::new(namespace, is_master, undo.had_sync_daemon, is_first),
             marks: None,
             old_marks: undo.marks_table,
-            marks_error: None,
+            marks_error: LastingError::default(),
             reconciled_at: Instant::ZERO,
             due_at: None,
         }
@@ -100,8 +103,10 @@ impl IpvsSettings {
             let open = || Ok(Marks::open()?);
             match within(model.global.place.net_namespace_ipvs.as_deref(), open) {
                 Ok(marks) => self.marks = Some(marks),
-                Err(error) => error!("virtual servers get no packets by firewall marks: {error}"),
+                Err(error) => self.record_marks_error(error),
             }
+        } else if self.marks.is_none() {
+            self.marks_error.clear();
         }
         let Some(marks) = &mut self.marks else { return };
         if let Some(old) = self.old_marks.take().filter(|old| settings.table.as_ref() != Some(old)) {
@@ -127,14 +132,32 @@ impl IpvsSettings {
 
     fn reconcile(&mut self, ipvs: &mut Ipvs) {
         let is_synced = self.sync_daemons.reconcile(ipvs);
-        let marks_error = self.marks.as_mut().and_then(|marks| marks.apply().err());
-        if let Some(error) = marks_error.as_ref().filter(|_| marks_error != self.marks_error) {
-            error!("virtual servers get no packets by firewall marks: {error}");
+        match self.marks.as_mut().map(|marks| marks.apply()) {
+            Some(Err(error)) => self.record_marks_error(error),
+            Some(Ok(_)) => self.marks_error.clear(),
+            None => {}
         }
         self.reconciled_at = kernel::now();
-        let repeats = !is_synced || marks_error.is_some() || self.sync_daemons.needs_polling();
+        let repeats = !is_synced || self.marks_error.is_set() || self.sync_daemons.needs_polling();
         self.due_at = repeats.then(|| self.reconciled_at + RETRY_INTERVAL);
-        self.marks_error = marks_error;
+    }
+
+    fn record_marks_error(&mut self, error: impl Display) {
+        let message = format!(
+            "Cannot install the firewall marks of `nftables_ipvs`, so their virtual servers get no packets: {error}"
+        );
+        if self.marks_error.record(&message) {
+            error!("{message}");
+        }
+    }
+
+    /// Returns the health problems of the sync daemons and the firewall marks.
+    pub(super) fn problems(&self) -> impl Iterator<Item = Problem> {
+        let marks = self.marks_error.problem(Code::IpvsRejected, ObjectKind::Process, "checker");
+        self.sync_daemons
+            .problem()
+            .into_iter()
+            .chain(marks.map(|problem| problem.with_severity(Severity::Critical)))
     }
 
     /// Handles a link or address event: the sync daemon may have to be restarted.

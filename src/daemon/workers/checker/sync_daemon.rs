@@ -1,6 +1,7 @@
 //! `lvs_sync_daemon`: the kernel threads that replicate IPVS connections to another load balancer, so that
 //! they survive a failover.
 
+use super::lasting_error::LastingError;
 use super::namespace::within;
 use nix::ifaddrs::getifaddrs;
 use nix::net::if_::if_nametoindex;
@@ -8,6 +9,7 @@ use std::net::Ipv4Addr;
 use tracing::{error, info};
 use vrrpd_model::config as model;
 use vrrpd_model::units::{IfIndex, IfName};
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_sys::kernel::{Ipvs, LinkChange, SyncDaemon, SyncRole};
 
 /// A sync daemon's role (master sends, backup receives) and its parameters.
@@ -29,8 +31,8 @@ pub(super) struct SyncDaemons {
     /// Whether running IPVS sync daemons may be kept without a restart, because the previous checker process started
     /// them. Those left by an earlier run of vrrpd may be bound to an interface that has been recreated since.
     adopts: bool,
-    /// The IPVS sync daemon errors that were logged last, kept to avoid logging them repeatedly.
-    last_error: String,
+    /// Why the sync daemons could not be started or stopped.
+    error: LastingError,
 }
 
 impl SyncDaemons {
@@ -109,11 +111,17 @@ impl SyncDaemons {
             }
         }
         let message = errors.join("; ");
-        if message != self.last_error && !message.is_empty() {
+        if message.is_empty() {
+            self.error.clear();
+        } else if self.error.record(&message) {
             error!("{message}");
         }
-        self.last_error = message;
-        self.last_error.is_empty()
+        message.is_empty()
+    }
+
+    /// Returns the health problem of a configured sync daemon that the kernel has rejected.
+    pub(super) fn problem(&self) -> Option<Problem> {
+        self.error.problem(Code::SyncDaemonFailed, ObjectKind::Interface, &self.settings.as_ref()?.interface)
     }
 
     /// Looks up the `lvs_sync_daemon` interface again. Returns whether it has changed, so that running sync

@@ -15,15 +15,23 @@ use super::namespace::AccessError;
 pub(super) struct TableWatch {
     next: Instant,
     backoff: Backoff,
-    /// Earliest time at which a status request may cause another read of the whole IPVS table.
-    next_refresh: Instant,
+    /// When a request last caused a read of the whole IPVS table, and how long that took.
+    last_read: (Instant, Duration),
+}
+
+/// The kind of request for which the IPVS table is read.
+#[derive(Clone, Copy)]
+pub(super) enum Request {
+    Status,
+    /// A query for health problems, which the supervisor repeats every few seconds for systemd.
+    Problems,
 }
 
 impl TableWatch {
     /// Creates the IPVS table watcher, with its first poll due one polling interval after `now`.
     pub(super) fn new(now: Instant) -> Self {
         let mut backoff = Backoff::new(Duration::from_secs(10), Duration::from_secs(300));
-        Self { next: now + backoff.next_pause(), backoff, next_refresh: now }
+        Self { next: now + backoff.next_pause(), backoff, last_read: (now, Duration::ZERO) }
     }
 
     /// When the IPVS table must be polled next.
@@ -31,18 +39,22 @@ impl TableWatch {
         self.next
     }
 
-    /// Reads the kernel's IPVS table to answer a status request. Skips the read if reading would take more than a tenth
-    /// of the process's time, as with frequent requests for a large table.
-    pub(super) fn refresh(&mut self, ipvs: &mut Ipvs, balancer: &mut Balancer) {
-        let start = kernel::now();
-        if start < self.next_refresh {
+    /// Reads the kernel's IPVS table to answer a request. Skips the read if reading would take more than 10 % of the
+    /// process's time, or 1 % for health problems, as with frequent requests for a large table.
+    pub(super) fn refresh(&mut self, request: Request, ipvs: &mut Ipvs, balancer: &mut Balancer) {
+        let (start, (read_at, took)) = (kernel::now(), self.last_read);
+        let factor = match request {
+            Request::Status => 10,
+            Request::Problems => 100,
+        };
+        if start < read_at + took * factor {
             return;
         }
         // An error means that the module was unloaded, which `poll` detects and logs.
         if let Ok(table) = ipvs.table() {
             balancer.observe_table(&table);
         }
-        self.next_refresh = start + 10 * kernel::now().since(start);
+        self.last_read = (start, kernel::now().since(start));
     }
 
     /// Checks that one virtual server is still in the IPVS table, which takes constant time. If it is

@@ -12,6 +12,7 @@ use vrrpd_proto::balancer::{
     Action, Balancer, Change, Event, Outage, ServerTransition, StatusCursor, TableEntry,
 };
 use vrrpd_proto::engine::{FailedVirtualServers, Snapshot};
+use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
 use vrrpd_sys::checker::{ProbeContext, Vips};
 use vrrpd_sys::kernel::{
     self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
@@ -20,11 +21,12 @@ use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::notify::{Alert, FifoWriters};
 use vrrpd_sys::os;
 
+use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
 use super::probes::Probes;
 use super::scripts::Scripts;
 use super::settings::IpvsSettings;
-use super::table_watch::{TableWatch, TrafficWatch};
+use super::table_watch::{Request, TableWatch, TrafficWatch};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
@@ -73,22 +75,28 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     if let Some(orphan) = start.orphan {
         wait_for_exit(orphan, ORPHAN_TIMEOUT).await;
     }
-    let mut logged = None;
+    let mut ipvs_error = LastingError::default();
     let opened = loop {
         let has_servers = !config.virtual_servers.is_empty();
         match open(config.model.global(), start.is_first).map_err(|error| error.to_string()) {
             Ok(opened) => break opened,
             // An idle process does not need IPVS.
-            Err(_) if !has_servers && config.model.global().balancing.sync_daemon.is_none() => logged = None,
-            Err(reason) if logged == Some((reason.clone(), has_servers)) => {}
+            Err(_) if !has_servers && config.model.global().balancing.sync_daemon.is_none() => {
+                ipvs_error.clear()
+            }
             Err(reason) => {
-                if has_servers {
-                    error!("virtual servers cannot be served: {reason}");
-                    sender.send(&FromChecker::CannotBalance(reason.clone()))?;
+                let task = if has_servers {
+                    "load balance the virtual servers"
                 } else {
-                    error!("connections are not synchronised: {reason}");
+                    "start the IPVS sync daemon"
+                };
+                let message = format!("Cannot {task}: {reason}");
+                if ipvs_error.record(&message) {
+                    error!("{message}");
+                    if has_servers {
+                        sender.send(&FromChecker::CannotBalance(reason))?;
+                    }
                 }
-                logged = Some((reason, has_servers));
             }
         }
         // Retry, because the module may be loaded later or a reload may remove the virtual servers.
@@ -106,7 +114,14 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             Some(ToChecker::IsMaster(is_master)) => start.is_master = is_master,
             Some(ToChecker::SetOverrides(overrides)) => start.overrides = overrides,
             Some(ToChecker::QueryProblems(first)) => {
-                sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
+                let sync_problem =
+                    || ipvs_error.problem(Code::SyncDaemonFailed, ObjectKind::Process, "checker");
+                let problem = if has_servers { ipvs_unavailable(&ipvs_error) } else { sync_problem() };
+                sender.report(&FromChecker::Problems {
+                    first,
+                    problems: Vec::from_iter(problem),
+                    next: None,
+                });
             }
             Some(ToChecker::Dump(_) | ToChecker::QueryServers(_) | ToChecker::QueryRealServer(..)) => {}
             _ => return Ok(()),
@@ -116,6 +131,10 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
     worker.run(&mut receiver).await?;
     worker.finish().await;
     Ok(())
+}
+
+fn ipvs_unavailable(error: &LastingError) -> Option<Problem> {
+    Some(error.problem(Code::IpvsRejected, ObjectKind::Process, "checker")?.with_severity(Severity::Critical))
 }
 
 /// Opens IPVS and reads its table. The daemon's first checker process applies `lvs_flush` first.
@@ -157,6 +176,8 @@ struct Worker {
     transitions: VecDeque<ServerTransition>,
     traffic: TrafficWatch,
     table_watch: TableWatch,
+    /// Why IPVS is no longer available.
+    ipvs_error: LastingError,
     /// The virtual servers that IPVS has rejected, as last reported to the supervisor.
     refused: Option<FailedVirtualServers>,
     /// Whether the IPVS table has changed since the set of rejected virtual servers was last computed.
@@ -209,6 +230,7 @@ impl Worker {
             transitions: VecDeque::new(),
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
+            ipvs_error: LastingError::default(),
             refused: None,
             table_changed: false,
             quorum_pending: start.quorum_pending,
@@ -313,15 +335,13 @@ impl Worker {
             }
             ToChecker::QueryServers(from) => {
                 if from == StatusCursor::default() {
-                    self.table_watch.refresh(&mut self.ipvs, &mut self.balancer);
+                    self.table_watch.refresh(Request::Status, &mut self.ipvs, &mut self.balancer);
                 }
                 self.traffic.refresh(&mut self.ipvs, &mut self.balancer);
                 let page = self.balancer.status_page(from, SERVERS_PER_MESSAGE);
                 self.sender.report(&FromChecker::Servers(page));
             }
-            ToChecker::QueryProblems(first) => {
-                self.sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
-            }
+            ToChecker::QueryProblems(first) => self.report_problems(first),
             ToChecker::Dump(dump) => self.dump(dump),
             ToChecker::Leave => self.stopped = true,
             // The supervisor never sends `Run` twice.
@@ -373,6 +393,19 @@ impl Worker {
         };
         let source = DumpSource { balancer: self.balancer.snapshot(), ..snapshot.into() };
         self.dumps.write(DumpFile::CheckData, source);
+    }
+
+    /// Sends the supervisor the page of health problems that starts at `first`.
+    fn report_problems(&mut self, first: StatusCursor) {
+        let is_first_page = first == StatusCursor::default();
+        if is_first_page {
+            self.table_watch.refresh(Request::Problems, &mut self.ipvs, &mut self.balancer);
+        }
+        let (mut problems, next) = self.balancer.problems(kernel::now(), first);
+        if is_first_page {
+            problems.extend(ipvs_unavailable(&self.ipvs_error).into_iter().chain(self.settings.problems()));
+        }
+        self.sender.report(&FromChecker::Problems { first, problems, next });
     }
 
     /// Sends the supervisor as many queued real server transitions as its socket accepts.
@@ -440,13 +473,17 @@ impl Worker {
             Ok((ipvs, table))
         };
         match self.table_watch.poll(now, &self.balancer, &mut self.ipvs, open_again) {
-            Ok(None) => {}
+            Ok(None) => self.ipvs_error.clear(),
             Ok(Some(table)) => {
+                self.ipvs_error.clear();
                 self.handle(table);
                 self.report_applied();
             }
             Err(reason) => {
-                error!("virtual servers are not served any more: {reason}");
+                let message = format!("Cannot load balance the virtual servers any more: {reason}");
+                if self.ipvs_error.record(&message) {
+                    error!("{message}");
+                }
                 self.sender.report(&FromChecker::CannotBalance(reason.to_string()));
             }
         }

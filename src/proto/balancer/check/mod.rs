@@ -84,6 +84,8 @@ pub(super) struct Check {
     /// The local error that prevented the last probe, if any.
     unknown: Option<Box<str>>,
     last: Option<ProbeRecord>,
+    /// Since when the results of the probes have been ignored or unobtainable.
+    ignored_since: Option<Instant>,
 }
 
 /// The times and the result of a completed health check probe.
@@ -125,6 +127,7 @@ impl Check {
             weight_effect: WeightEffect::Nothing,
             unknown: None,
             last: None,
+            ignored_since: None,
             plan,
         }
     }
@@ -155,6 +158,12 @@ impl Check {
     /// Returns when the last probe of the health check ended.
     pub(super) fn last_probed_at(&self) -> Option<Instant> {
         self.last.as_ref().map(|last| last.ended)
+    }
+
+    /// Returns since when the health check has been unable to take its real server down: it cannot run, or it fails and
+    /// has never succeeded.
+    pub(super) fn ignored_since(&self) -> Option<Instant> {
+        self.ignored_since.filter(|_| self.is_unproven || self.unknown.is_some())
     }
 
     /// Adopts the weight found in the IPVS table as a `misc_dynamic` script's result, until the script runs again.
@@ -212,6 +221,8 @@ impl Check {
                 (self.plan.timing.delay_loop, CheckResult::Unknown { why, is_repeated })
             }
         };
+        let is_ignored = matches!(result, CheckResult::Ignored { .. } | CheckResult::Unknown { .. });
+        self.ignored_since = is_ignored.then(|| self.ignored_since.unwrap_or(now));
         self.next = Some(if is_misc_check { (since + pause).max(now) } else { now + pause });
         Some(result)
     }

@@ -1,5 +1,6 @@
 //! The state of one virtual server: which real servers get traffic, and whether they meet the quorum.
 
+pub(super) mod problems;
 pub(super) mod snapshot;
 pub(super) mod status;
 

@@ -13,8 +13,9 @@ use crate::balancer::plan::Member;
 use crate::balancer::table::Table;
 use crate::balancer::{RealServerOverride, ServiceId, Traffic, TrafficCounters};
 
-const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
-const SORRY_SERVER_MISSING: &str = "the sorry server is missing from the IPVS table (a reload restores it)";
+pub(super) const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
+pub(super) const SORRY_SERVER_MISSING: &str =
+    "the sorry server is missing from the IPVS table (a reload restores it)";
 
 /// The position in the load balancer's status at which the next page of a paginated request starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +25,28 @@ pub struct StatusCursor {
     reloads: u32,
     server: usize,
     item: usize,
+}
+
+impl StatusCursor {
+    /// Returns this cursor, or the position of the first item if there has been a reload since it was created.
+    pub(in crate::balancer) fn validated(self, reloads: u32) -> Self {
+        if self.reloads == reloads { self } else { Self { reloads, ..Self::default() } }
+    }
+
+    /// Returns the index of the virtual server, and the position among its items.
+    pub(in crate::balancer) fn position(self) -> (usize, usize) {
+        (self.server, self.item)
+    }
+
+    /// Moves to the next item of the virtual server, or to the next virtual server if the current item does not exist.
+    pub(in crate::balancer) fn advance(&mut self, item_exists: bool) {
+        if item_exists {
+            self.item += 1;
+        } else {
+            self.server += 1;
+            self.item = 0;
+        }
+    }
 }
 
 /// One page of the balancer's status, in configuration order.
@@ -119,20 +142,16 @@ impl StatusView<'_> {
     /// the beginning if there has been a reload since the previous page.
     pub(in crate::balancer) fn page(&self, from: StatusCursor, limit: usize, reloads: u32) -> StatusPage {
         let start = StatusCursor { reloads, ..StatusCursor::default() };
-        let mut cursor = if from.reloads == reloads { from } else { start };
+        let mut cursor = from.validated(reloads);
         let mut page = StatusPage { requested: from, is_first: cursor == start, ..StatusPage::default() };
         while let Some(pool) = self.pools.get(cursor.server) {
             if page.items.len() == limit {
                 page.next = Some(cursor);
                 break;
             }
-            match self.item(pool, cursor.item) {
-                Some(item) => {
-                    page.items.push(item);
-                    cursor.item += 1;
-                }
-                None => cursor = StatusCursor { server: cursor.server + 1, item: 0, ..cursor },
-            }
+            let item = self.item(pool, cursor.item);
+            cursor.advance(item.is_some());
+            page.items.extend(item);
         }
         page
     }

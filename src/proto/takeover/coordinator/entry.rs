@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, VrrpTakeover};
-use vrrpd_model::units::{Instant, Priority, skew};
+use vrrpd_model::units::{Instant, Priority, master_down, skew};
 
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::preemption::LeasePreemption;
@@ -184,6 +184,11 @@ impl TakeoverEntry {
         self.fencing.as_mut()
     }
 
+    /// Returns until when the instances have the lowest priority because this node failed to fence a peer.
+    pub(super) fn fence_penalty_until(&self) -> Option<Instant> {
+        self.fence_penalty_until
+    }
+
     /// Whether the instances may be MASTER only while this node holds an etcd lease.
     pub(crate) fn needs_lease(&self) -> bool {
         self.session.is_some()
@@ -224,7 +229,7 @@ impl TakeoverEntry {
             TakeoverAlert::Path => lease.is_some_and(Lease::is_held_by_unreachable_node),
             TakeoverAlert::Unguarded => {
                 lease.is_some_and(Lease::has_unleased_master)
-                    || self.session().is_some_and(|session| session.probe().finds_unleased_master())
+                    || self.session().is_some_and(|session| session.probe().unleased_master_since().is_some())
             }
             TakeoverAlert::Fence => self.fencing().is_some_and(Fencing::is_stuck),
             TakeoverAlert::Unclean => self.services.has_failed_stop(),
@@ -439,9 +444,13 @@ impl TakeoverEntry {
     /// Sends the etcd probe if it is due.
     pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let node = self.node_name(cx.view);
-        let has_master = self.instances(cx.view).any(Instance::follows_a_master);
+        let followers = self.instances(cx.view).filter(|member| member.follows_a_master());
+        let down_time = |member: &Instance| {
+            master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
+        };
+        let master_down = followers.map(down_time).max();
         let Some(session) = &mut self.session else { return };
-        session.probe_mut().set_master_present(cx.now, has_master);
+        session.probe_mut().set_master(master_down);
         session.advance_probe(&node, next_id, cx);
     }
 

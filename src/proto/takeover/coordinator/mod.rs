@@ -10,6 +10,7 @@ mod coordinator;
 mod effect;
 mod entry;
 mod preemption;
+mod problems;
 mod readiness;
 mod saved;
 mod selection;
@@ -20,7 +21,7 @@ pub(crate) use coordinator::Coordinator;
 pub use effect::EtcdQuery;
 pub(crate) use effect::{MemberCommand, TakeoverEffect};
 pub(crate) use entry::{TIE_BREAK_DELAY, TakeoverEntry, TakeoverStep};
-
+pub(crate) use problems::lease_problems;
 pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
 pub(crate) use selection::Selection;

@@ -13,7 +13,7 @@ use vrrpd_model::units::Instant;
 use super::attempt::{Attempt, AttemptResult};
 use super::call::Call;
 use super::self_check::SelfCheck;
-use super::{AgentAction, FenceCommand, FenceProblem};
+use super::{AgentAction, ETCD, FenceCommand, FenceProblem};
 use crate::takeover::lease::{FencingRecord, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 use crate::takeover::services::CallId;
 use crate::track::Outcome;
@@ -273,7 +273,7 @@ impl Fencing {
                         self.takeover
                     );
                     let detail = format!("it does not say whose services may still run: {reason}");
-                    self.outage = Some(FenceProblem { since: now, node: "the store".to_owned(), detail });
+                    self.outage = Some(FenceProblem { since: now, node: ETCD.to_owned(), detail });
                 }
                 self.record_query_failure(now);
             }

@@ -17,6 +17,9 @@ use vrrpd_model::units::Instant;
 
 use crate::takeover::services::{AgentSignal, CallId};
 
+/// The [`FenceProblem::node`] when services wait for etcd instead of for a node.
+pub const ETCD: &str = "etcd";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AgentAction {
     /// Power-cycle the node.

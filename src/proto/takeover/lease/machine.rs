@@ -194,7 +194,7 @@ impl Lease {
         &self.name
     }
 
-    pub(super) fn ttl(&self) -> Duration {
+    pub(crate) fn ttl(&self) -> Duration {
         self.ttl
     }
 
@@ -252,6 +252,17 @@ impl Lease {
     /// Returns the etcd error that keeps this node from holding the lease, and when the errors began.
     pub fn outage(&self) -> Option<&(Instant, String)> {
         self.outage.as_ref().filter(|_| self.needs_etcd() && !self.is_granted())
+    }
+
+    /// Returns since when and why the etcd queries that this node needs have been failing, even if its lease is still
+    /// valid.
+    pub fn failure(&self) -> Option<&(Instant, String)> {
+        self.outage.as_ref().filter(|_| self.needs_etcd())
+    }
+
+    /// Returns since when a lower-priority node has been MASTER although no node holds the etcd lease.
+    pub fn unleased_master_since(&self) -> Option<Instant> {
+        self.wait.unleased_since.filter(|_| self.has_unleased_master())
     }
 
     /// Returns the timeouts of the query that [`Self::poll`] returned last.

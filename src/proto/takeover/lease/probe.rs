@@ -9,10 +9,14 @@ use vrrpd_model::units::Instant;
 use super::machine::NO_RESPONSE;
 use super::{BlockedBy, Lease, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
-/// Time between successful etcd health probes.
-const INTERVAL: Duration = Duration::from_secs(60);
-/// Delay before a failed etcd health probe is retried. An etcd leader election is over by then.
-const RETRY_INTERVAL: Duration = Duration::from_secs(5);
+/// Time between etcd health probes on a backup, and after repeated failures. It exceeds the idle timeout of the etcd
+/// client process, so that each probe reads the credentials and logs in as a failover would.
+const INTERVAL: Duration = Duration::from_secs(4);
+/// Time between successful etcd health probes on the lease holder, whose renewals reveal an outage sooner.
+const HOLDER_INTERVAL: Duration = Duration::from_secs(60);
+/// Time from sending an etcd health probe that fails to sending the one that confirms the failure. An etcd leader
+/// election is over by then.
+const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
@@ -24,18 +28,21 @@ pub struct ProbeError(String);
 pub struct Probe {
     /// The ID of the etcd health probe in progress, and its deadline.
     pending: Option<(QueryId, Instant)>,
+    /// When the latest etcd health probe was sent.
+    sent: Instant,
     next_at: Instant,
     is_paused: bool,
-    /// Whether the previous etcd health probe failed. A failure is reported only if it is the second in a row.
-    has_failed: bool,
+    /// Whether this node held the lease when it sent the latest etcd health probe.
+    is_holder: bool,
+    /// When the first of the consecutive failed probes was sent. A failure is reported only if it is the second in a row.
+    failing_since: Option<Instant>,
     error: Option<(Instant, String)>,
     /// The result of the latest etcd probe, unless [`Self::request`] has discarded it.
     result: Option<Result<(), ProbeError>>,
-    /// Number of consecutive etcd health probes that found the lease free. A single such probe may have
-    /// coincided with a failover.
-    free: u8,
-    /// This node receives adverts from a master.
-    is_master_present: bool,
+    /// The times of the first and the last of the consecutive probes that found the lease free while a master advertised.
+    free: Option<(Instant, Instant)>,
+    /// The master down interval, while this node receives adverts from a master.
+    master_down: Option<Duration>,
 }
 
 impl Probe {
@@ -44,17 +51,18 @@ impl Probe {
         self.error.as_ref()
     }
 
-    /// Whether a master is advertising without holding the etcd lease, which has been free for longer than a failover
-    /// takes.
-    pub fn finds_unleased_master(&self) -> bool {
-        self.is_master_present && self.free > 1
+    /// Returns since when a master has been advertising without holding the etcd lease. The lease must have been free
+    /// for longer than this node takes to notice a dead master.
+    pub fn unleased_master_since(&self) -> Option<Instant> {
+        let (first, last) = self.free?;
+        (last.since(first) > self.master_down?).then_some(first)
     }
 
-    /// Records whether adverts from a master arrive. When they begin, etcd is probed again if the last probe
-    /// found the lease free.
-    pub fn set_master_present(&mut self, now: Instant, is_present: bool) {
-        if !std::mem::replace(&mut self.is_master_present, is_present) && is_present && self.free > 0 {
-            (self.free, self.next_at) = (0, now);
+    /// Records the master down interval while adverts from a master arrive, and `None` otherwise.
+    pub fn set_master(&mut self, master_down: Option<Duration>) {
+        self.master_down = master_down;
+        if master_down.is_none() {
+            self.free = None;
         }
     }
 
@@ -89,8 +97,11 @@ impl Probe {
     ) -> Option<(QueryId, Query)> {
         let takeover = lease.name();
         if !may_probe(lease) {
-            (self.pending, self.next_at, self.free) = (None, now, 0);
-            (self.is_paused, self.has_failed) = (true, lease.is_failing());
+            self.pending = None;
+            self.next_at = now;
+            self.free = None;
+            self.is_paused = true;
+            self.failing_since = lease.failure().map(|(since, _)| *since);
             if etcd_responds(lease) {
                 self.clear_error(takeover);
             }
@@ -98,7 +109,7 @@ impl Probe {
         }
         // Acquiring the lease has proved everything that a probe would.
         if std::mem::take(&mut self.is_paused) && lease.is_granted() {
-            self.record_success(now + INTERVAL, takeover);
+            self.record_success(now + HOLDER_INTERVAL, takeover);
         }
         if self.pending.take_if(|(_, deadline)| *deadline <= now).is_some() {
             self.record_failure(now, takeover, NO_RESPONSE.to_owned());
@@ -107,6 +118,8 @@ impl Probe {
             return None;
         }
         let id = QueryId::allocate(next);
+        self.sent = now;
+        self.is_holder = lease.is_granted();
         self.pending = Some((id, now + Timeouts::for_ttl(lease.ttl()).response()));
         Some((id, Query::Probe(new_id())))
     }
@@ -119,14 +132,17 @@ impl Probe {
         if let Response::Failed(error) = &reply.response {
             self.record_failure(now, takeover, error.clone());
         } else {
-            self.free = if reply.response == Response::Free { self.free.saturating_add(1) } else { 0 };
-            self.record_success(now + if self.free == 1 { RETRY_INTERVAL } else { INTERVAL }, takeover);
+            let is_unleased = reply.response == Response::Free && self.master_down.is_some();
+            self.free = is_unleased.then(|| (self.free.map_or(now, |(first, _)| first), now));
+            self.record_success(now + if self.is_holder { HOLDER_INTERVAL } else { INTERVAL }, takeover);
         }
         true
     }
 
     fn record_success(&mut self, next_at: Instant, takeover: &str) {
-        (self.result, self.next_at, self.has_failed) = (Some(Ok(())), next_at, false);
+        self.result = Some(Ok(()));
+        self.next_at = next_at;
+        self.failing_since = None;
         self.clear_error(takeover);
     }
 
@@ -137,15 +153,18 @@ impl Probe {
     }
 
     fn record_failure(&mut self, now: Instant, takeover: &str, error: String) {
-        (self.result, self.next_at) = (Some(Err(ProbeError(error.clone()))), now + RETRY_INTERVAL);
-        if !std::mem::replace(&mut self.has_failed, true) {
+        self.result = Some(Err(ProbeError(error.clone())));
+        let Some(since) = self.failing_since else {
+            self.failing_since = Some(self.sent);
+            self.next_at = now.max(self.sent + RETRY_INTERVAL);
             return;
-        }
+        };
+        self.next_at = now + INTERVAL;
         match &mut self.error {
             Some((_, previous)) => *previous = error,
             None => {
                 warn!("({takeover}) the store does not answer: {error}; this node could not get its lease");
-                self.error = Some((now, error));
+                self.error = Some((since, error));
             }
         }
     }
@@ -178,18 +197,18 @@ mod tests {
     }
 
     #[test]
-    fn etcd_is_probed_every_minute_and_reported_after_two_failures() {
+    fn etcd_is_probed_regularly_and_reported_after_two_failures() {
         let (mut probe, mut next_id) = (Probe::default(), 0);
         let lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         let failed = |why: &str| Response::Failed(why.to_owned());
         for (seconds, response, error, next) in [
-            (0, Response::HeldBy("10.0.0.1".to_owned()), None, 60),
-            (60, failed("an election"), None, 65),
-            (65, Response::HeldBy("10.0.0.1".to_owned()), None, 125),
-            (125, failed("a certificate"), None, 130),
-            (130, failed("a certificate"), Some((130, "a certificate")), 135),
-            (135, failed("a password"), Some((130, "a password")), 140),
-            (140, Response::HeldBy("10.0.0.1".to_owned()), None, 200),
+            (0, Response::HeldBy("10.0.0.1".to_owned()), None, 4),
+            (4, failed("an election"), None, 6),
+            (6, Response::HeldBy("10.0.0.1".to_owned()), None, 10),
+            (10, failed("a certificate"), None, 12),
+            (12, failed("a certificate"), Some((10, "a certificate")), 16),
+            (16, failed("a password"), Some((10, "a password")), 20),
+            (20, Response::HeldBy("10.0.0.1".to_owned()), None, 24),
         ] {
             let before = at(seconds) - Duration::from_nanos(1);
             assert!(seconds == 0 || probe.poll(before, &lease, &mut next_id, new_id).is_none());
@@ -213,8 +232,9 @@ mod tests {
         }
         probe.poll(at(200), &lease, &mut next_id, new_id).unwrap();
         assert_eq!(probe.deadline(&lease), Some(at(202)));
-        assert_eq!(probe.poll(at(202), &lease, &mut next_id, new_id), None);
-        assert_eq!(probe.deadline(&lease), Some(at(207)), "no answer is none");
+        probe.poll(at(202), &lease, &mut next_id, new_id).unwrap();
+        assert_eq!(probe.poll(at(204), &lease, &mut next_id, new_id), None);
+        assert_eq!(probe.error(), Some(&(at(200), NO_RESPONSE.to_owned())), "a timeout is a failure");
     }
 
     #[test]

@@ -68,6 +68,8 @@ pub struct Takeover {
     goal: Goal,
     /// Whether the services were meant to run on this node at the previous poll.
     was_active: bool,
+    /// Since when [`Self::has_failed_stop`] has been true.
+    failed_stop_since: Option<Instant>,
 }
 
 #[derive(Clone, Debug)]
@@ -91,6 +93,7 @@ impl Takeover {
             failures: Failures::default(),
             goal: Goal::Stop,
             was_active: false,
+            failed_stop_since: None,
         }
     }
 
@@ -163,6 +166,16 @@ impl Takeover {
     /// Whether a service may still run here because its stop failed.
     pub fn has_failed_stop(&self) -> bool {
         !self.left_running.is_empty() || self.all().any(Service::is_unclean)
+    }
+
+    /// Returns since when a service may have been running here because its stop failed.
+    pub fn failed_stop_since(&self) -> Option<Instant> {
+        self.failed_stop_since
+    }
+
+    /// Returns when the latest series of failures of the named service began.
+    pub fn failing_since(&self, name: &str) -> Option<Instant> {
+        self.services[self.position(name).ok()?].failing_since()
     }
 
     /// Whether a service that failed to stop keeps the node from handing over to a peer.
@@ -424,6 +437,7 @@ impl Takeover {
             self.services.iter_mut().for_each(Service::expire_failure);
         }
         self.poll_calls(now, out);
+        self.failed_stop_since = self.has_failed_stop().then(|| self.failed_stop_since.unwrap_or(now));
         let is_active = self.is_active();
         if std::mem::replace(&mut self.was_active, is_active) != is_active {
             self.services.iter_mut().for_each(|service| service.change_direction(now, is_active));

@@ -78,6 +78,8 @@ pub(super) struct Service {
     is_assumed_stopped: bool,
     is_managed: bool,
     failures: ServiceFailures,
+    /// When the first failure since the service last worked occurred, unless a previous VRRP process saw it.
+    failing_since: Option<Instant>,
 }
 
 impl Service {
@@ -93,6 +95,7 @@ impl Service {
             is_assumed_stopped: false,
             is_managed: true,
             failures: ServiceFailures::default(),
+            failing_since: None,
         }
     }
 
@@ -298,6 +301,11 @@ impl Service {
         self.failures.is_failed &= self.may_run();
     }
 
+    /// Returns when the service's latest series of failures began.
+    pub(super) fn failing_since(&self) -> Option<Instant> {
+        self.failing_since.or(self.failures.last.as_ref().map(|failure| failure.at))
+    }
+
     pub(super) fn failures(&self) -> &ServiceFailures {
         &self.failures
     }
@@ -446,6 +454,8 @@ impl Service {
     }
 
     fn record(&mut self, failure: Failure) {
+        let is_continued = self.failures.is_failed || self.is_unclean();
+        self.failing_since = self.failing_since().filter(|_| is_continued).or(Some(failure.at));
         self.failures.count = self.failures.count.saturating_add(1);
         self.failures.last = Some(failure);
     }

@@ -1,0 +1,151 @@
+//! The health problems of virtual servers, real servers and their health checks.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::status::{SERVICE_MISSING, SORRY_SERVER_MISSING};
+use super::{Pool, Real};
+use crate::balancer::check::Check;
+use crate::balancer::check_plan::Subject;
+use crate::balancer::history::ServerState;
+use crate::balancer::plan::Member;
+use crate::balancer::table::Table;
+use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE};
+
+/// How long a real server with `alpha` may wait for its first health check before it counts as down.
+const FIRST_CHECK_GRACE: Duration = Duration::from_secs(10);
+
+/// One virtual server with the state of the IPVS table, from which its health problems are derived.
+pub(in crate::balancer) struct ProblemView<'b> {
+    pub(in crate::balancer) now: Instant,
+    pub(in crate::balancer) pool: &'b Pool,
+    pub(in crate::balancer) table: &'b Table,
+    /// When the configuration was last applied.
+    pub(in crate::balancer) configured_at: Instant,
+    /// Since when the IPVS table has lacked a configured entry; `None` if it is complete.
+    pub(in crate::balancer) incomplete_since: Option<Instant>,
+}
+
+impl ProblemView<'_> {
+    /// Appends the problems of one item: the virtual server at position 0, followed by its real servers. Returns `false`
+    /// if there is no such item.
+    pub(in crate::balancer) fn add_item(&self, position: usize, out: &mut Vec<Problem>) -> bool {
+        let affecting = |problem: Problem| problem.affecting([self.pool.plan.title()]);
+        let Some(index) = position.checked_sub(1) else {
+            out.extend(self.quorum().into_iter().chain(self.ipvs()).map(affecting));
+            return true;
+        };
+        let Some(real) = self.pool.reals.get(index) else { return false };
+        let disabled = real.checks.iter().filter_map(|check| self.disabled_check(check));
+        out.extend(self.real_server(index, real).into_iter().chain(disabled).map(affecting));
+        true
+    }
+
+    fn quorum(&self) -> Option<Problem> {
+        let pool = self.pool;
+        let since = pool.history.quorum.since();
+        let is_starting =
+            || self.now < since + FIRST_CHECK_GRACE && pool.reals.iter().any(|real| self.is_starting(real));
+        if pool.has_quorum || is_starting() {
+            return None;
+        }
+        let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
+        let mut cause = format!("Virtual server {name} has no quorum (weight {weight} of {quorum})");
+        if let Some(sorry) = &pool.plan.sorry {
+            cause += &format!(", so its sorry server {} gets all new connections", pool.plan.title_of(sorry));
+        }
+        Some(Problem::new(Code::QuorumLost, ObjectKind::VirtualServer, name, since, cause))
+    }
+
+    /// Returns the problem of an IPVS entry that the kernel has rejected, or of a service or sorry server that another
+    /// program has removed.
+    fn ipvs(&self) -> Option<Problem> {
+        let plan = &self.pool.plan;
+        let (since, error) = match self.rejection() {
+            Some(rejection) => rejection,
+            None => {
+                let since = self.incomplete_since?;
+                let sorry = plan.sorry.as_ref().filter(|_| self.pool.is_sorry_active());
+                if !plan.services.iter().all(|service| self.table.has(service)) {
+                    (since, SERVICE_MISSING)
+                } else if sorry.is_some_and(|sorry| self.is_missing(sorry)) {
+                    (since, SORRY_SERVER_MISSING)
+                } else {
+                    return None;
+                }
+            }
+        };
+        let name = plan.title();
+        let cause = format!("Virtual server {name} is not in IPVS as configured: {error}");
+        Some(Problem::new(Code::IpvsRejected, ObjectKind::VirtualServer, name, since, cause))
+    }
+
+    /// Returns since when and why the kernel rejects an IPVS entry of the virtual server.
+    fn rejection(&self) -> Option<(Instant, &str)> {
+        let rejections = Some(self.table.rejections()).filter(|rejections| !rejections.is_empty())?;
+        self.pool.plan.services.iter().find_map(|service| {
+            let destinations = self.pool.members().map(|member| Some(member.destination_in(service)));
+            std::iter::once(None)
+                .chain(destinations)
+                .find_map(|destination| rejections.get(&(*service, destination)))
+        })
+    }
+
+    /// Whether a real or sorry server is missing from an IPVS service that exists.
+    fn is_missing(&self, member: &Member) -> bool {
+        let mut services = self.pool.plan.services.iter().filter(|service| self.table.has(service));
+        services.any(|service| self.table.destination(service, member.destination_in(service)).is_none())
+    }
+
+    fn real_server(&self, index: usize, real: &Real) -> Option<Problem> {
+        let (code, since, condition) = match (real.state(), &real.plan.active_override) {
+            (ServerState::Down, _) if self.is_starting(real) => return None,
+            (ServerState::Down, _) => {
+                (Code::RealServerDown, real.last_state.since(), format!("down: {}", real.reason()))
+            }
+            (ServerState::Drained, Some(drain)) => {
+                (Code::RealServerDrained, drain.since, format!("drained ({drain})"))
+            }
+            (ServerState::Up | ServerState::Drained, _) => {
+                let is_missing =
+                    || self.pool.table_weight(real).is_some() && self.is_missing(&real.plan.member);
+                let since = self.incomplete_since.filter(|_| is_missing())?;
+                (
+                    Code::RealServerDown,
+                    since,
+                    "missing from the IPVS table; `vrrpd reload` restores it".to_owned(),
+                )
+            }
+        };
+        let name = self.pool.name_of(index);
+        let cause = format!("Real server {name} is {condition}");
+        Some(Problem::new(code, ObjectKind::RealServer, name, since, cause))
+    }
+
+    /// Whether a real server is down only because it is new: its health checks have not run yet, or their BFD sessions
+    /// are still coming up.
+    fn is_starting(&self, real: &Real) -> bool {
+        let since = real.last_state.since();
+        let is_starting = |check: &Check| match check.plan.subject {
+            Subject::Session(_) => self.now < since.min(self.configured_at) + STARTUP_GRACE,
+            Subject::Probes { .. } | Subject::File { .. } => {
+                !check.has_result && self.now < since + FIRST_CHECK_GRACE
+            }
+        };
+        !real.is_alive && real.checks.iter().filter(|check| !check.is_up).all(is_starting)
+    }
+
+    fn disabled_check(&self, check: &Check) -> Option<Problem> {
+        let since = check.ignored_since()?;
+        let status = check.status();
+        let consequence =
+            if status.is_unproven { "is ignored until it first succeeds" } else { "cannot run" };
+        let name = format!("{} {}", status.keyword, status.target);
+        let reason = status.last.map(|last| last.reason).filter(|reason| !reason.is_empty());
+        let reason = reason.unwrap_or_else(|| "it returned weight 0".to_owned());
+        let server = self.pool.plan.title();
+        let cause = format!("Health check {name} of {server} {consequence}: {reason}");
+        Some(Problem::new(Code::CheckDisabled, ObjectKind::Check, name, since, cause))
+    }
+}

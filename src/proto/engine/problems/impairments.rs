@@ -1,0 +1,82 @@
+//! Records since when each instance has had each of its faults and priority penalties.
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::units::Instant;
+
+use crate::engine::assess::{Contribution, Tracked};
+use crate::vrrp::{Fault, InstanceId};
+
+/// The origin of an instance's fault or priority penalty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    Tracked(Tracked),
+    /// A fault that no tracked object causes, such as a missing source address.
+    Instance(Fault),
+}
+
+/// A fault or a priority penalty of one instance.
+#[derive(Debug)]
+pub(super) struct Impairment {
+    pub(super) source: Source,
+    /// The amount by which the priority is lower than without the impairment; `None` for a fault.
+    pub(super) penalty: Option<u64>,
+    pub(super) since: Instant,
+    /// Whether the instance has had the impairment ever since it was started or reconfigured.
+    pub(super) is_initial: bool,
+}
+
+/// The impairments of all instances. A healthy instance has no entry.
+#[derive(Debug, Default)]
+pub(in crate::engine) struct Impairments(FxHashMap<InstanceId, Vec<Impairment>>);
+
+impl Impairments {
+    /// Replaces the impairments of an instance. Those that it already had keep their start time. `is_initial` is set
+    /// when the instance is being started or reconfigured.
+    pub(in crate::engine) fn record(
+        &mut self,
+        now: Instant,
+        id: InstanceId,
+        faults: &[Fault],
+        penalties: Vec<Contribution>,
+        is_initial: bool,
+    ) {
+        let before = self.0.remove(&id).unwrap_or_default();
+        let faults = faults.iter().map(|fault| (source_of(fault), None));
+        let penalties =
+            penalties.into_iter().map(|one| (Source::Tracked(one.tracked), Some(one.weight.unsigned_abs())));
+        let dated = |(source, penalty)| {
+            let earlier = before.iter().find(|earlier| earlier.source == source);
+            let (since, is_initial) = earlier.map_or((now, is_initial), |one| (one.since, one.is_initial));
+            Impairment { source, penalty, since, is_initial }
+        };
+        let current: Vec<Impairment> = faults.chain(penalties).map(dated).collect();
+        if !current.is_empty() {
+            self.0.insert(id, current);
+        }
+    }
+
+    pub(in crate::engine) fn remove(&mut self, id: InstanceId) {
+        self.0.remove(&id);
+    }
+
+    pub(super) fn of(&self, id: InstanceId) -> &[Impairment] {
+        self.0.get(&id).map_or(&[], Vec::as_slice)
+    }
+}
+
+fn source_of(fault: &Fault) -> Source {
+    Source::Tracked(match fault {
+        Fault::InterfaceMissing(name) | Fault::InterfaceDown(name) => Tracked::Interface(name.to_string()),
+        Fault::Script(name) => Tracked::Script(name.clone()),
+        Fault::File(name) => Tracked::File(name.clone()),
+        Fault::Process(name) => Tracked::Process(name.clone()),
+        Fault::Bfd { name, .. } => Tracked::Bfd(name.clone()),
+        Fault::NoMulticast(_)
+        | Fault::NoSource
+        | Fault::NoPeers
+        | Fault::SocketFailed
+        | Fault::CannotBalance(_)
+        | Fault::SyncGroup(_)
+        | Fault::AuthenticationUnusable => return Source::Instance(fault.clone()),
+    })
+}

@@ -1,0 +1,9 @@
+//! Derives the health problems of the VRRP process from the engine's state.
+
+mod impairments;
+mod page;
+mod services;
+mod tracked;
+
+pub(super) use impairments::Impairments;
+pub(super) use page::ProblemView;

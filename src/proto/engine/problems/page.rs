@@ -1,0 +1,176 @@
+//! Collects the engine's health problems in pages, so that thousands of failed instances delay no advert.
+
+use std::time::Duration;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::units::Instant;
+
+use super::impairments::{Impairment, Impairments};
+use super::services::ServiceView;
+use super::tracked::TrackedView;
+use crate::engine::commands::{AdminStates, CommandInfo, ServiceCommands};
+use crate::engine::group::SyncGroups;
+use crate::engine::instances::Instances;
+use crate::engine::takeover_status::TakeoverStatus;
+use crate::engine::tracking::Tracking;
+use crate::health::{Code, ObjectKind, Problem, merge};
+use crate::takeover::coordinator::{Coordinator, TakeoverEntry, lease_problems};
+use crate::track::Interfaces;
+use crate::vrrp::{AdminState, Instance};
+
+/// A page ends once it has this many problems and names of affected instances.
+const PAGE_SIZE: usize = 512;
+
+/// A read-only view of the engine, from which health problems are derived.
+pub(in crate::engine) struct ProblemView<'a> {
+    pub(in crate::engine) now: Instant,
+    /// The Unix time at [`Instant::ZERO`].
+    pub(in crate::engine) unix_at_zero: Duration,
+    pub(in crate::engine) model: &'a Model,
+    pub(in crate::engine) instances: &'a Instances,
+    pub(in crate::engine) groups: &'a SyncGroups,
+    pub(in crate::engine) impairments: &'a Impairments,
+    pub(in crate::engine) tracking: &'a Tracking,
+    pub(in crate::engine) interfaces: &'a Interfaces,
+    pub(in crate::engine) admin: &'a AdminStates,
+    pub(in crate::engine) takeovers: &'a Coordinator,
+    pub(in crate::engine) service_commands: &'a ServiceCommands,
+}
+
+impl ProblemView<'_> {
+    /// Returns the page that starts at the cursor `first`, and the cursor of the next page. A cursor is an index into
+    /// the instances, followed by the `vrrp_takeover` blocks, the track scripts and the omitted track scripts.
+    pub(in crate::engine) fn page(&self, first: usize) -> (Vec<Problem>, Option<usize>) {
+        let takeovers = self.instances.len();
+        let checks = takeovers + self.takeovers.entries().len();
+        let omitted = checks + self.model.scripts.len();
+        let (mut problems, mut size) = (Vec::new(), 0);
+        for cursor in first..omitted + self.tracking.omitted_checks().len() {
+            if size >= PAGE_SIZE {
+                return (merge(problems), Some(cursor));
+            }
+            let before = problems.len();
+            if cursor < takeovers {
+                self.add_impairments(cursor, &mut problems);
+                self.add_conflicts(cursor, &mut problems);
+                problems.extend(self.admin_state(cursor));
+            } else if cursor < checks {
+                problems.extend(self.takeover(&self.takeovers.entries()[cursor - takeovers]));
+            } else if cursor < omitted {
+                problems.extend(self.disabled_check(cursor - checks));
+            } else {
+                let (since, script) = &self.tracking.omitted_checks()[cursor - omitted];
+                problems
+                    .push(check_disabled(&script.name, *since, &script.reason).affecting(&script.instances));
+            }
+            size += problems[before..].iter().map(|problem| 1 + problem.affects().len()).sum::<usize>();
+        }
+        (merge(problems), None)
+    }
+
+    fn name(&self, slot: usize) -> &str {
+        &self.model.instances[slot].name
+    }
+
+    fn names(&self, slots: &[usize]) -> impl Iterator<Item = &str> {
+        slots.iter().map(|slot| self.name(*slot))
+    }
+
+    fn add_impairments(&self, slot: usize, out: &mut Vec<Problem>) {
+        let impairments = self.impairments.of(self.instances.id(slot));
+        for impairment in impairments {
+            let Self { tracking, interfaces, .. } = *self;
+            let (settings, tracks) = (&*self.model.instances[slot], tracking.tracks(slot));
+            let view = TrackedView { settings, impairments, tracks, tracking, interfaces };
+            let Some(problem) = view.problem(self.now, impairment) else { continue };
+            let group = self.group_in_fault(slot, impairment);
+            out.push(problem.affecting([self.name(slot)]).affecting(self.names(group)));
+        }
+    }
+
+    /// Returns the members of the sync group that an instance's fault puts into FAULT. Of several members with the same
+    /// fault only the first lists the group, which would otherwise take quadratic time.
+    fn group_in_fault(&self, slot: usize, impairment: &Impairment) -> &[usize] {
+        let members = self.groups.with_siblings(slot);
+        let is_same_fault = |other: &Impairment| other.penalty.is_none() && other.source == impairment.source;
+        let has_fault =
+            |member: &&usize| self.impairments.of(self.instances.id(**member)).iter().any(is_same_fault);
+        if impairment.penalty.is_none() && members.iter().find(has_fault) == Some(&slot) {
+            members
+        } else {
+            &[]
+        }
+    }
+
+    fn add_conflicts(&self, slot: usize, out: &mut Vec<Problem>) {
+        let instance = &self.instances[slot];
+        for (since, conflict) in instance.conflicts() {
+            let name = self.name(slot);
+            let problem = |code: &Code| {
+                Problem::new(*code, ObjectKind::Instance, name, since, conflict).affecting([name])
+            };
+            out.extend(conflict.problem_codes(instance.is_master()).iter().map(problem));
+        }
+    }
+
+    fn admin_state(&self, slot: usize) -> Option<Problem> {
+        let entry = self.admin.get(self.instances.id(slot))?;
+        let (code, condition) = match entry.state {
+            AdminState::Maintenance => (Code::Maintenance, "is in maintenance"),
+            AdminState::Hold => (Code::SwitchoverHold, "does not preempt after a switchover"),
+            AdminState::Ordinary | AdminState::Yielding => return None,
+        };
+        let name = self.name(slot);
+        let cause = format!("{name} {condition} ({})", author(&entry.info));
+        Some(
+            Problem::new(code, ObjectKind::Instance, name, self.time_of(&entry.info), cause)
+                .affecting([name]),
+        )
+    }
+
+    /// Returns when an operator gave a command, or the boot time if that was earlier.
+    fn time_of(&self, command: &CommandInfo) -> Instant {
+        Instant::ZERO + Duration::from_secs(command.at).saturating_sub(self.unix_at_zero)
+    }
+
+    fn takeover(&self, entry: &TakeoverEntry) -> impl Iterator<Item = Problem> {
+        let members = || entry.members().iter().map(|slot| &self.instances[*slot]);
+        let mut problems = lease_problems(self.now, entry, members);
+        let takeover = entry.services();
+        if let Some(status) =
+            TakeoverStatus::of(takeover, members().any(Instance::is_master), self.service_commands)
+        {
+            let view = ServiceView { takeover, status: &status };
+            for (service, unmanaged) in &status.services {
+                problems.extend(view.failure(service));
+                if let Some(command) = unmanaged {
+                    problems.push(view.unmanaged(&service.name, self.time_of(command), &author(command)));
+                }
+            }
+            problems.extend(view.removed(self.now));
+        }
+        problems.into_iter().map(move |problem| problem.affecting(self.names(entry.members())))
+    }
+
+    fn disabled_check(&self, index: usize) -> Option<Problem> {
+        let check = self.tracking.check(index);
+        let (since, reason) = match check.disabled_reason() {
+            Some(reason) => (check.since(), reason),
+            None => (check.starved_since(self.now)?, STARVED.to_owned()),
+        };
+        let problem = check_disabled(&check.settings().name, since, &reason);
+        Some(problem.affecting(self.names(self.tracking.check_trackers(index))))
+    }
+}
+
+const STARVED: &str = "it cannot be started because the host is out of processes, memory or file descriptors";
+
+fn check_disabled(name: &str, since: Instant, reason: &str) -> Problem {
+    let cause = format_args!("Health check {name} is not in effect: {reason}");
+    Problem::new(Code::CheckDisabled, ObjectKind::Check, name, since, cause)
+}
+
+/// Formats the author and the reason of an operator command, as in "by alice: kernel update".
+fn author(CommandInfo { by, reason, .. }: &CommandInfo) -> String {
+    if reason.is_empty() { format!("by {by}") } else { format!("by {by}: {reason}") }
+}

@@ -1,0 +1,78 @@
+//! The health problems of the services in a `vrrp_takeover` block.
+
+use vrrpd_model::units::Instant;
+
+use crate::engine::takeover_status::TakeoverStatus;
+use crate::health::{Code, ObjectKind, Problem, Severity};
+use crate::takeover::coordinator::FailurePenalty;
+use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
+
+/// The consequence of a service that keeps a MASTER from adding its VIPs.
+const BLOCKS_VIPS: &str = ", so the VIPs are down";
+
+/// The services of one `vrrp_takeover` block, with their status.
+pub(super) struct ServiceView<'a> {
+    pub(super) takeover: &'a Takeover,
+    pub(super) status: &'a TakeoverStatus,
+}
+
+impl ServiceView<'_> {
+    /// Returns the problem of a service that has failed, or that has lowered this node's priority by failing.
+    pub(super) fn failure(&self, service: &ServiceStatus) -> Option<Problem> {
+        let ServiceStatus { name, state, last_failure, .. } = service;
+        let is_demoting =
+            self.status.demoted_by.as_ref().is_some_and(|one| one.service.as_ref() == Some(name));
+        let (code, condition) = match state {
+            ServiceState::StopFailed => (Code::ServiceStopFailed, "failed to stop and may still be running"),
+            ServiceState::Retrying => (Code::ServiceFailed, "failed and is being retried"),
+            _ if service.is_failed || is_demoting => (Code::ServiceFailed, "failed"),
+            _ => return None,
+        };
+        let blocks_vips = self.blocks_vips(name);
+        let consequence = match (blocks_vips, is_demoting) {
+            (true, _) => BLOCKS_VIPS,
+            (false, true) => ", so this node has the lowest priority",
+            (false, false) => "",
+        };
+        let detail = last_failure.as_ref().map_or_else(String::new, |failure| format!(": {failure}"));
+        let since = self.takeover.failing_since(name).or(self.takeover.failed_stop_since());
+        let cause = format_args!("Service {name} {condition}{consequence}{detail}");
+        let problem = Problem::new(code, ObjectKind::Service, name, since.unwrap_or(Instant::ZERO), cause);
+        Some(if blocks_vips { problem.with_severity(Severity::Critical) } else { problem })
+    }
+
+    /// Returns the problem of an unmanaged service. `author` names the operator and the reason.
+    pub(super) fn unmanaged(&self, name: &str, since: Instant, author: &str) -> Problem {
+        let (severity, consequence) = match (self.blocks_vips(name), self.status.abstains) {
+            (true, _) => (Severity::Critical, BLOCKS_VIPS),
+            (false, true) => (Severity::Warning, ", so this node cannot take over"),
+            (false, false) => (Severity::Warning, ""),
+        };
+        let cause = format_args!("Service {name} is unmanaged{consequence} ({author})");
+        Problem::new(Code::ServiceUnmanaged, ObjectKind::Service, name, since, cause).with_severity(severity)
+    }
+
+    /// Returns the problems that services have left behind although a reload has removed them.
+    pub(super) fn removed(&self, now: Instant) -> impl Iterator<Item = Problem> {
+        let name = &self.status.name;
+        let unstopped = self.status.removed_service_may_run.then(|| {
+            let since = self.takeover.failed_stop_since().unwrap_or(now);
+            let cause = format_args!(
+                "A service of {name} that a reload removed or changed failed to stop and may still be running; the \
+                 log names it"
+            );
+            Problem::new(Code::ServiceStopFailed, ObjectKind::Takeover, name, since, cause)
+        });
+        let unnamed = self.status.demoted_by.as_ref().filter(|penalty| penalty.service.is_none());
+        let demoted = unnamed.map(|FailurePenalty { until, .. }| {
+            let since = until.map_or(now, |until| until - self.takeover.settings().fail_time);
+            let cause = format_args!("A service of {name} failed, so this node has the lowest priority");
+            Problem::new(Code::ServiceFailed, ObjectKind::Takeover, name, since, cause)
+        });
+        unstopped.into_iter().chain(demoted)
+    }
+
+    fn blocks_vips(&self, service: &str) -> bool {
+        self.status.vip_blocked_by.as_deref() == Some(service)
+    }
+}

@@ -1,0 +1,108 @@
+//! The health problems of the etcd lease and the fencing of a `vrrp_takeover` block.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::entry::TakeoverEntry;
+use super::session::EtcdSession;
+use crate::health::{Code, ObjectKind, Problem, Severity};
+use crate::takeover::fence::{ETCD, FenceProblem};
+use crate::takeover::lease::BlockedBy;
+use crate::vrrp::Instance;
+
+/// How long a failure of the lease must last to be a problem. An etcd leader election or the handover of a lease takes
+/// less.
+const DEBOUNCE: Duration = Duration::from_secs(3);
+/// How long after its TTL etcd may take to delete the lease of a dead node, and this node to notice.
+const EXPIRY_DELAY: Duration = Duration::from_millis(1_500);
+
+/// Returns the problems of a block's lease and fencing. `members` iterates over the block's instances.
+pub(crate) fn lease_problems<'a, I: Iterator<Item = &'a Instance>>(
+    now: Instant,
+    entry: &TakeoverEntry,
+    members: impl Fn() -> I,
+) -> Vec<Problem> {
+    let Some(session) = entry.session() else { return Vec::new() };
+    let is_master = members().any(Instance::is_master);
+    let is_preempting = members().any(|member| member.preempted_master().is_some());
+    let has_no_master = session.lease().blocked_by().is_some() && !is_master && !is_preempting;
+    let silence = members().map(silence_before_election).min().unwrap_or_default();
+    let mut problems = fencing_problems(entry);
+    problems.extend(
+        etcd_unavailable(now, entry.name(), session, has_no_master)
+            .or_else(|| lease_missing(now, entry.name(), session, silence)),
+    );
+    problems
+}
+
+fn etcd_unavailable(now: Instant, name: &str, session: &EtcdSession, has_no_master: bool) -> Option<Problem> {
+    let lease = session.lease();
+    let failed_renewals = lease.failure().filter(|(since, _)| now.since(*since) >= DEBOUNCE);
+    let (_, error) = session.etcd_error().or(failed_renewals)?;
+    // The probe may have failed long before this node needed the lease.
+    let since =
+        [lease.failure(), session.probe().error()].into_iter().flatten().map(|(since, _)| *since).min()?;
+    let (severity, consequence) = if has_no_master {
+        (Severity::Critical, "has no MASTER and cannot acquire its lease")
+    } else if lease.is_held_without_etcd() {
+        (Severity::Warning, "holds its VIPs without a lease")
+    } else if lease.is_failing() && lease.is_granted() {
+        (Severity::Warning, "cannot renew its lease")
+    } else {
+        (Severity::Warning, "could not acquire its lease in a failover")
+    };
+    let cause = format_args!("etcd is unavailable, so {name} {consequence}: {error}");
+    Some(
+        Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, since, cause).with_severity(severity),
+    )
+}
+
+/// Returns the problem of a lease whose holder is not the MASTER. Waiting for the lease of a dead MASTER to expire is
+/// part of an ordinary failover; `silence` is for how long that node had been dead when the wait began.
+fn lease_missing(now: Instant, name: &str, session: &EtcdSession, silence: Duration) -> Option<Problem> {
+    let lease = session.lease();
+    let problem =
+        |since, cause: String| Problem::new(Code::LeaseMissing, ObjectKind::Takeover, name, since, cause);
+    if let Some((since, BlockedBy::Holder(holder))) = lease.blocked_by() {
+        let expiry = (lease.ttl() + EXPIRY_DELAY).saturating_sub(silence).max(DEBOUNCE);
+        return (now.since(since) > expiry).then(|| {
+            problem(
+                since,
+                format!("{holder} holds the lease of {name}, but its adverts do not reach this node"),
+            )
+        });
+    }
+    let while_preempting = lease.unleased_master_since().filter(|since| now.since(*since) >= DEBOUNCE);
+    let since = while_preempting.or(session.probe().unleased_master_since())?;
+    Some(problem(since, format!("Another node is MASTER of {name} without holding its etcd lease")))
+}
+
+/// Returns for how long a MASTER has at least been dead when its backup's master down timer expires.
+fn silence_before_election(backup: &Instance) -> Duration {
+    backup.master_interval().duration() * u32::from(backup.settings().down_timer_adverts.saturating_sub(1))
+}
+
+fn fencing_problems(entry: &TakeoverEntry) -> Vec<Problem> {
+    let Some(fencing) = entry.fencing() else { return Vec::new() };
+    let name = entry.name();
+    let pending = fencing.blocker().map(|FenceProblem { since, node, detail }| {
+        let cause = format!("The services of {name} are waiting for {node}: {detail}");
+        if node == ETCD {
+            Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, *since, cause)
+                .with_severity(Severity::Critical)
+        } else {
+            Problem::new(Code::FencingPending, ObjectKind::Node, node, *since, cause)
+        }
+    });
+    let unfenceable = fencing.self_check_problem().map(|FenceProblem { since, node, detail }| {
+        let cause = format_args!("Other nodes may be unable to fence {node}: {detail}");
+        Problem::new(Code::FencingUnavailable, ObjectKind::Node, node, *since, cause)
+    });
+    let penalty = entry.fence_penalty_until().filter(|_| pending.is_none()).map(|until| {
+        let since = until - entry.services().settings().fail_time;
+        let cause = format_args!("This node failed to fence a peer, so {name} has the lowest priority");
+        Problem::new(Code::FencingUnavailable, ObjectKind::Takeover, name, since, cause)
+    });
+    [pending, unfenceable, penalty].into_iter().flatten().collect()
+}
