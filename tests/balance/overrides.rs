@@ -36,7 +36,7 @@ fn a_drained_server_gets_no_new_connections_and_keeps_existing_ones() {
     harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.1:80 0"]);
     assert_eq!(
         harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap(),
-        "10.1.0.1:80 gets no new connections of 10.0.0.1:80/tcp; those that are there go on"
+        "10.1.0.1:80 is drained in 10.0.0.1:80/tcp: it gets no new connections, and existing ones continue"
     );
     harness.run(60);
     harness.expect(&[]);
@@ -103,8 +103,8 @@ fn an_override_expires_and_that_is_logged() {
     harness.log();
     harness.run(2);
     harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.2:80 1"]);
-    let over = "10.1.0.2:80 of 10.0.0.1:80/tcp is as the file says again: the time of an order is over \
-                (drain by alice: a new disk)";
+    let over = "The override of real server 10.1.0.2:80 in 10.0.0.1:80/tcp has expired (drain by alice: a new \
+                disk); its configured weight applies again";
     assert!(harness.log().contains(&over.to_owned()));
 }
 

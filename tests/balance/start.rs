@@ -57,7 +57,7 @@ fn a_dead_server_is_removed_after_its_retries_and_added_after_one_success() {
          service <=",
     ]);
     harness.expect_log(&[
-        "[10.1.0.1]:tcp:80 does not serve VS [10.0.0.1]:tcp:80 as it should: connection refused",
+        "Health check of real server [10.1.0.1]:tcp:80 for VS [10.0.0.1]:tcp:80 failed: connection refused",
         "TCP_CHECK on service [10.1.0.1]:tcp:80 failed after 1 retries.",
         "Removing service [10.1.0.1]:tcp:80 from VS [10.0.0.1]:tcp:80",
     ]);
@@ -165,7 +165,8 @@ fn checker_log_all_failures_logs_each_failure_of_a_live_server() {
     harness.log();
     harness.fails("10.1.0.1:80");
     harness.run(60);
-    let why = "[10.1.0.1]:tcp:80 does not serve VS [10.0.0.1]:tcp:80 as it should: connection refused";
+    let why =
+        "Health check of real server [10.1.0.1]:tcp:80 for VS [10.0.0.1]:tcp:80 failed: connection refused";
     harness.expect_log(&[
         "TCP connection to [10.1.0.1]:tcp:80 failed.",
         why,

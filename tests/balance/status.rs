@@ -54,7 +54,7 @@ fn a_failed_server_is_reported_with_the_result_of_its_check() {
     harness.fails("10.1.0.1:80");
     harness.run(120);
     let why = "TCP_CHECK 10.1.0.1:80: connection refused";
-    let quorum = "10.0.0.1:80/tcp down quorum: weight 0 is up, quorum 1";
+    let quorum = "10.0.0.1:80/tcp down quorum: weight 0 of quorum 1";
     assert_eq!(lines(&harness.state_changes), [format!("10.1.0.1:80 down check: {why}"), quorum.to_owned()]);
     let [real] = &reals(&harness)[..] else { panic!("one real server") };
     assert_eq!((real.state, real.weight, real.since), (ServerState::Down, None, harness.state_changes[0].at));
@@ -108,7 +108,10 @@ fn status_hides_command_arguments_and_url_queries() {
     let shown: Vec<String> = checks.iter().map(shown).collect();
     assert_eq!(
         shown,
-        ["MISC_CHECK check: cannot be run; the log says why", "HTTP_GET /health: connection refused"]
+        [
+            "MISC_CHECK check: the script cannot be run; see the log for the reason",
+            "HTTP_GET /health: connection refused"
+        ]
     );
 }
 

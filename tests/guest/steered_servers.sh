@@ -45,7 +45,7 @@ eventually "both get traffic" answering "rs1 rs2"
 { while [ ! -e /tmp/$name.go ]; do sleep 0.2; done; printf 'GET / HTTP/1.0\r\n\r\n'; sleep 3; } |
     ip netns exec cl nc 10.0.0.100 80 > /tmp/$name.old &
 eventually "a client is connected" "cat /proc/net/ip_vs_conn" ESTABLISHED
-check "one is drained" "$(control server 10.0.0.100:80 10.1.1.2:80 drain --for 2h --reason disk)" "^10.1.1.2:80 gets no new connections"
+check "one is drained" "$(control server 10.0.0.100:80 10.1.1.2:80 drain --for 2h --reason disk)" "^10.1.1.2:80 is drained"
 check "the other one gets all" "$(answering)" "^rs2 $"
 eventually "status shows the reason" "control status" "^  10.1.1.2:80 +DRAINED .* 0 .1. +drain by (root .)?uid 0.?: disk, until "
 eventually "status --check warns" "control status --check" "^WARNING - real_server_drained 10.1.1.2:80"

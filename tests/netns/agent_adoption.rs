@@ -168,7 +168,7 @@ fn an_adopted_start_keeps_its_timeout_and_the_failure_survives_on_the_backup() {
     let pair = Pair::starting(Path::new(CURRENT), 8);
     pair.crash_worker();
     pair.wait_for_failover();
-    pair.first.assert_logged("does not start (start timed out", 1);
+    pair.first.assert_logged("failed to start (start timed out", 1);
     assert_eq!(pair.files.log(1), "stop db, done, stop fs, done");
     let priority = || {
         let json: serde_json::Value =
@@ -189,7 +189,7 @@ fn the_exit_reason_is_logged_after_megabytes_of_output() {
     pair.set("db.fail-start");
     pair.clear("db.hold-start");
     pair.wait_for_failover();
-    pair.first.assert_logged("does not start (start exited with status 1: out of tape)", 1);
+    pair.first.assert_logged("failed to start (start exited with status 1: out of tape)", 1);
 }
 
 #[test]

@@ -19,7 +19,7 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     let output = crate::cli::run_command(&cluster.nodes[0], &["why", "web"]).1;
     assert!(
         output.contains("holding the VIP without the etcd lease")
-            && output.contains("the store does not answer"),
+            && output.contains("etcd is unavailable"),
         "{output}"
     );
     cluster.etcd.signal(0..3, Signal::SIGCONT);
@@ -66,5 +66,5 @@ fn with_vrrp_a_backup_takes_over_without_etcd_and_stays_when_etcd_returns() {
     });
     let times = cluster.prober.since(started_at);
     assert!(times.is_unnoticeable(), "{times:?}");
-    cluster.nodes[1].wait_for_log("the lease is ours");
+    cluster.nodes[1].wait_for_log("acquired the lease");
 }

@@ -148,11 +148,7 @@ fn a_lease_works_with_client_certificates_and_users() {
     let output = post(lab, files.path(), "auth/user/changepw", same, &token);
     assert!(output.contains("cluster_id"), "{output}");
     secured.assert_keeps_vip(6);
-    assert_eq!(
-        node.count_log("the store does not answer"),
-        0,
-        "the client logs in again within the same request"
-    );
+    assert_eq!(node.count_log("etcd is unavailable"), 0, "the client logs in again within the same request");
 
     let started = || node.count_log("Starting store child process");
     let before = started();

@@ -253,8 +253,8 @@ fn a_replacement_worker_inherits_failed_stops() {
     let text = fs::read_to_string(node.directory().join("daemon.conf")).unwrap();
     node.write_configuration(&text.replace("vrrp_service fs", "vrrp_service db").replace("  fs\n", "  db\n"));
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "the new service starts", || node.count_log("service db runs") > 0);
-    node.assert_logged("service fs does not stop", 1);
+    cluster.lab.wait(LIMIT, "the new service starts", || node.count_log("service db has started") > 0);
+    node.assert_logged("service fs failed to stop", 1);
     fs::remove_file(cluster.path(1, "unstoppable")).unwrap();
     let worker = node.worker().unwrap();
     kill(worker, Signal::SIGKILL).unwrap();

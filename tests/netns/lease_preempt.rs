@@ -24,14 +24,14 @@ fn a_returning_higher_priority_node_regains_the_vip() {
     first.restart();
     let none = cluster.wait_for_holder(0, started_at).outage;
     assert!(none < Duration::from_secs(1), "{none:?}");
-    let request = "10.0.0.1 asks for the lease with the higher priority 150: leaving in order";
+    let request = "10.0.0.1 requests the lease with the higher priority 150; handing over";
     second.assert_logged(request, 1);
     // Node 2 does not yield twice within a minute, and `why` on node 1 names the node that it waits for.
     first.signal(Signal::SIGTERM);
     cluster.wait_for_holder(1, Instant::now());
     first.restart();
     cluster.lab.wait(LIMIT, "node 1 requests the lease again", || {
-        first.count_log("10.0.0.2 has the lease, and is asked to leave") == 2
+        first.count_log("10.0.0.2 holds the lease; requesting that it steps down") == 2
     });
     cluster.lab.assert_holds(Duration::from_secs(3), "node 2 keeps the VIP", || {
         cluster.vip_holders() == [false, true]
@@ -39,7 +39,7 @@ fn a_returning_higher_priority_node_regains_the_vip() {
     let output = run_command(first, &["why", "web"]).1;
     for text in [
         "waiting for the etcd lease",
-        "10.0.0.2 has it, and is asked to leave",
+        "10.0.0.2 holds the lease and has been requested to release it",
         "10.0.0.2 is MASTER with priority 100",
     ] {
         assert!(output.contains(text), "{output}");

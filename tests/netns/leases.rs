@@ -50,7 +50,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
         |number, priority| if number == 1 { configuration(priority, "release") } else { wrong.clone() },
     );
     let node = &cluster.nodes[1];
-    let reported = || node.count_log("this node could not get its lease");
+    let reported = || node.count_log("this node could not acquire the lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
     let command = |text: &[&str]| crate::cli::run_command(node, text);
     assert!(command(&["why", "web"]).1.contains("etcd_unavailable"));
@@ -61,7 +61,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     );
     node.write_configuration(&right);
     node.signal(Signal::SIGHUP);
-    cluster.lab.wait(LIMIT, "etcd answers", || node.count_log("the store answers again") > 0);
+    cluster.lab.wait(LIMIT, "etcd answers", || node.count_log("etcd is available again") > 0);
     cluster.lab.wait(LIMIT, "all is well", || command(&["status", "--check"]).0 == Some(0));
     assert_eq!(reported(), 1);
     cluster.assert_holder_stays(Duration::from_secs(1), 0);

@@ -89,23 +89,24 @@ fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
     lab.wait(TIMEOUT, "the released version holds the VIP", || released.has_address(ADDRESS));
     let current = start(1, 100);
 
+    let waits_for_lease = |node| {
+        // The two versions word this differently.
+        let why = run_command(node, &["why", "web"]).1;
+        why.contains("has it") || why.contains("holds the lease")
+    };
     for (master, backup) in [(&released, &current), (&current, &released)] {
         // Without adverts, only the lease keeps the backup from taking the VIP.
         let lease = etcd.lease();
         backup.host().output("nft add table ip deaf");
         backup.host().output("nft add chain ip deaf input { type filter hook input priority 0 ; }");
         backup.host().output("nft add rule ip deaf input ip protocol vrrp drop");
-        lab.wait(TIMEOUT, "the backup waits for the lease", || {
-            run_command(backup, &["why", "web"]).1.contains("has it")
-        });
+        lab.wait(TIMEOUT, "the backup waits for the lease", || waits_for_lease(backup));
         lab.assert_holds(Duration::from_secs(2), "one master", || {
             master.has_address(ADDRESS) && !backup.has_address(ADDRESS)
         });
         assert_eq!(etcd.lease(), lease);
         backup.host().output("nft delete table ip deaf");
-        lab.wait(TIMEOUT, "the backup receives adverts", || {
-            !run_command(backup, &["why", "web"]).1.contains("has it")
-        });
+        lab.wait(TIMEOUT, "the backup receives adverts", || !waits_for_lease(backup));
 
         let (status, output) = run_command(master, &["switchover", "web"]);
         assert_eq!(status, Some(0), "{output}");

@@ -165,7 +165,7 @@ fn a_hung_agent_blocks_no_node_forever() {
     second.signal(Signal::SIGTERM);
     lab.wait(LIMIT, "node 1 holds the VIP", || agents.is_active(&first, 1));
     lab.wait(LIMIT, "node 2 has ended", || second.exit_status().is_some());
-    second.assert_logged("service app does not stop", 1);
+    second.assert_logged("service app failed to stop", 1);
 }
 
 #[test]
@@ -185,7 +185,7 @@ fn a_service_that_fails_too_often_causes_a_failover() {
 fn a_worker_crash_stops_no_service_and_leaves_no_agent() {
     let (lab, agents) = (Lab::new(1), Agents::new());
     let node = lab.host(1).start(Program::Subject, &agents.configuration(1, 150, ""));
-    lab.wait(LIMIT, "the node holds the VIP", || node.count_log("service app runs") == 1);
+    lab.wait(LIMIT, "the node holds the VIP", || node.count_log("service app has started") == 1);
     agents.calls(1);
     let killed = || {
         let worker = node.worker().expect("the vrrp pid file names a process");
@@ -202,7 +202,7 @@ fn a_worker_crash_stops_no_service_and_leaves_no_agent() {
     agents.remove_file(1, "app.hang-start");
     killed();
     lab.wait(LIMIT, "the start is adopted", || node.count_log("that the previous worker began") == 1);
-    lab.wait(LIMIT, "the start times out", || node.count_log("does not start (start timed out") == 1);
+    lab.wait(LIMIT, "the start times out", || node.count_log("failed to start (start timed out") == 1);
     lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
 }
 

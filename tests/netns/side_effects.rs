@@ -107,7 +107,7 @@ fn a_vip_removed_with_its_primary_address_is_restored_without_a_failover() {
         host.ip("address del 10.1.0.1/24 dev eth1");
         let gone = || host.count_removals("10.1.0.100/24") + host.count_removals("10.1.0.101/24") == 2;
         lab.wait(LIMIT, "both addresses were removed and restored", || gone() && both());
-        node.assert_logged("went with the first address of its subnet on eth1", 1);
+        node.assert_logged("from eth1 with the primary address of its subnet", 1);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }

@@ -26,7 +26,7 @@ fn without_ipvs_only_the_balanced_instance_is_in_fault() {
     // If this kernel does have IPVS, the virtual server works. The guest tests cover that case.
     let balances = || std::path::Path::new("/proc/net/ip_vs").exists();
     lab.wait(LIMIT, "the missing IPVS is logged", || {
-        balances() || node.count_log("virtual servers cannot be served") > 0
+        balances() || node.count_log("Cannot load balance the virtual servers") > 0
     });
     lab.wait(LIMIT, "the other VIP is held, and the balanced one only with IPVS", || {
         node.has_address("10.0.0.101/24") && node.has_address("10.0.0.100/24") == balances()

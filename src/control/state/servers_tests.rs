@@ -165,7 +165,7 @@ fn why_explains_the_state_of_a_virtual_server() {
         server("fwmark:3", false),
         real("10.0.0.7:80", false, "connection refused"),
         transition(Some("10.0.0.7:80"), Cause::Check, "TCP_CHECK 10.0.0.7:80: connection refused"),
-        transition(None, Cause::Quorum, "weight 0 is up, quorum 1"),
+        transition(None, Cause::Quorum, "total weight 0, quorum 1"),
     ]);
     let mut cache = StateCache::default();
     cache.virtual_servers = servers;
@@ -182,7 +182,7 @@ fn why_explains_the_state_of_a_virtual_server() {
       10.0.0.7:80   DOWN   00:01:43  - (1)   TCP_CHECK 10.0.0.7:80: connection refused, 3 s ago
 
     Recent state changes, newest first:
-      X  fwmark:3  UP -> DOWN  quorum  weight 0 is up, quorum 1
+      X  fwmark:3  UP -> DOWN  quorum  total weight 0, quorum 1
       X  fwmark:3  10.0.0.7:80  UP -> DOWN  check  TCP_CHECK 10.0.0.7:80: connection refused
     ");
 }

@@ -35,7 +35,9 @@ impl Overrides {
         for ((server, real), entry) in
             self.0.extract_if(|_, entry| entry.until.is_some_and(|until| until <= now))
         {
-            info!("{real} of {server} is as the file says again: the time of an order is over ({entry})");
+            info!(
+                "The override of real server {real} in {server} has expired ({entry}); its configured weight applies again"
+            );
         }
         true
     }

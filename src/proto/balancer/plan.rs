@@ -233,7 +233,7 @@ fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId>
                 addresses.extend(all.filter(|service| seen.insert(*service)));
                 if range.next().is_some() {
                     warn!(
-                        "VS {name} has more than {MAX_ADDRESSES} addresses; those behind them are left out"
+                        "VS {name} has more than {MAX_ADDRESSES} addresses; the remaining ones are ignored"
                     );
                 }
             }

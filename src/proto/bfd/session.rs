@@ -261,7 +261,7 @@ impl Session {
             State::Down if self.is_reported_up => {
                 let name = &self.config.name;
                 warn!(
-                    "({name}) The neighbour was taken out of service and is silent: the path counts as down"
+                    "({name}) The BFD neighbor stopped sending after AdminDown; the session is now treated as down"
                 );
             }
             State::Down | State::AdminDown => {}

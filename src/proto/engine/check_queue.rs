@@ -94,7 +94,7 @@ impl CheckQueue {
         if late >= check.settings().interval && self.log_limit.admit(now, &()).is_some() {
             let name = &check.settings().name;
             warn!(
-                "VRRP_Script({name}) runs {} ms late: more checks are due than this host can run",
+                "VRRP_Script({name}) runs {} ms late: more track scripts are due than this host can run; increase their `interval`",
                 late.as_millis()
             );
         }

@@ -1204,7 +1204,7 @@ impl Engine {
         }
         if is_restored && let Some(suppressed) = self.restore_log.admit(now, &name) {
             info!(
-                "{address} went with the first address of its subnet on {name}; putting it back{suppressed}"
+                "the kernel removed {address} from {name} with the primary address of its subnet; restoring it{suppressed}"
             );
         }
         self.on_address_change(now, &name, address, out);
@@ -1286,7 +1286,7 @@ impl Engine {
         if !self.is_running() {
             return;
         }
-        warn!("this machine was suspended for {:.1} s", duration.as_secs_f64());
+        warn!("this host was suspended for {:.1} s", duration.as_secs_f64());
         self.takeovers.record_suspend(duration);
         self.expire_leases(now, out);
         for slot in self.masters() {
@@ -1319,7 +1319,7 @@ impl Engine {
             && let Some(suppressed) = self.clock_log.admit(now, &())
         {
             info!(
-                "the wall clock was set by {:.1} s: this machine may have been paused; announcing our addresses \
+                "the wall clock jumped by {:.1} s, so this host may have been paused; announcing the VIPs \
                  again{suppressed}",
                 jump.as_secs_f64()
             );

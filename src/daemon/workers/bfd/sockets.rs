@@ -90,7 +90,9 @@ impl Sockets {
             let replaced = self.store.replace(self.receivers.iter().map(AsFd::as_fd));
             self.is_stored = replaced.is_ok();
             if let Err(error) = replaced {
-                warn!("packets are lost when this process ends unexpectedly: {error}");
+                warn!(
+                    "cannot save the BFD sockets for the standby process, so a crash of the BFD process loses packets: {error}"
+                );
             }
         }
     }
@@ -117,7 +119,7 @@ impl Sockets {
         let result = sender.send(scope.interface.or(scope.vrf), packet);
         let was_logged = std::mem::replace(&mut sender.is_error_logged, result.is_err());
         if !was_logged && let Err(error) = result {
-            warn!("({}) cannot send: {error}", sender.config.name);
+            warn!("({}) cannot send a BFD packet: {error}", sender.config.name);
         }
     }
 

@@ -189,7 +189,10 @@ impl Worker {
         if let Some(time) = stall
             && let Some(suppressed) = self.stall_log.admit(now, &())
         {
-            warn!("could not run for {} ms: neighbours may have missed us{suppressed}", time.as_millis());
+            warn!(
+                "the BFD process was stalled for {} ms; neighbors may have declared their sessions down{suppressed}",
+                time.as_millis()
+            );
         }
         if self.sessions.take_drops_changed() {
             self.reporter.invalidate();
@@ -229,7 +232,9 @@ impl Worker {
         let save = |(index, session)| SavedSession { session, port: self.sockets.port(index) };
         let saved: Vec<_> = self.sessions.all().iter().cloned().enumerate().map(save).collect();
         if let Err(error) = self.store.write(&saved) {
-            warn!("sessions end with this process: {error}");
+            warn!(
+                "cannot save the BFD sessions, so they will not survive a restart of the BFD process: {error}"
+            );
         }
     }
 

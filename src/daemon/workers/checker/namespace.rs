@@ -14,7 +14,7 @@ pub(super) enum AccessError {
     Namespace { name: String, source: io::Error },
     #[error("cannot create a thread: {}", shortage::describe(.0))]
     Thread(io::Error),
-    #[error("cannot be looked at")]
+    #[error("the thread that accesses the IPVS network namespace panicked")]
     Panicked,
     #[error(transparent)]
     Ipvs(#[from] IpvsError),

@@ -84,7 +84,7 @@ impl Probes {
                 Some(ended) = self.tasks.join_next_with_id() => match ended {
                     Ok((task, outcome)) => (task, outcome),
                     // Without a result the check would never be scheduled again.
-                    Err(error) => (error.id(), Outcome::Unknown("the check broke off".to_owned())),
+                    Err(error) => (error.id(), Outcome::Unknown("the health check was aborted by an internal error".to_owned())),
                 },
                 else => return pending().await,
             };

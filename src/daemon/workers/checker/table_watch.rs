@@ -81,7 +81,7 @@ impl TableWatch {
             Ok(true) => return Ok(None),
             Ok(false) => ipvs.table().map_err(AccessError::from),
             Err(_) => open().map(|(opened, table)| {
-                warn!("IPVS was unloaded, and is there again");
+                warn!("The IPVS kernel module was unloaded and has been loaded again");
                 *ipvs = opened;
                 table
             }),
@@ -120,7 +120,7 @@ impl TrafficWatch {
         self.read_at = Some(kernel::now());
         match ipvs.traffic() {
             Ok(counters) => balancer.record_traffic(counters),
-            Err(error) => warn!("cannot read what IPVS has counted: {error}"),
+            Err(error) => warn!("cannot read the IPVS traffic counters: {error}"),
         }
     }
 }

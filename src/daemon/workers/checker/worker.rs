@@ -58,14 +58,16 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
 pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
-    run_child("healthcheck process", name, log, work)
+    run_child("checker process", name, log, work)
 }
 
 async fn work(log: Option<LogHandle>) -> io::Result<()> {
     let sessions = Listener::from_stdin()?;
     let (mut receiver, mut sender) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
     let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
-    let Some(ToChecker::Run(mut start)) = receiver.next().await.context("hear the supervisor")? else {
+    let Some(ToChecker::Run(mut start)) =
+        receiver.next().await.context("receive a message from the supervisor")?
+    else {
         return Ok(());
     };
     let mut config = start.config.unpack();
@@ -214,7 +216,7 @@ impl Worker {
             ipvs,
             settings,
             heartbeat: heartbeat_file,
-            probes: Probes::new().context("look at real servers")?,
+            probes: Probes::new().context("set up the health checks")?,
             scripts: Scripts::default(),
             context: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone())
                 .with_vips(vips),
@@ -224,7 +226,7 @@ impl Worker {
             files,
             sessions,
             monitor,
-            timer: DeadlineTimer::new().context("make a timer")?,
+            timer: DeadlineTimer::new().context("create a timer")?,
             signals: Signals::new().context("receive signals")?,
             sender,
             transitions: VecDeque::new(),
@@ -293,7 +295,7 @@ impl Worker {
     async fn handle_next_event(&mut self, receiver: &mut Receiver<ToChecker>) -> io::Result<()> {
         tokio::select! {
             biased;
-            message = receiver.next() => match message.context("hear the supervisor")? {
+            message = receiver.next() => match message.context("receive a message from the supervisor")? {
                 Some(message) => self.handle_message(message),
                 None => self.terminate(),
             },
@@ -310,7 +312,7 @@ impl Worker {
                 self.handle_due();
             }
             () = self.probes.next() => self.handle_due(),
-            change = self.monitor.next() => self.handle_link_event(change.context("follow addresses")?),
+            change = self.monitor.next() => self.handle_link_event(change.context("monitor address changes")?),
             update = self.files.next() => self.handle_files([update]),
             () = self.settings.marks_removed() => {}
             () = self.scripts.next() => {}

@@ -20,7 +20,7 @@ const LOGIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Why the client could not log in.
 #[derive(Clone, Debug, thiserror::Error)]
 enum LoginError {
-    #[error("etcd requires a login: set `user` and `password_file` in the lease")]
+    #[error("etcd requires a login: set `user` and `password_file` in the `lease` block")]
     NoCredentials,
     #[error("etcd rejected the login of user {name} with the password in {path}: {reason}")]
     Rejected { name: String, path: String, reason: String },

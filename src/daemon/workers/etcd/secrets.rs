@@ -42,7 +42,7 @@ pub(super) struct Credentials {
 pub(super) enum PasswordError {
     #[error("cannot read {path}: {error}")]
     Unreadable { path: String, error: Arc<io::Error> },
-    #[error("{path} is empty or not Unicode text")]
+    #[error("{path} is empty or not valid UTF-8")]
     NotText { path: String },
 }
 

@@ -135,7 +135,7 @@ fn count_of_retries(count: u32) -> String {
 fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
     // The other types include the reason in their message for a failed check.
     if has_attempt_message(probe) {
-        info!("{} does not serve VS {} as it should: {why}", names.real, names.server);
+        info!("Health check of real server {} for VS {} failed: {why}", names.real, names.server);
     }
 }
 

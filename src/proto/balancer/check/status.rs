@@ -83,7 +83,7 @@ impl Check {
         };
         let (keyword, target, last) = match &self.plan.subject {
             Subject::File { path, .. } => {
-                ("FILE_CHECK", path.clone(), unprobed("its number takes the real server out"))
+                ("FILE_CHECK", path.clone(), unprobed("the file's value marks the real server as down"))
             }
             Subject::Session(name) => ("BFD_CHECK", name.clone(), unprobed("the session is down")),
             Subject::Probes { probes, .. } => {
@@ -126,7 +126,9 @@ fn reason(probe: &Probe, outcome: &Outcome) -> String {
     match (outcome, &probe.kind) {
         (Outcome::Passed { .. }, _) => String::new(),
         // The error contains the command line, which may contain a password.
-        (Outcome::Unknown(_), ProbeKind::Misc { .. }) => "cannot be run; the log says why".to_owned(),
+        (Outcome::Unknown(_), ProbeKind::Misc { .. }) => {
+            "the script cannot be run; see the log for the reason".to_owned()
+        }
         (Outcome::Failed(why) | Outcome::Unknown(why), _) => match why.char_indices().nth(MAX_REASON_CHARS) {
             Some((end, _)) => format!("{}...", &why[..end]),
             None => why.clone(),

@@ -175,7 +175,7 @@ impl Real {
         let failed = self.checks.iter().find(|check| !check.is_up);
         let last = || self.checks.iter().max_by_key(|check| check.last_probed_at());
         let check = failed.or_else(last);
-        check.map_or_else(|| "it has no checks".to_owned(), |check| check.status().summary())
+        check.map_or_else(|| "no health checks are configured".to_owned(), |check| check.status().summary())
     }
 
     fn name(&self) -> String {
@@ -371,7 +371,7 @@ impl Pool {
         }
         let to = if self.has_quorum { ServerState::Up } else { ServerState::Down };
         if let Some(from) = self.history.quorum.update(now, to) {
-            let detail = format!("weight {} is up, quorum {}", self.alive_weight(), self.plan.quorum);
+            let detail = format!("weight {} of quorum {}", self.alive_weight(), self.plan.quorum);
             record(self, None, from, to, Cause::Quorum, detail);
         }
         self.history.truncate();

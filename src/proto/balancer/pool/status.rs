@@ -239,11 +239,11 @@ impl StatusView<'_> {
 pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
     let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
     let state = if real.plan.is_drained() {
-        format!("{name} gets no new connections of {server}; those that are there go on")
+        format!("{name} is drained in {server}: it gets no new connections, and existing ones continue")
     } else if real.is_alive {
         format!("{name} is up with weight {} in {server}", real.weight)
     } else {
-        format!("{name} is down, so it gets nothing of {server} ({})", real.reason())
+        format!("{name} is down and gets no traffic from {server} ({})", real.reason())
     };
     if pool.has_quorum {
         return state;
@@ -252,7 +252,7 @@ pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
     let consequence = match &pool.plan.sorry {
         Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
         None if weight == 0 => "no server gets new connections".to_owned(),
-        None => "those that are left get all new connections".to_owned(),
+        None => "the remaining real servers get all new connections".to_owned(),
     };
     format!("{state}\n{server} HAS NO QUORUM (weight {weight} of {quorum}): {consequence}")
 }

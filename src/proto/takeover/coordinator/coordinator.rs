@@ -159,7 +159,7 @@ impl Coordinator {
             self.removed.add_fencing(&mut entry);
             for (service, condition) in entry.services().conditions() {
                 if condition == Condition::Running {
-                    warn!("service {service} is no longer configured, and left as it is");
+                    warn!("service {service} is no longer configured, and is left running");
                 }
             }
         }
@@ -435,7 +435,7 @@ impl Coordinator {
     pub(crate) fn begin_shutdown(&mut self) -> bool {
         let is_busy = !self.is_idle();
         if is_busy && !self.is_shutting_down {
-            info!("services stop first");
+            info!("stopping the services before the shutdown");
         }
         self.is_shutting_down |= is_busy;
         is_busy

@@ -68,7 +68,7 @@ impl LeasePreemption {
             let is_stuck = takeover.is_blocked() || (takeover.is_stopped() && takeover.has_failed_stop());
             if is_stuck && !can_be_fenced {
                 warn!(
-                    "({name}) not giving way to {address}: a service failed to stop; staying MASTER until \
+                    "({name}) refusing preemption by {address}: a service failed to stop; staying MASTER until \
                      `vrrpd service NAME cleanup` or a switchover"
                 );
                 self.challenger = None;
@@ -76,7 +76,7 @@ impl LeasePreemption {
             } else if request.is_some() {
                 *last_seen = now;
             } else if now.since(*last_seen) > REQUEST_TIMEOUT {
-                info!("({name}) {address} does not ask for the lease any more: serving on");
+                info!("({name}) {address} no longer requests the lease; staying MASTER");
                 self.challenger = None;
                 self.damped_since = Some(now);
             }
@@ -94,9 +94,7 @@ impl LeasePreemption {
         // A handover during fencing would make the challenger start the fencing again.
         if !is_damped && !is_fencing {
             let (address, priority) = (request.address, request.challenge.priority);
-            info!(
-                "({name}) {address} asks for the lease with the higher priority {priority}: leaving in order"
-            );
+            info!("({name}) {address} requests the lease with the higher priority {priority}; handing over");
             self.challenger = Some((request, now));
         }
     }

@@ -132,9 +132,11 @@ impl Attempt {
             _ => {
                 self.failures += 1;
                 let reason = match (action, result) {
-                    (_, CallResult::TimedOut) => "its agent did not end in time",
-                    (AgentAction::Status, CallResult::Succeeded) => "its agent says that it is still on",
-                    _ => "its agent failed",
+                    (_, CallResult::TimedOut) => "the fence agent timed out",
+                    (AgentAction::Status, CallResult::Succeeded) => {
+                        "the fence agent reports that the node is still powered on"
+                    }
+                    _ => "the fence agent failed",
                 };
                 warn!("({takeover}) {name} could not be fenced: {reason}");
                 if self.failures < TRIES { Step::Ready } else { Step::Over(AttemptResult::Failed) }

@@ -268,11 +268,8 @@ impl Fencing {
             }
             Response::Failed(reason) => {
                 if self.outage.is_none() && self.node_state.lease.is_some() && !self.is_clear() {
-                    warn!(
-                        "({}) the store does not say whose services may still run: {reason}",
-                        self.takeover
-                    );
-                    let detail = format!("it does not say whose services may still run: {reason}");
+                    warn!("({}) cannot read the fencing records from etcd: {reason}", self.takeover);
+                    let detail = format!("the fencing records cannot be read: {reason}");
                     self.outage = Some(FenceProblem { since: now, node: ETCD.to_owned(), detail });
                 }
                 self.record_query_failure(now);
@@ -414,7 +411,7 @@ impl Fencing {
         let Some(record) = self.unfenced_records().next().cloned() else {
             self.abandon_attempt(now, true, out);
             if let Some((_, FenceProblem { node, .. })) = self.blocker.take() {
-                info!("({}) nothing runs on {node} any more: services start here", self.takeover);
+                info!("({}) {node} no longer runs the services; starting them on this node", self.takeover);
             }
             (self.cleared, self.has_failed) = (Some(lease), false);
             return false;
@@ -425,13 +422,13 @@ impl Fencing {
         }
         if self.attempt.is_none() && self.abandoned.is_none() {
             if self.blocker.as_ref().is_none_or(|(other, _)| *other != peer_lease) {
-                warn!("({}) {node} may still run its services", self.takeover);
-                let detail = "it may still run its services, and is being fenced".to_owned();
+                warn!("({}) {node} may still be running the services and must be fenced", self.takeover);
+                let detail = "the node may still be running the services and is being fenced".to_owned();
                 self.blocker = Some((peer_lease, FenceProblem { since: now, node: node.clone(), detail }));
                 self.has_failed = false;
             }
             let Some(entry) = self.settings.of(&node) else {
-                self.resign(now, &format!("there is no `fence {node}`"));
+                self.resign(now, &format!("the configuration has no `fence {node}` block"));
                 return false;
             };
             self.attempt = Some(Attempt::new(entry.clone(), peer_lease));
@@ -449,7 +446,7 @@ impl Fencing {
                 // The fenced node's record is deleted at once.
                 self.next_query_at = now;
             }
-            Some(AttemptResult::Failed) => self.resign(now, "its agent failed twice"),
+            Some(AttemptResult::Failed) => self.resign(now, "the fence agent failed twice"),
         }
         self.attempt = None;
         !self.is_backing_off()
@@ -459,12 +456,14 @@ impl Fencing {
     fn resign(&mut self, now: Instant, reason: &str) {
         (self.backoff_until, self.resigns, self.has_failed) = (Some(now + BACKOFF), true, true);
         let Some((_, problem)) = &mut self.blocker else { return };
-        let detail = format!("it may still run its services, and cannot be fenced from here: {reason}");
+        let detail = format!(
+            "the node may still be running the services and cannot be fenced from this node: {reason}"
+        );
         if problem.detail != detail {
             let node = &problem.node;
             error!(
                 "({}) {node} cannot be fenced: {reason}. Services stay down until another node fences it, {node} returns, or an operator \
-                 confirms that it is off with `vrrpd fenced {node}`",
+                 confirms that it is powered off with `vrrpd fenced {node}`",
                 self.takeover
             );
             problem.detail = detail;
@@ -498,7 +497,7 @@ impl Fencing {
                 _ => ConfirmationResult::TimedOut,
             };
             if outcome == ConfirmationResult::Done {
-                info!("({takeover}) an operator says that {} is off", one.node);
+                info!("({takeover}) an operator confirmed that {} is powered off", one.node);
                 // The fencing that failed is no longer needed.
                 *backoff_until = None;
             }

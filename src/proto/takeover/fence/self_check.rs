@@ -88,20 +88,22 @@ impl SelfCheck {
     fn record_result(&mut self, now: Instant, takeover: &str, node: &FenceNode, result: CallResult) {
         let detail = match result {
             CallResult::Succeeded => None,
-            CallResult::Off => Some("its agent says that this node is off, so it looks at another one"),
-            CallResult::Failed => Some("its agent cannot tell whether this node is on"),
-            CallResult::TimedOut => Some("its agent does not say in time whether this node is on"),
+            CallResult::Off => Some(
+                "the fence agent reports this node as powered off, so its parameters address another machine",
+            ),
+            CallResult::Failed => Some("the fence agent failed to report this node's power status"),
+            CallResult::TimedOut => Some("the fence agent timed out reporting this node's power status"),
         };
         let name = &node.name;
         match (detail, &mut self.problem) {
             (None, None) => {}
             (None, problem) => {
-                info!("({takeover}) fence {name}: others can switch this node off again");
+                info!("({takeover}) fence {name}: the fence agent works again");
                 *problem = None;
             }
             (Some(detail), Some(previous)) if previous.detail == detail => {}
             (Some(detail), problem) => {
-                warn!("({takeover}) fence {name}: {detail}; others may not be able to take over");
+                warn!("({takeover}) fence {name}: {detail}; other nodes may be unable to take over");
                 let since = problem.as_ref().map_or(now, |previous| previous.since);
                 *problem = Some(FenceProblem { since, node: name.clone(), detail: detail.to_owned() });
             }

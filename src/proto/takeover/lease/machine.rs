@@ -69,23 +69,23 @@ impl Intent {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum BlockedBy {
     /// etcd has not responded to the first query yet.
-    #[error("the store is being asked")]
+    #[error("etcd has not responded yet")]
     FirstQuery,
     /// The named node holds the etcd lease.
-    #[error("{0} has it")]
+    #[error("{0} holds the lease")]
     Holder(String),
     /// The named lower-priority node holds the lease and has been requested to step down.
-    #[error("{0} has it, and is asked to leave")]
+    #[error("{0} holds the lease and has been requested to release it")]
     ChallengedHolder(String),
     /// A lower-priority node is MASTER although the etcd lease is free. The flag is true if this node takes
     /// over after a delay.
-    #[error("it is free, but a lower-priority node is MASTER without a lease{}", if *.0 { "" } else { " and has to stop first" })]
+    #[error("the lease is free, but a lower-priority node is MASTER without it{}", if *.0 { "" } else { " and must step down first" })]
     UnleasedMaster(bool),
     /// Queries to etcd fail with this error.
-    #[error("the store does not answer: {0}")]
+    #[error("etcd is unavailable: {0}")]
     Outage(String),
     /// The lease is free, and this node is waiting so that higher-priority nodes can acquire it first.
-    #[error("it is free, and higher-priority nodes go first")]
+    #[error("the lease is free, and higher-priority nodes may acquire it first")]
     PriorityDelay,
 }
 
@@ -305,7 +305,7 @@ impl Lease {
     pub fn expire_if_due(&mut self, now: Instant) -> bool {
         let is_due = self.valid_until().is_some_and(|until| until <= now);
         if is_due {
-            warn!("({}) the lease was not renewed in time: its addresses go", self.name);
+            warn!("({}) the lease was not renewed in time; removing the VIPs", self.name);
             self.lose(now);
             self.state = self.state.id().map_or(State::Idle, State::Lapsed);
         }
@@ -341,7 +341,7 @@ impl Lease {
         if let Some(InFlight { query, sent, .. }) =
             self.in_flight.take_if(|query| query.sent + timeout <= now)
         {
-            warn!("({}) no answer to {query:?}", self.name);
+            warn!("({}) the etcd query {query:?} timed out", self.name);
             self.record_failure(now, sent, NO_RESPONSE.to_owned());
             self.next_query_at = now;
         }
@@ -368,12 +368,13 @@ impl Lease {
             if matches!(self.state, State::Idle) {
                 // No query has been sent lately, so earlier failures are stale.
                 self.failing_since = None;
+                self.outage.take_if(|_| self.intent == Intent::Release);
             }
         }
         self.intent = intent;
         let has_lapsed = matches!(self.state, State::Lapsed(_));
         if (is_held && intent == Intent::Release) || (has_lapsed && intent != Intent::Keep) {
-            info!("({}) returning the lease", self.name);
+            info!("({}) releasing the lease", self.name);
             self.state.give_up();
             self.abandon_query(now);
         }
@@ -429,7 +430,10 @@ impl Lease {
     fn extend_locally(&mut self, now: Instant, new_id: impl FnOnce() -> LeaseId) {
         match self.state {
             State::Idle | State::Unconfirmed(_) | State::Lapsed(_) => {
-                warn!("({}) the store does not answer: serving without a lease", self.name);
+                warn!(
+                    "({}) etcd is unavailable; becoming MASTER without a lease (`on_store_loss vrrp`)",
+                    self.name
+                );
                 let extension = Extension::Acquire(Some(new_id()));
                 self.state = State::HeldWithoutEtcd(Hold { until: now, extension, contested_since: None });
                 self.granted_ttl = self.ttl;
@@ -438,7 +442,10 @@ impl Lease {
                 self.next_query_at = now + SLOW_RETRY_INTERVAL;
             }
             State::Held { hold, grant_expires } if grant_expires <= now => {
-                warn!("({}) the lease was not renewed in time: serving on without it", self.name);
+                warn!(
+                    "({}) the lease was not renewed in time; keeping the VIPs without it (`on_store_loss`)",
+                    self.name
+                );
                 self.state = State::HeldWithoutEtcd(hold);
                 self.wait.since = now;
             }
@@ -479,7 +486,7 @@ impl Lease {
             }
             (Query::Renew(_), Response::Free) if self.may_continue_without_etcd() => self.reacquire(now),
             (Query::Renew(_), Response::Free | Response::HeldBy(_)) => {
-                warn!("({}) the store says that the lease is not ours: its addresses go", self.name);
+                warn!("({}) this node no longer holds the lease in etcd; removing the VIPs", self.name);
                 self.lose(now);
             }
             (Query::Release(_), Response::Free | Response::HeldBy(_)) => {
@@ -499,7 +506,7 @@ impl Lease {
             }
             (_, Response::Failed(error)) => {
                 if self.outage.is_none() {
-                    warn!("({}) the store does not answer: {error}", self.name);
+                    warn!("({}) etcd is unavailable: {error}", self.name);
                 }
                 self.record_failure(now, sent, error);
                 if self.is_held_without_etcd() {
@@ -525,7 +532,7 @@ impl Lease {
             return;
         }
         if !self.is_granted() {
-            info!("({}) the lease is ours", self.name);
+            info!("({}) acquired the lease", self.name);
         }
         self.state = State::granted(id, until);
         self.granted_ttl = ttl;
@@ -563,7 +570,7 @@ impl Lease {
         if matches!(self.intent, Intent::Acquire(_)) && self.outlasts_a_lease(now, self.wait.since) {
             self.next_query_at = now + SLOW_RETRY_INTERVAL;
             if !std::mem::replace(&mut self.wait.is_holder_alive, true) {
-                warn!("({}) {node} has the lease, and its adverts are not heard here", self.name);
+                warn!("({}) {node} holds the lease, but its adverts do not reach this node", self.name);
             }
         }
         self.wait.blocked_by = BlockedBy::Holder(node);
@@ -573,7 +580,7 @@ impl Lease {
     /// Records that etcd has stored this node's request to preempt the lease holder `node`.
     fn record_challenge(&mut self, now: Instant, node: String) {
         if !matches!(self.wait.blocked_by, BlockedBy::ChallengedHolder(_)) {
-            info!("({}) {node} has the lease, and is asked to leave", self.name);
+            info!("({}) {node} holds the lease; requesting that it steps down", self.name);
         }
         self.wait.blocked_by = BlockedBy::ChallengedHolder(node);
         self.wait.unleased_since = None;
@@ -600,7 +607,7 @@ impl Lease {
     /// Keeps the VIP and acquires a new lease, after the old lease expired during an etcd outage and no other
     /// node took over.
     fn reacquire(&mut self, now: Instant) {
-        info!("({}) the lease has ended meanwhile: taking another one", self.name);
+        info!("({}) the lease expired during the etcd outage; acquiring a new one", self.name);
         if let Some(hold) = self.state.hold_mut() {
             hold.extension = Extension::Acquire(None);
         }
@@ -615,7 +622,7 @@ impl Lease {
         let since = self.state.hold_mut().map_or(now, |hold| *hold.contested_since.get_or_insert(now));
         self.next_query_at = now + SLOW_RETRY_INTERVAL;
         if self.on_loss != StoreLoss::Vrrp || self.has_rival || self.outlasts_a_lease(now, since) {
-            warn!("({}) the store says that {node} has the lease: the addresses go", self.name);
+            warn!("({}) {node} holds the lease in etcd; removing the VIPs", self.name);
             self.lose(now);
         }
         self.wait.blocked_by = BlockedBy::Holder(node);

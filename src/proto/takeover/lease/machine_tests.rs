@@ -56,7 +56,11 @@ impl Fixture {
         let mut fixture = Self::with(on_loss);
         assert_eq!(fixture.respond(0, ACQUIRE, Response::Free), Query::ReadHolder);
         assert_eq!(fixture.respond(2, ACQUIRE, Response::Granted(TTL)), Query::Acquire(LeaseId(1)));
-        assert_eq!(fixture.lease.valid_until(), Some(at(4_002)), "2 s before the store gives it away");
+        assert_eq!(
+            fixture.lease.valid_until(),
+            Some(at(4_002)),
+            "2 s before etcd can grant it to another node"
+        );
         fixture
     }
 }

@@ -148,7 +148,7 @@ impl Probe {
 
     fn clear_error(&mut self, takeover: &str) {
         if self.error.take().is_some() {
-            info!("({takeover}) the store answers again");
+            info!("({takeover}) etcd is available again");
         }
     }
 
@@ -163,7 +163,9 @@ impl Probe {
         match &mut self.error {
             Some((_, previous)) => *previous = error,
             None => {
-                warn!("({takeover}) the store does not answer: {error}; this node could not get its lease");
+                warn!(
+                    "({takeover}) etcd is unavailable: {error}; this node could not acquire the lease in a failover"
+                );
                 self.error = Some((since, error));
             }
         }

@@ -222,7 +222,11 @@ impl Takeover {
     /// MASTER.
     pub fn finish_giving_up(&mut self, now: Instant) {
         let delay = self.failures.finish_giving_up(now, self.settings.fail_time);
-        info!("({}) waiting {} s before trying the services here again", self.settings.name, delay.as_secs());
+        info!(
+            "({}) waiting {} s before starting the services on this node again",
+            self.settings.name,
+            delay.as_secs()
+        );
     }
 
     /// Until when the node advertises the lowest priority because its services failed.
@@ -608,7 +612,7 @@ impl Takeover {
         };
         if gives_up && !self.is_giving_up() {
             error!(
-                "({name}) its services fail here: another node is to serve, for {} s at least (service {})",
+                "({name}) the services failed on this node; failing over and lowering the priority for {} s (service {})",
                 fail_time.as_secs(),
                 service.name()
             );

@@ -361,7 +361,7 @@ impl Service {
             (Task::Probe, outcome) => return self.apply_probe(context, outcome),
             (_, CallOutcome::Unknown | CallOutcome::NotRunning) => self.set_condition(Condition::Unknown),
             (Task::Start, CallOutcome::Success) => {
-                info!("({takeover}) service {name} runs");
+                info!("({takeover}) service {name} has started");
                 self.set_condition(Condition::Running);
             }
             (Task::Stop, CallOutcome::Success) => {
@@ -374,7 +374,7 @@ impl Service {
                 return Effect::MonitorPassed;
             }
             (Task::Stop, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
-                error!("({takeover}) service {name} does not stop: it may still run here ({failure})");
+                error!("({takeover}) service {name} failed to stop and may still be running ({failure})");
                 self.record(failure);
                 self.condition = Condition::Unclean;
                 self.needs_restart = false;
@@ -384,7 +384,7 @@ impl Service {
                 return if self.is_retrying() { Effect::None } else { Effect::StopFailed };
             }
             (Task::Start, CallOutcome::Failed(failure) | CallOutcome::FailedHard(failure)) => {
-                error!("({takeover}) service {name} does not start ({failure})");
+                error!("({takeover}) service {name} failed to start ({failure})");
                 return self.fail(now, failure, Effect::CannotRun);
             }
             (Task::Monitor, CallOutcome::FailedHard(failure)) => {

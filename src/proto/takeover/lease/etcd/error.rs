@@ -23,17 +23,17 @@ pub enum Error {
     /// etcd responded with an error.
     #[error("{text}")]
     Response { kind: Option<Kind>, text: String },
-    #[error("an answer that is none of etcd's")]
+    #[error("the response is not from etcd")]
     NotEtcd,
-    #[error("it belongs to another etcd than before")]
+    #[error("the endpoint belongs to a different etcd cluster than before")]
     OtherCluster,
-    #[error("a lease without a time")]
+    #[error("etcd granted a lease without a TTL")]
     NoTtl,
-    #[error("the lease has just ended")]
+    #[error("the lease has just expired")]
     LeaseExpired,
-    #[error("no word of the lease")]
+    #[error("etcd's keepalive response has no result")]
     NoKeepAliveResult,
-    #[error("a key below {prefix} is none of vrrpd's")]
+    #[error("a key below {prefix} was not written by vrrpd")]
     ForeignKey { prefix: String },
 }
 

@@ -163,7 +163,7 @@ mod tests {
         for (query, responses, want) in [
             (Query::ReadHolder, vec![range(r#"{"header":{}}"#)], Response::Free),
             (Query::ReadHolder, vec![range(HELD)], held_by("10.0.0.1")),
-            (Query::ReadHolder, vec![range("{}")], failed("an answer that is none of etcd's")),
+            (Query::ReadHolder, vec![range("{}")], failed("the response is not from etcd")),
             (Query::ReadHolder, vec![range("{")], failed("cut off")),
             (Query::ReadHolder, vec![("/v3/kv/range", 503, "{}")], failed("HTTP status 503")),
             (
@@ -187,7 +187,7 @@ mod tests {
                 ],
                 Response::Granted(Duration::from_secs(4)),
             ),
-            (Query::Acquire(ours), vec![EXISTS, EXPIRED], failed("the lease has just ended")),
+            (Query::Acquire(ours), vec![EXISTS, EXPIRED], failed("the lease has just expired")),
             (
                 Query::ReadHolder,
                 vec![("/v3/kv/range", 500, "{\"error\":\"a\u{9b}2J\\u001b\\nb\"}")],
@@ -262,12 +262,16 @@ mod tests {
         for (status, text, why) in [
             (200, r#"{"header":{"cluster_id":"7"}}"#, None),
             (200, r#"{"result":{"header":{"cluster_id":"7"}}}"#, None),
-            (200, r#"{"header":{"cluster_id":"8"}}"#, Some("it belongs to another etcd than before")),
-            (200, r#"{"header":{}}"#, Some("an answer that is none of etcd's")),
+            (
+                200,
+                r#"{"header":{"cluster_id":"8"}}"#,
+                Some("the endpoint belongs to a different etcd cluster than before"),
+            ),
+            (200, r#"{"header":{}}"#, Some("the response is not from etcd")),
             (404, r#"{"error":"etcdserver: requested lease not found","code":5}"#, None),
             (404, r#"{"message":"etcdserver: requested lease not found","code":5}"#, None),
-            (200, "{}", Some("an answer that is none of etcd's")),
-            (200, "null", Some("an answer that is none of etcd's")),
+            (200, "{}", Some("the response is not from etcd")),
+            (200, "null", Some("the response is not from etcd")),
             (302, "null", Some("HTTP status 302")),
             (404, "null", Some("HTTP status 404")),
             (503, r#"{"error":"etcdserver: no leader","code":14}"#, Some("etcdserver: no leader")),
