@@ -10,6 +10,7 @@ mod checks;
 mod edits;
 mod outcome;
 mod overrides;
+mod problems;
 mod quorum;
 mod random_config;
 mod reference;

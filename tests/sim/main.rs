@@ -17,6 +17,7 @@ mod configurations;
 mod faults;
 mod fences;
 mod groups;
+mod health;
 mod leases;
 mod preemption;
 mod rejected;

@@ -397,6 +397,28 @@ fn a_dropped_packet_is_attributed_to_the_neighbors_session_until_one_is_accepted
 }
 
 #[test]
+fn a_session_that_does_not_come_up_is_a_problem_with_its_drop_reason_after_a_grace_period() {
+    let mut sessions = two_sessions();
+    receive(&mut sessions, Arrival { ttl: 3, ..arrival(2) }, &first_packet());
+    let statuses = sessions.statuses(|_| None);
+    assert!(statuses.iter().all(|status| status.problem(at(4_999)).is_none()));
+    let [dropping, silent] = [0, 1].map(|index| statuses[index].problem(at(5_000)).unwrap());
+    assert!(dropping.cause().starts_with("BFD session a to 10.0.0.2 is down: dropped a BFD packet"));
+    assert!(silent.cause().ends_with("no BFD packets have been received from the neighbor"));
+    assert_eq!((silent.since(), &*silent.object().name), (at(0), "b"));
+}
+
+#[test]
+fn a_session_that_goes_down_is_a_problem_at_once_and_keeps_its_start_time_in_a_reload() {
+    let mut sessions = two_up();
+    assert_eq!(sessions.statuses(|_| None)[0].problem(at(10_000)), None);
+    sessions.handle_timeout(at(30), &mut Vec::new());
+    sessions.reload(at(40), vec![block("a", 2)], Vec::new(), || 1 << 32);
+    let problem = sessions.statuses(|_| None)[0].problem(at(40)).unwrap();
+    assert!(problem.since() == at(30) && problem.cause().ends_with("stopped arriving"), "{problem:?}");
+}
+
+#[test]
 fn a_stray_packet_is_not_reported_as_a_problem_of_a_session_that_is_up() {
     let mut sessions = two_up();
     receive(&mut sessions, Arrival { ttl: 3, ..arrival(2) }, &first_packet());

@@ -138,13 +138,13 @@ impl Code {
                 "interface_down",
                 Critical,
                 "Interface down",
-                "Check the link with `ip link`, then the cable and the switch port.",
+                "Check with `ip link` that the interface exists and is up, then check the cable and the switch port.",
             ),
             Self::InstanceFault => (
                 "instance_fault",
                 Critical,
                 "VRRP instance in FAULT",
-                "Remove the cause. The instance then rejoins the election by itself.",
+                "Correct the cause on this host or in the `vrrp_instance` block. The instance then rejoins the election by itself.",
             ),
             Self::CheckFailed => (
                 "check_failed",
@@ -169,8 +169,8 @@ impl Code {
             Self::TrackProcessFailed => (
                 "track_process_failed",
                 Warning,
-                "Tracked process not running",
-                "Start the process, or correct its `vrrp_track_process` block.",
+                "Tracked process without quorum",
+                "Start the process, or correct `process`, `quorum` or `quorum_max` in its `vrrp_track_process` block.",
             ),
             Self::BfdDown => (
                 "bfd_down",
@@ -241,7 +241,7 @@ impl Code {
                 Warning,
                 "etcd unavailable",
                 "Check etcd with `etcdctl endpoint health`, then the `lease` block's endpoints and \
-                 credentials. No node can take over without etcd.",
+                 credentials. Without etcd a node takes over only with `on_store_loss vrrp`.",
             ),
             Self::LeaseMissing => (
                 "lease_missing",
@@ -303,7 +303,7 @@ impl Code {
             Self::IpvsRejected => (
                 "ipvs_rejected",
                 Warning,
-                "IPVS service rejected",
+                "IPVS service rejected or missing",
                 "Check that the `ip_vs` module and the scheduler's module can be loaded, then run `vrrpd \
                  reload`.",
             ),
