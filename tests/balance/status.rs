@@ -54,7 +54,7 @@ fn a_failed_server_is_reported_with_the_result_of_its_check() {
     harness.fails("10.1.0.1:80");
     harness.run(120);
     let why = "TCP_CHECK 10.1.0.1:80: connection refused";
-    let quorum = "10.0.0.1:80/tcp down quorum: weight 0 of quorum 1";
+    let quorum = "10.0.0.1:80/tcp down quorum: total weight 0, quorum 1";
     assert_eq!(lines(&harness.state_changes), [format!("10.1.0.1:80 down check: {why}"), quorum.to_owned()]);
     let [real] = &reals(&harness)[..] else { panic!("one real server") };
     assert_eq!((real.state, real.weight, real.since), (ServerState::Down, None, harness.state_changes[0].at));

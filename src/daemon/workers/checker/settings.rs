@@ -132,9 +132,9 @@ impl IpvsSettings {
 
     fn reconcile(&mut self, ipvs: &mut Ipvs) {
         let is_synced = self.sync_daemons.reconcile(ipvs);
-        match self.marks.as_mut().map(|marks| marks.apply()) {
+        match self.marks.as_mut().map(Marks::apply) {
             Some(Err(error)) => self.record_marks_error(error),
-            Some(Ok(_)) => self.marks_error.clear(),
+            Some(Ok(())) => self.marks_error.clear(),
             None => {}
         }
         self.reconciled_at = kernel::now();

@@ -371,7 +371,7 @@ impl Pool {
         }
         let to = if self.has_quorum { ServerState::Up } else { ServerState::Down };
         if let Some(from) = self.history.quorum.update(now, to) {
-            let detail = format!("weight {} of quorum {}", self.alive_weight(), self.plan.quorum);
+            let detail = format!("total weight {}, quorum {}", self.alive_weight(), self.plan.quorum);
             record(self, None, from, to, Cause::Quorum, detail);
         }
         self.history.truncate();
