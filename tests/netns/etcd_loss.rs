@@ -18,8 +18,7 @@ fn with_keep_a_master_keeps_the_vip_without_etcd_and_no_backup_takes_over() {
     });
     let output = crate::cli::run_command(&cluster.nodes[0], &["why", "web"]).1;
     assert!(
-        output.contains("holding the VIP without the etcd lease")
-            && output.contains("etcd is unavailable"),
+        output.contains("holding the VIP without the etcd lease") && output.contains("etcd is unavailable"),
         "{output}"
     );
     cluster.etcd.signal(0..3, Signal::SIGCONT);

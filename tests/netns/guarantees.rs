@@ -180,7 +180,10 @@ fn drop_adverts(nodes: &[usize]) -> Disruption {
         || cluster.nodes[1].count_log("10.0.0.1 holds the lease, but its adverts do not reach this node") > 0;
     cluster.lab.wait(LIMIT, "node 2 logs why it does not take over", reported);
     let output = run_command(&cluster.nodes[1], &["why", "web"]).1;
-    assert!(output.contains("waiting for the etcd lease") && output.contains("10.0.0.1 holds the lease"), "{output}");
+    assert!(
+        output.contains("waiting for the etcd lease") && output.contains("10.0.0.1 holds the lease"),
+        "{output}"
+    );
     cluster.assert_holder_stays(Duration::from_secs(8), 0);
     cluster.prober.since(started_at)
 }
