@@ -1,6 +1,7 @@
 //! `vrrpd maintenance`: a node stays out of service whatever happens to its peers or to its own processes.
 
 use std::fs;
+use std::process::Command;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -110,4 +111,30 @@ fn a_damaged_maintenance_file_is_ignored() {
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
         node.assert_logged("no instance is in maintenance", 1);
     });
+}
+
+#[test]
+fn a_daemon_without_root_stores_maintenance_next_to_its_pid_file() {
+    // The documented setup, in a mount namespace whose `/var/lib` only root can write to.
+    const SETUP: &str = "mount -t tmpfs -o mode=755 tmpfs /run && mount -t tmpfs -o mode=755 tmpfs /var/lib && \
+        install -d -o 65534 /run/vrrp && exec setpriv --reuid=65534 --regid=65534 --clear-groups \
+        --inh-caps=+net_admin,+net_raw --ambient-caps=+net_admin,+net_raw \"$@\" -r /run/vrrp/vrrp.pid";
+    let lab = Lab::new(1);
+    let wrapper = ["unshare", "-m", "sh", "-c", SETUP, "sh"];
+    let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &configuration("web", 200));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    let run = |arguments: &[&str]| {
+        let mut command = Command::new("nsenter");
+        command.args(["-m", "-t", &node.supervisor().to_string(), "-S", "65534", "-G", "65534"]);
+        command.args([env!("CARGO_BIN_EXE_vrrpd"), "-r", "/run/vrrp/vrrp.pid"]);
+        let output = command.args(arguments).output().unwrap();
+        assert!(output.status.success(), "{arguments:?}: {output:?}");
+        String::from_utf8(output.stdout).unwrap()
+    };
+    let output = run(&["maintenance", "on", "web", "--force", "--release"]);
+    assert!(
+        output.contains("a reboot ends maintenance") && output.contains("/run/vrrp/vrrp.pid.d/"),
+        "{output}"
+    );
+    assert!(run(&["status"]).contains("in maintenance"));
 }

@@ -46,7 +46,7 @@ impl Pair {
 
     fn wait_for_holder(&self, node: usize) {
         self.lab.wait(TIMEOUT, &format!("only node {node} holds the VIP"), || {
-            self.nodes[node].has_address(VIP) && !self.nodes[1 - node].has_address(VIP)
+            self.nodes.iter().enumerate().all(|(index, one)| one.has_address(VIP) == (index == node))
         });
     }
 
