@@ -343,7 +343,7 @@ fn each_check_type_logs_keepalived_s_failure_message() {
         ),
         (
             "MISC_CHECK {\n misc_path /bin/true\n retry 2\n }",
-            "no end in 5 s",
+            "no exit in 5 s",
             format!("Misc check for [{rs} VS [10.0.0.1]:tcp:80] by [/bin/true] timed out after 2 retries."),
         ),
     ];

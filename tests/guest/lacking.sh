@@ -42,7 +42,7 @@ log() { cat /tmp/$name.log; }
 servers() { ipvsadm -Sn | grep -e -r | sed 's/.* -r \([^ ]*\) .*/\1/' | sort | tr '\n' ' '; }
 
 daemon -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
-rest="until it is installed real servers are not judged by this"
+rest="these health checks cannot run until it is installed"
 eventually "what regex needs is named" log "regex: cannot load libpcre2-8.so.0 .Debian: libpcre2-8-0.; $rest"
 eventually "what SSL_GET needs is named" log "SSL_GET: cannot load libssl.so.3 .Debian: libssl3 or libssl3t64.; $rest"
 check "servers keep their traffic, and those with alpha get none" "$(servers)" "^10.1.1.2:80 10.1.2.2:443 $"

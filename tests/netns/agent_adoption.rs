@@ -142,7 +142,7 @@ impl Pair {
     }
 
     fn until_adopted(&self, replace_worker: impl FnOnce()) {
-        let adoptions = || self.first.count_log("that the previous worker began");
+        let adoptions = || self.first.count_log("that the previous VRRP process started");
         let before = adoptions();
         replace_worker();
         self.lab.wait(TIMEOUT, "the action is adopted", || adoptions() > before);

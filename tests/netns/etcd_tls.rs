@@ -166,11 +166,11 @@ fn an_untrusted_etcd_certificate_is_rejected_and_reported() {
     secured.assert_keeps_vip(2);
     node.write_configuration(&configuration(files.path(), "other"));
     node.signal(nix::sys::signal::Signal::SIGHUP);
-    let is_logged = || node.count_log("TLS: its certificate does not count: ") > 0;
+    let is_logged = || node.count_log("TLS: certificate verification failed: ") > 0;
     lab.wait(LIMIT, "the cause is logged", is_logged);
     lab.wait(LIMIT, "the node releases the VIP", || !node.has_address(ADDRESS));
     let why = || crate::cli::run_command(node, &["why", "web"]).1;
     lab.wait(LIMIT, "`why` shows the cause", || {
-        why().contains("10.0.0.2:2379: TLS: its certificate does not count: ")
+        why().contains("10.0.0.2:2379: TLS: certificate verification failed: ")
     });
 }

@@ -201,7 +201,7 @@ fn a_fifo_script_that_exits_at_shutdown_is_no_error() {
     let node = lab.host(1).start(Program::Subject, &configuration(&global, &[]));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     node.stop(LIMIT);
-    assert_eq!(node.count_log("ended by itself"), 0, "{}", node.log());
+    assert_eq!(node.count_log("exited unexpectedly ("), 0, "{}", node.log());
 }
 
 #[test]

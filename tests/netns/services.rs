@@ -201,7 +201,7 @@ fn a_worker_crash_stops_no_service_and_leaves_no_agent() {
     lab.wait(LIMIT, "the service starts again", || agents.calls(1).contains("start app"));
     agents.remove_file(1, "app.hang-start");
     killed();
-    lab.wait(LIMIT, "the start is adopted", || node.count_log("that the previous worker began") == 1);
+    lab.wait(LIMIT, "the start is adopted", || node.count_log("that the previous VRRP process started") == 1);
     lab.wait(LIMIT, "the start times out", || node.count_log("failed to start (start timed out") == 1);
     lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
 }

@@ -110,7 +110,7 @@ async fn nginx_has_pages_virtual_hosts_and_codes() {
     let large = || Url { path: "/large".to_owned(), regex: Some("absent".to_owned()), ..Url::default() };
     for (port, is_tls) in [(plain, false), (tls, true)] {
         let outcome = probe(port, page(Some("a.example"), is_tls, large())).await;
-        assert_eq!(outcome, failed("the page has no match of the regex"));
+        assert_eq!(outcome, failed("the response body does not match the regex"));
     }
     assert!(peak_memory() < 300 * 1024, "{} KiB", peak_memory());
     let outcome = probe(plain, page(Some("a.example"), true, Url::default())).await;
@@ -130,7 +130,7 @@ async fn opensmtpd_greets() {
     // An HTTP check of a mail server fails.
     let outcome = probe(port, page(None, false, Url::default())).await;
     assert!(
-        matches!(&outcome, Outcome::Failed(why) if why.starts_with("the answer is not HTTP: `220 ")),
+        matches!(&outcome, Outcome::Failed(why) if why.starts_with("the response is not HTTP: `220 ")),
         "{outcome:?}"
     );
 }

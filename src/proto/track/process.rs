@@ -80,8 +80,8 @@ impl Quorum {
         let before = self.is_met();
         self.met = Some(met);
         if before != met {
-            let what = if met { "has" } else { "has lost" };
-            info!("Process {} {what} its quorum", self.settings.name);
+            let what = if met { "has reached" } else { "has lost" };
+            info!("Tracked process {} {what} its quorum", self.settings.name);
         }
         before != met
     }

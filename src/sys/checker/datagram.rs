@@ -25,9 +25,10 @@ pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<
         IpAddr::V4(_) => setsockopt(&socket, Ipv4RecvErr, &true),
         IpAddr::V6(_) => setsockopt(&socket, Ipv6RecvErr, &true),
     };
-    result.map_err(|error| ProbeError::host("cannot hear of errors", &error.into()))?;
+    result
+        .map_err(|error| ProbeError::host("cannot enable ICMP error reports on the socket", &error.into()))?;
     socket.connect(&peer(target).into()).map_err(|error| unreachable(&error))?;
-    UdpSocket::from_std(socket.into()).map_err(|error| ProbeError::host("cannot wait", &error))
+    UdpSocket::from_std(socket.into()).map_err(|error| ProbeError::host("cannot poll the socket", &error))
 }
 
 /// Sends `request` and passes each received datagram to `evaluate`, until that returns a result. Returns

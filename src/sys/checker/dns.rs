@@ -42,13 +42,13 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
     if !labels.is_empty() {
         for label in labels.split(|byte| *byte == b'.') {
             let length = u8::try_from(label.len()).ok().filter(|length| (1..=MAX_LABEL).contains(length));
-            query.push(length.ok_or_else(|| ProbeError::Host(format!("`{name}` is no name")))?);
+            query.push(length.ok_or_else(|| ProbeError::Host(format!("`{name}` is not a valid DNS name")))?);
             query.extend(label);
         }
     }
     query.push(0);
     if query.len() - HEADER > MAX_NAME {
-        return Err(ProbeError::Host(format!("`{name}` is too long")));
+        return Err(ProbeError::Host(format!("DNS name `{name}` is too long")));
     }
     query.extend(number_of(kind).to_be_bytes());
     query.extend(INTERNET.to_be_bytes());

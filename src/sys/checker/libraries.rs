@@ -30,7 +30,7 @@ pub enum TlsError {
     #[error(transparent)]
     Library(#[from] MissingLibrary),
     /// OpenSSL could not allocate a context or a session.
-    #[error("OpenSSL cannot begin")]
+    #[error("OpenSSL cannot allocate a TLS context")]
     Allocation,
     /// A path, password or server name contains a NUL byte.
     #[error(transparent)]
@@ -45,9 +45,9 @@ pub enum TlsError {
     #[error("TLS: {0}")]
     Protocol(String),
     /// The server's certificate failed verification; contains OpenSSL's error text.
-    #[error("TLS: its certificate does not count: {0}")]
+    #[error("TLS: certificate verification failed: {0}")]
     Certificate(String),
-    #[error("closed the connection before TLS began")]
+    #[error("closed the connection during the TLS handshake")]
     ClosedInHandshake,
     /// The connection that carries the TLS session failed.
     #[error(transparent)]
@@ -100,7 +100,7 @@ macro_rules! library {
 /// The part of the error message that explains the effect of a missing library. Health checks have no result
 /// then, since failing them would take all real servers down at once.
 const CONSEQUENCE: &str =
-    "until it is installed real servers are not judged by this, and stay in the table or out of it";
+    "these health checks cannot run until it is installed, and their real servers keep their current state";
 
 library!(OpenSsl, "libssl.so.3", "libssl3 or libssl3t64", "SSL_GET", {
     TLS_client_method() -> Pointer;
@@ -499,7 +499,7 @@ impl Search {
                 (library.pcre2_compile_8)(bytes, pattern.len(), options, &mut error, &mut offset, null_mut());
             if code.is_null() {
                 return Err(SearchError::Pattern(format!(
-                    "{} at {offset} of the regex",
+                    "{} at offset {offset} of the regex",
                     message(library, error)
                 )));
             }
@@ -524,7 +524,7 @@ impl Search {
         match found {
             0.. => Ok(true),
             NO_MATCH => Ok(false),
-            SearchTimer::ABORTED => Err(SearchError::Text("it takes too long".to_owned())),
+            SearchTimer::ABORTED => Err(SearchError::Text("the search timed out".to_owned())),
             error => Err(SearchError::Text(message(library, error))),
         }
     }

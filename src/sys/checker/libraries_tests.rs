@@ -50,7 +50,12 @@ fn patterns_are_those_of_pcre2() {
         ("HELLO", CASELESS, "say hello", Ok(true)),
         (r"^(?<a>\w)\w*(?=\k<a>$)", 0, "level", Ok(true)),
         ("", 0, "", Ok(true)),
-        ("a(b", 0, "", Err(SearchError::Pattern("missing closing parenthesis at 3 of the regex".to_owned()))),
+        (
+            "a(b",
+            0,
+            "",
+            Err(SearchError::Pattern("missing closing parenthesis at offset 3 of the regex".to_owned())),
+        ),
         ("(*UTF)a", 0, "\u{e4}a", Ok(true)),
     ];
     for (pattern, options, text, want) in cases {

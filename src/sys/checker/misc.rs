@@ -78,7 +78,9 @@ pub(super) async fn check(
         let started = programs.starter.start(group.clone(), launch).await;
         started.map_err(|error| ProbeError::not_started(&error))
     };
-    let late = || Err(ProbeError::Host(format!("not started in {} s", timeout.as_secs_f64())));
+    let late = || {
+        Err(ProbeError::Host(format!("the script could not be started within {} s", timeout.as_secs_f64())))
+    };
     let mut leader = deadline.limit(start).await.unwrap_or_else(late)?;
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
@@ -92,14 +94,17 @@ pub(super) async fn check(
 /// Waits for a `MISC_CHECK` script to exit, and terminates it at the deadline.
 async fn wait(leader: &mut Leader, deadline: &Deadline, dynamic: bool) -> Result<Option<u32>, ProbeError> {
     if let Some(ended) = deadline.limit(leader.ended()).await {
-        return evaluate(ended.map_err(|error| ProbeError::host("cannot be waited for", &error))?, dynamic);
+        return evaluate(
+            ended.map_err(|error| ProbeError::host("cannot wait for the script", &error))?,
+            dynamic,
+        );
     }
     leader.group().end(Signal::SIGTERM);
     // As in keepalived, a program that handles SIGTERM and exits with a passing status passes. One that is still running
     // after the grace period is killed.
     let status = tokio::time::timeout(GRACE, leader.ended()).await.ok().and_then(Result::ok);
     let status = status.filter(|status| status.code() != Some(TERMINATED));
-    status.and_then(|status| evaluate(status, dynamic).ok()).ok_or_else(|| deadline.timeout_error("end"))
+    status.and_then(|status| evaluate(status, dynamic).ok()).ok_or_else(|| deadline.timeout_error("exit"))
 }
 
 fn evaluate(status: ExitStatus, dynamic: bool) -> Result<Option<u32>, ProbeError> {

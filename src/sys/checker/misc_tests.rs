@@ -50,7 +50,7 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
 async fn script_is_terminated_on_timeout() {
     let directory = TempDir::new().unwrap();
     let command = program(directory.path(), "#!/bin/sh\nexec sleep 600\n");
-    assert_eq!(run(command, SHORT, false).await, failed("no end in 1 s"));
+    assert_eq!(run(command, SHORT, false).await, failed("no exit in 1 s"));
 }
 
 #[tokio::test]

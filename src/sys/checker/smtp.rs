@@ -93,7 +93,7 @@ impl Dialogue for Smtp<'_> {
             self.line.clear();
         }
         if self.line.len() > MAX_LINE {
-            return Err(ProbeError::Server(format!("a line without end: {}", quoted(&self.line))));
+            return Err(ProbeError::Server(format!("a reply line is too long: {}", quoted(&self.line))));
         }
         Ok(if output.is_empty() { Step::Read } else { Step::Send(output) })
     }

@@ -41,7 +41,7 @@ async fn last_line_of_a_reply_decides() {
         (&[], "", failed("closed the connection without greeting")),
         (&["220 x\r\n"], helo, failed("closed the connection without answer to HELO")),
         (&["220 x\r\n", "250 y\r\n"], quit, failed("closed the connection without answer to QUIT")),
-        (&[&long], "", failed(&format!("a line without end: `{}...`", &long[..60]))),
+        (&[&long], "", failed(&format!("a reply line is too long: `{}...`", &long[..60]))),
     ];
     for (replies, sent, want) in cases {
         assert_eq!(feed_replies(replies).await, ((*sent).to_owned(), want.clone()), "{replies:?}");

@@ -40,7 +40,7 @@ fn is_unroutable(target: &Target) -> bool {
 pub(super) async fn connect(target: &Target) -> Result<TcpStream, ProbeError> {
     let deadline = Deadline::after(target.timeout);
     let stream = TcpStream::from_std(begin(target)?.into())
-        .map_err(|error| ProbeError::host("cannot wait", &error))?;
+        .map_err(|error| ProbeError::host("cannot poll the socket", &error))?;
     let writable = deadline.limit(stream.writable()).await;
     writable.ok_or_else(|| deadline.timeout_error("answer"))?.map_err(|error| unreachable(&error))?;
     match stream.take_error() {
@@ -76,9 +76,9 @@ pub(super) fn open(target: &Target, kind: Type, protocol: Option<Protocol>) -> R
     }
     if target.source_port != 0 {
         // The next probe uses the same source port, so this connection must not linger in TIME_WAIT.
-        step("cannot share the port", socket.set_reuse_address(true))?;
+        step("cannot enable reuse of the source port", socket.set_reuse_address(true))?;
         if kind == Type::STREAM {
-            step("cannot share the port", socket.set_linger(Some(Duration::ZERO)))?;
+            step("cannot enable reuse of the source port", socket.set_linger(Some(Duration::ZERO)))?;
         }
     }
     if target.source.is_some() || target.source_port != 0 {

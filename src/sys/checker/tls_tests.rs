@@ -123,7 +123,7 @@ async fn server_name_is_sent_as_sni() {
 async fn server_without_tls_fails_with_a_reason() {
     for (answer, want) in [
         (Some("HTTP/1.1 400 Bad Request\r\n\r\n"), "TLS: wrong version number"),
-        (Some(""), "closed the connection before TLS began"),
+        (Some(""), "closed the connection during the TLS handshake"),
         (None, "no TLS in 1 s"),
     ] {
         let (mut endpoint, _task) = server(move |mut stream| async move {

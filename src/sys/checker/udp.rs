@@ -43,7 +43,10 @@ impl Expected<'_> {
         }
         let wrong = reply.iter().zip(prefix).position(|(byte, (wanted, mask))| (byte ^ wanted) & mask != 0);
         if let Some(at) = wrong {
-            return Err(ProbeError::Server(format!("byte {} of the reply is not what it should be", at + 1)));
+            return Err(ProbeError::Server(format!(
+                "byte {} of the reply does not match `require_reply`",
+                at + 1
+            )));
         }
         let length = reply.len();
         if !(usize::from(min_len)..=usize::from(max_len)).contains(&length) {

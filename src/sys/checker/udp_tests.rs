@@ -32,7 +32,7 @@ async fn reply_is_compared_under_its_mask() {
         (b"anything at all", None, PASSED),
         (b"pong", Some(&pong), PASSED),
         (b"po", Some(&pong), PASSED),
-        (b"p0ng", Some(&pong), failed("byte 2 of the reply is not what it should be")),
+        (b"p0ng", Some(&pong), failed("byte 2 of the reply does not match `require_reply`")),
         (b"pong!!", Some(&pong), failed("a reply of 6 bytes, expected 2 to 5")),
         (b"p", Some(&pong), failed("a reply of 1 bytes, expected 2 to 5")),
         (&[b'x'; 9000], Some(&[(b'x', 0xff)]), failed("a reply of 9000 bytes, expected 2 to 5")),

@@ -123,7 +123,7 @@ mod tests {
             match (received.map_err(|error| error.to_string()), why) {
                 (Ok(page), None) => assert!(String::from_utf8_lossy(&page).contains("Cipher")),
                 (Err(message), Some(why)) => {
-                    assert!(message.starts_with("TLS: its certificate does not count: "), "{message}");
+                    assert!(message.starts_with("TLS: certificate verification failed: "), "{message}");
                     assert!(message.contains(why), "{message}");
                 }
                 (received, why) => panic!("{received:?}, not {why:?}"),

@@ -205,7 +205,7 @@ impl NotifyRunner {
                         let script = call.command.argv.join(" ");
                         warn!(
                             instance = &*call.instance,
-                            "Script {script} starts beside hooks that still run"
+                            "Script {script} starts while earlier notify scripts are still running"
                         );
                     }
                     *self.ready_of.entry(instance).or_default() += 1;
@@ -213,7 +213,7 @@ impl NotifyRunner {
                 }
                 Step::Dropped(states) => warn!(
                     instance = name,
-                    "Hooks run too long: not telling the oldest state of those that wait ({states})"
+                    "Notify scripts are too slow: skipping the oldest of the queued state changes ({states})"
                 ),
             }
         }

@@ -162,7 +162,10 @@ impl Agents {
     /// result as usual. Must be called within a runtime.
     pub fn adopt(&mut self, call: &RunningCall, orphan: Orphan) {
         let (id, label) = (call.id, Label::of_service(&call.service, call.task));
-        info!("{}: waiting for the {} that the previous worker began", label.subject, label.action);
+        info!(
+            "{}: waiting for the {} action that the previous VRRP process started",
+            label.subject, label.action
+        );
         self.calls.insert(id, orphan.group());
         self.tasks.spawn(async move { Finished { id, label, result: orphan.result().await } });
     }
@@ -171,12 +174,12 @@ impl Agents {
     /// agents for `node` wait for it. Killing it could leave the node powered off halfway through a reboot.
     /// Must be called within a runtime.
     pub fn adopt_fence(&mut self, node: &str, orphan: Orphan, timeout: Duration) {
-        info!("fence {node}: waiting for the agent that the previous worker started");
+        info!("fence {node}: waiting for the agent that the previous VRRP process started");
         let running = self.fence_orphans.entry(node.to_owned()).or_default().clone().try_lock_owned();
         let (node, group) = (node.to_owned(), orphan.group());
         tokio::spawn(async move {
             if tokio::time::timeout(timeout, orphan.result()).await.is_err() {
-                warn!("fence {node}: the agent of the previous worker timed out; killing it");
+                warn!("fence {node}: the agent of the previous VRRP process timed out; killing it");
                 group.end(Signal::SIGKILL);
             }
             drop(running);

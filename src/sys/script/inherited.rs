@@ -26,13 +26,13 @@ pub fn raise_open_file_limit() {
     let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(soft, hard)| {
         if soft < hard {
             setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
-            debug!("open files: {hard} instead of {soft}");
+            debug!("Raised the open file limit from {soft} to {hard}");
             // Only the first call sees the original limit.
             let _ = FILES.set(soft);
         }
         Ok(())
     });
-    raised.unwrap_or_else(|error| warn!("the limit of open files cannot be raised: {error}"));
+    raised.unwrap_or_else(|error| warn!("Cannot raise the open file limit: {error}"));
 }
 
 /// Disables transparent huge pages for this process. A failure is harmless and ignored.

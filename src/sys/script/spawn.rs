@@ -42,7 +42,7 @@ impl Launch {
     pub(super) fn spawn(&self, group: Group) -> io::Result<Leader> {
         let child = self.spawn_child()?;
         let id = child.id().and_then(|id| i32::try_from(id).ok());
-        let id = id.ok_or_else(|| io::Error::other("the child has no number"))?;
+        let id = id.ok_or_else(|| io::Error::other("the child process has no PID"))?;
         group.begin(id);
         reset_oom_score(&id);
         Ok(Leader { child, group })

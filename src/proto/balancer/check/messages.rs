@@ -119,10 +119,15 @@ fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
 /// out".
 fn log_program_failure(Names { real, server }: Names<'_>, command: &Command, why: &str, retries: &str) {
     let path = &command.argv[0];
+    // keepalived's line does not contain the script's output.
+    let (why, output) = why.split_once(": ").map_or((why, None), |(why, output)| (why, Some(output)));
     if why.starts_with("exited") || why.starts_with("killed") {
         info!("Misc check for [{real} VS {server}] by [{path}] failed{retries} ({why}).");
     } else {
         info!("Misc check for [{real} VS {server}] by [{path}] timed out{retries}.");
+    }
+    if let Some(output) = output {
+        info!("Output of [{path}] for [{real} VS {server}]: {output}");
     }
 }
 

@@ -107,8 +107,8 @@ fn status(bytes: &[u8]) -> Result<u16, ProbeError> {
     let is_code = code.len() == 3 && code.iter().all(u8::is_ascii_digit);
     number(code).filter(|_| is_code).ok_or_else(|| {
         ProbeError::Server(match line.starts_with(b"HTTP/") {
-            true => format!("no status in {}", quoted(line)),
-            false => format!("the answer is not HTTP: {}", quoted(bytes)),
+            true => format!("no HTTP status code in {}", quoted(line)),
+            false => format!("the response is not HTTP: {}", quoted(bytes)),
         })
     })
 }

@@ -33,8 +33,9 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, client: &Client) -
     let result = if probe.tls {
         let sends_close_notify = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
         let context = Deadline::after(target.timeout).limit(client.context()).await;
-        let context =
-            context.unwrap_or_else(|| Err(ProbeError::Host("files for TLS take too long".to_owned())))?;
+        let context = context.unwrap_or_else(|| {
+            Err(ProbeError::Host("timed out loading the TLS certificate and key files".to_owned()))
+        })?;
         run_dialogue(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), sends_close_notify)?)
             .await
     } else {
@@ -64,7 +65,7 @@ pub(super) async fn digest(
     };
     let result = result.await;
     let digest = recorder.http.page.as_ref().and_then(Page::digest);
-    (result.and_then(|()| digest.ok_or_else(|| ProbeError::server("no page"))), recorder.received)
+    (result.and_then(|()| digest.ok_or_else(|| ProbeError::server("no response body"))), recorder.received)
 }
 
 /// Splits a complete HTTP response into its status code and body.
@@ -151,7 +152,11 @@ impl<'p> Http<'p> {
             }
         }
         head::check_start(&self.head)?;
-        if self.head.len() > MAX_HEAD { Err(ProbeError::server("a header without end")) } else { Ok(None) }
+        if self.head.len() > MAX_HEAD {
+            Err(ProbeError::server("the response header is too long"))
+        } else {
+            Ok(None)
+        }
     }
 
     async fn read_body(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
@@ -188,14 +193,14 @@ impl Dialogue for Http<'_> {
             return page.evaluate().await;
         }
         if self.head.is_empty() {
-            return Err(ProbeError::server("closed the connection without an answer"));
+            return Err(ProbeError::server("closed the connection without a response"));
         }
         Err(ProbeError::Server(format!("closed the connection within the header: {}", quoted(&self.head))))
     }
 
     fn missing(&self) -> &'static str {
         match self.page {
-            Some(_) => "end of the page",
+            Some(_) => "end of the response body",
             None if self.head.is_empty() => "answer",
             None => "end of the header",
         }

@@ -120,8 +120,10 @@ impl<'u> Matcher<'u> {
         }
         match (self.found, self.url.regex_no_match) {
             (true, false) | (false, true) => Ok(()),
-            (true, true) => Err(ProbeError::server("the page has what the regex forbids")),
-            (false, false) => Err(ProbeError::server("the page has no match of the regex")),
+            (true, true) => {
+                Err(ProbeError::server("the response body matches the regex, which `regex_no_match` forbids"))
+            }
+            (false, false) => Err(ProbeError::server("the response body does not match the regex")),
         }
     }
 }
@@ -148,7 +150,9 @@ impl Subject {
         let search =
             blocking::try_spawn(move || search.run()).map_err(|error| ProbeError::not_started(&error))?;
         search.await.map_err(|error| match error {
-            SearchError::Text(why) => ProbeError::Server(format!("the page cannot be searched: {why}")),
+            SearchError::Text(why) => {
+                ProbeError::Server(format!("cannot match the regex against the response body: {why}"))
+            }
             SearchError::Pattern(why) => ProbeError::Host(why),
         })
     }
@@ -175,7 +179,7 @@ fn options(names: &[String]) -> Result<u32, ProbeError> {
     let mut bits = 0;
     for name in names {
         let option = OPTIONS.iter().find(|(option, _)| option == name);
-        bits |= option.ok_or_else(|| ProbeError::Host(format!("`{name}` is no option of a regex")))?.1;
+        bits |= option.ok_or_else(|| ProbeError::Host(format!("`{name}` is not a valid regex option")))?.1;
     }
     Ok(if bits & UTF == 0 { bits } else { bits | MATCH_INVALID_UTF })
 }

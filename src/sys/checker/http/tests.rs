@@ -93,7 +93,7 @@ async fn result_is_independent_of_how_the_response_is_split() {
     let chunked = "HTTP/1.1 200 OK\r\ntransfer-encoding: Chunked\r\n\r\n2\r\nre\r\n3;a=b\r\nady\r\n0\r\n\r\n";
     let cases: &[(&Url, &str, Outcome)] = &[
         (&whole_body, chunked, PASSED),
-        (&forbidden, chunked, failed("the page has what the regex forbids")),
+        (&forbidden, chunked, failed("the response body matches the regex, which `regex_no_match` forbids")),
         (&any, "RTSP/1.0 200 OK\r\n\r\n", PASSED),
         (
             &hello,
@@ -112,13 +112,13 @@ async fn result_is_independent_of_how_the_response_is_split() {
         (&any, "HTTP/1.1 503 Service Unavailable\r\n\r\n", failed("status 503, expected 200 to 299")),
         (&moved, "HTTP/1.1 302 Found\r\n\r\n", PASSED),
         (&moved, "HTTP/1.1 204 No Content\r\n\r\n", failed("status 204, expected 200, 301 to 302")),
-        (&any, "", failed("closed the connection without an answer")),
+        (&any, "", failed("closed the connection without a response")),
         (
             &any,
             "HTTP/1.1 200 OK\r\nServer: x\r\n",
             failed("closed the connection within the header: `HTTP/1.1 200 OK\\r\\nServer: x\\r\\n`"),
         ),
-        (&any, "HTTP/1.1 fine\r\n\r\n", failed("no status in `HTTP/1.1 fine`")),
+        (&any, "HTTP/1.1 fine\r\n\r\n", failed("no HTTP status code in `HTTP/1.1 fine`")),
         (&hello, "HTTP/1.1 200 OK\r\n\r\nhello\n", PASSED),
         (&hello, "HTTP/1.1 200 OK\r\ncontent-length: 6\r\n\r\nhello\nand more", PASSED),
         (&hello, "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nhello\n", PASSED),
@@ -142,7 +142,7 @@ async fn result_is_independent_of_how_the_response_is_split() {
     }
     assert_eq!(
         outcome_of(&any, b"SSH-2.0-OpenSSH_9.2\r\n", 99).await,
-        failed("the answer is not HTTP: `SSH-2.0-OpenSSH_9.2\\r\\n`")
+        failed("the response is not HTTP: `SSH-2.0-OpenSSH_9.2\\r\\n`")
     );
 }
 
@@ -191,15 +191,24 @@ async fn a_pattern_is_searched_in_the_header_and_the_body() {
         (url("^gr.n$", false, &[]), PASSED),
         (url("GR.N", false, &["caseless", "dotall"]), PASSED),
         (url("Server", false, &[]), PASSED),
-        (url("Server", true, &[]), failed("the page has what the regex forbids")),
-        (url("gr", true, &[]), failed("the page has what the regex forbids")),
+        (
+            url("Server", true, &[]),
+            failed("the response body matches the regex, which `regex_no_match` forbids"),
+        ),
+        (url("gr", true, &[]), failed("the response body matches the regex, which `regex_no_match` forbids")),
         (url("n", false, &["utf"]), PASSED),
-        (url("gr.n", false, &["utf"]), failed("the page has no match of the regex")),
+        (url("gr.n", false, &["utf"]), failed("the response body does not match the regex")),
         (Url { regex_min_offset: 30, ..url("gr", false, &[]) }, PASSED),
-        (Url { regex_min_offset: 31, ..url("gr", false, &[]) }, failed("the page has no match of the regex")),
+        (
+            Url { regex_min_offset: 31, ..url("gr", false, &[]) },
+            failed("the response body does not match the regex"),
+        ),
         (Url { regex_max_offset: Some(0), ..url("gr", false, &[]) }, PASSED),
-        (url("gr", false, &["fast"]), unknown("`fast` is no option of a regex")),
-        (url("gr[", false, &[]), unknown("missing terminating ] for character class at 3 of the regex")),
+        (url("gr", false, &["fast"]), unknown("`fast` is not a valid regex option")),
+        (
+            url("gr[", false, &[]),
+            unknown("missing terminating ] for character class at offset 3 of the regex"),
+        ),
     ];
     for (url, want) in cases {
         let (endpoint, _task) = server(|stream| async {
@@ -253,7 +262,7 @@ async fn a_mismatch_is_reported_although_the_server_keeps_the_connection_open() 
     .await;
     endpoint.timeout = SHORT;
     let url = Url { regex: Some("absent".to_owned()), ..Url::default() };
-    assert_eq!(check_url(&endpoint, url).await, failed("the page has no match of the regex"));
+    assert_eq!(check_url(&endpoint, url).await, failed("the response body does not match the regex"));
 }
 
 /// Runs `genhash` on a blocking thread, because it creates its own runtime.
@@ -279,7 +288,7 @@ async fn genhash_prints_the_digest_that_the_check_expects() {
             "2da36a88295b9a01d34970e04062331b\n".to_owned(),
             "",
         ),
-        ("SSH-2.0\r\n", String::new(), "the answer is not HTTP: `SSH-2.0\\r\\n`\n"),
+        ("SSH-2.0\r\n", String::new(), "the response is not HTTP: `SSH-2.0\\r\\n`\n"),
     ] {
         assert_eq!(digest_of(response, false).await, (out, err.to_owned()), "{response:?}");
     }
@@ -315,7 +324,7 @@ async fn a_trickling_response_is_limited_to_ten_timeouts() {
     let cases = [
         ("", "no answer in 1 s"),
         ("HTTP/1.1 200 OK\r\n", "no end of the header in 10 s"),
-        ("HTTP/1.1 200 OK\r\n\r\n", "no end of the page in 10 s"),
+        ("HTTP/1.1 200 OK\r\n\r\n", "no end of the response body in 10 s"),
     ];
     join_all(cases.map(async |(begin, want)| {
         let (mut endpoint, _task) = server(move |stream| async move {
@@ -343,7 +352,7 @@ async fn an_endless_header_fails() {
         }
     })
     .await;
-    assert_eq!(check_url(&endpoint, Url::default()).await, failed("a header without end"));
+    assert_eq!(check_url(&endpoint, Url::default()).await, failed("the response header is too long"));
     task.await.unwrap();
 }
 

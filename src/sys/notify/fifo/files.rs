@@ -33,7 +33,7 @@ pub(super) enum FifoError {
     #[error("notify fifo {0} is not a fifo we own - not using")]
     NotOurs(String),
     /// The user or group configured as the owner of a notify FIFO cannot be resolved.
-    #[error("notify fifo {0} is not used: {1}")]
+    #[error("Cannot use notify fifo {0}: {1}")]
     Account(String, AccountError),
 }
 
@@ -217,7 +217,7 @@ impl Held {
             && self.is_in_place()
             && let Err(error) = fs::remove_file(path_of(&self.fifo.path))
         {
-            info!("notify fifo {} cannot be removed: {error}", self.fifo.path);
+            info!("Cannot remove notify fifo {}: {error}", self.fifo.path);
         }
     }
 }

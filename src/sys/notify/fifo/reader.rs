@@ -89,7 +89,7 @@ impl Script {
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-                return warn!("FIFO script {} ended by itself ({how}); the FIFO has no reader until the next reload", self.command_line);
+                return warn!("FIFO script {} exited unexpectedly ({how}); the FIFO has no reader until the next reload", self.command_line);
             }
             exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };
@@ -98,7 +98,7 @@ impl Script {
         }
         group.end(Signal::SIGTERM);
         if timeout(Reader::GRACE, leader.ended()).await.is_err() {
-            info!("FIFO script {} ignores SIGTERM; killing it", self.command_line);
+            info!("FIFO script {} did not exit after SIGTERM; sending SIGKILL", self.command_line);
             group.end(Signal::SIGKILL);
             drop(leader.ended().await);
         }

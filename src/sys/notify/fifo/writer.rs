@@ -100,7 +100,7 @@ impl Writer {
 
     fn write(&mut self, line: &str) {
         if self.pending.push(bytes_of(line).into_owned()) {
-            warn!("notify fifo {} is not read; the oldest lines that wait are lost", self.path);
+            warn!("notify fifo {} is not being read; dropping the oldest queued lines", self.path);
         }
         self.flush();
     }
@@ -112,14 +112,14 @@ impl Writer {
                 Ok(count) => self.pending.wrote(count),
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) => {
-                    warn!("notify fifo {}: {error}; a line is lost", self.path);
+                    warn!("notify fifo {}: {error}; dropped one line", self.path);
                     let len = bytes.len();
                     self.pending.wrote(len);
                 }
             }
         }
         if let Some(lost) = self.pending.take_lost() {
-            info!("notify fifo {} is read again; {lost} lines were lost", self.path);
+            info!("notify fifo {} is being read again; {lost} lines were dropped", self.path);
         }
     }
 }

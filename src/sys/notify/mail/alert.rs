@@ -27,11 +27,13 @@ impl Alert {
             NoticeKind::Deleted => entered(subject, State::Fault)?,
             NoticeKind::Conflict { what, is_over: false, .. } => ("Conflict".to_owned(), what.to_string()),
             NoticeKind::Conflict { what, is_over: true, .. } => {
-                ("Conflict is over".to_owned(), format!("No longer: {what}"))
+                ("Conflict resolved".to_owned(), format!("Resolved: {what}"))
             }
-            NoticeKind::Alert { what, is_over: false, .. } => ("Trouble".to_owned(), what.to_string()),
+            NoticeKind::Alert { what, is_over: false, .. } => {
+                ("Takeover problem".to_owned(), what.to_string())
+            }
             NoticeKind::Alert { what, is_over: true, .. } => {
-                ("Trouble is over".to_owned(), format!("No longer: {what}"))
+                ("Takeover problem resolved".to_owned(), format!("Resolved: {what}"))
             }
             NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {
                 return None;

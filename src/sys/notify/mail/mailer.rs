@@ -68,7 +68,7 @@ impl Mailer {
         if self.queue.try_send(waiting).is_err()
             && let Some(left_out) = self.full.admit(units::Instant::ZERO + self.started.elapsed(), &())
         {
-            warn!("SMTP alerts left out: too many wait for {}{left_out}", server.host);
+            warn!("SMTP alert dropped: the queue for mail server {} is full{left_out}", server.host);
         }
     }
 
@@ -81,7 +81,9 @@ impl Mailer {
         if timeout(Self::STOP_TIMEOUT, &mut task).await.is_err() {
             task.abort();
             let seconds = Self::STOP_TIMEOUT.as_secs();
-            warn!("SMTP alerts were not taken within {seconds} s of the stop and are lost");
+            warn!(
+                "SMTP alerts dropped: the mail server did not accept them within {seconds} s of the shutdown"
+            );
         }
     }
 }
@@ -93,7 +95,7 @@ async fn deliver_all(mut queue: mpsc::Receiver<Waiting>, mut stops: watch::Recei
         }
     }
     if !queue.is_empty() {
-        warn!("{} more SMTP alerts are lost", queue.len());
+        warn!("{} more SMTP alerts dropped at shutdown", queue.len());
     }
 }
 
@@ -112,15 +114,15 @@ async fn deliver(waiting: Waiting, stops: &mut watch::Receiver<bool>) -> bool {
         };
         let (host, port, stopping) = (&server.host, server.port, *stops.borrow());
         if !error.is_temporary() {
-            warn!("SMTP alert is lost, [{host}]:{port} does not take it: {error}");
+            warn!("SMTP alert dropped: mail server [{host}]:{port} rejected it: {error}");
             return true;
         }
         if stopping || since.elapsed() > Mailer::MAX_AGE {
-            warn!("SMTP alert is lost: [{host}]:{port}: {error}");
+            warn!("SMTP alert dropped: cannot deliver it to [{host}]:{port}: {error}");
             return !stopping;
         }
         if backoff.is_fresh() {
-            warn!("SMTP alert waits for [{host}]:{port}: {error}");
+            warn!("SMTP alert delayed, retrying: cannot deliver it to [{host}]:{port}: {error}");
         }
         // The shutdown ends the pause early, and so does dropping the mailer.
         drop(timeout(backoff.next_pause(), stops.wait_for(|stops| *stops)).await);

@@ -26,7 +26,7 @@ pub(super) enum SendError {
     #[error("{0}")]
     Io(#[from] io::Error),
     /// Connecting to the SMTP server, sending a command or reading a reply timed out.
-    #[error("no answer within {} s", .0.as_secs())]
+    #[error("no response within {} s", .0.as_secs())]
     Timeout(Duration),
     #[error("{0}")]
     Rejected(#[from] Rejection),
@@ -68,7 +68,7 @@ pub(super) async fn send(
         let line = match dialogue.reply(code) {
             Next::Write(line) => line,
             Next::Without(line, rejection) => {
-                warn!("SMTP alert goes to fewer recipients: {rejection}");
+                warn!("The mail server rejected a recipient of an SMTP alert: {rejection}");
                 line
             }
             Next::Done => {
@@ -96,7 +96,10 @@ async fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<u16> {
     for _ in 0..MAX_LINES {
         let mut line = Vec::new();
         if (&mut *stream).take(MAX_LINE).read_until(b'\n', &mut line).await? == 0 {
-            return Err(io::Error::new(io::ErrorKind::UnexpectedEof, "the relay closed the connection"));
+            return Err(io::Error::new(
+                io::ErrorKind::UnexpectedEof,
+                "the mail server closed the connection",
+            ));
         }
         let code = line.get(..3).and_then(|code| std::str::from_utf8(code).ok()?.parse().ok());
         let code = code.ok_or_else(no_reply)?;
@@ -108,5 +111,5 @@ async fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<u16> {
 }
 
 fn no_reply() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "what it answers is no SMTP")
+    io::Error::new(io::ErrorKind::InvalidData, "the response is not SMTP")
 }
