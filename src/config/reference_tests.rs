@@ -41,6 +41,33 @@ fn an_unknown_script_user_rejects_a_reload_but_not_a_start() {
 }
 
 #[test]
+fn a_track_script_that_is_not_in_effect_stays_in_the_model_with_its_reason() {
+    let text = |block: &str, entry: &str| {
+        format!(
+            "vrrp_script c {{\n{block}\n}}\n{}",
+            VALID.replace("@@", &format!("track_script {{\n{entry}\n}}"))
+        )
+    };
+    let good = "script /bin/check\nuser root";
+    for (text, name, reason) in [
+        (text("script \"/bin/missing secret\"\nuser root", "c"), "c", "/bin/missing does not exist"),
+        (text("script /bin/check\nuser who", "c"), "c", "`user` line does not exist"),
+        (text("interval 1", "c"), "c", "no valid `script` line"),
+        (text(good, "typo"), "typo", "no vrrp_script of this name"),
+    ] {
+        let (reading, problems) = on_fake_host(&text);
+        let model = reading.for_start().unwrap();
+        let [omitted] = &model.omitted_scripts[..] else {
+            panic!("{text}{problems}{:?}", model.omitted_scripts)
+        };
+        assert!(omitted.name == name && omitted.reason.contains(reason), "{text}{omitted:?}");
+        assert_eq!(omitted.instances, [model.instances[0].name.clone()], "{text}");
+        assert!(model.instances[0].track_scripts.is_empty(), "{text}");
+    }
+    assert_eq!(on_fake_host(&text(good, "c")).0.for_start().unwrap().omitted_scripts, []);
+}
+
+#[test]
 fn a_mail_server_must_resolve_on_the_host_and_look_like_one_anywhere() {
     let global = |host: &str| format!("global_defs {{\nsmtp_server {host}\n}}\n");
     for (host, offline, here) in [

@@ -32,5 +32,5 @@ pub use snmp::Agent;
 pub use snmp::invariants as agentx_invariants;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
-    StatusBatch, TrackScriptStatus,
+    ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
 };

@@ -74,6 +74,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "a_check_that_keepalived_ignores_takes_effect_after_its_first_success",
         "it never runs such a script, and logs a different line",
     ),
+    ("the_cause_of_a_fault_survives_recovery_upgrades_and_restarts", "it has no history"),
+    ("a_damaged_history_file_is_logged_once_and_replaced", "it has no history"),
     ("a_check_that_fails_from_the_start_is_logged_with_its_stderr", "it discards a script's output"),
     ("replays_are_known_after_a_reload", "a reload discards the replay state"),
     (

@@ -27,6 +27,7 @@ mod forged;
 mod frames;
 mod frozen_vm;
 mod guest;
+mod history;
 mod known_differences;
 mod lab;
 mod namespace;

@@ -60,6 +60,8 @@ pub(crate) struct Host {
     namespace: Arc<Namespace>,
     bridge: Arc<Namespace>,
     notifier: Notifier,
+    /// Takes the place of `/var/lib/vrrpd` for the history files of this host's daemons.
+    state_directory: Arc<TempDir>,
 }
 
 impl Host {
@@ -69,12 +71,19 @@ impl Host {
         bridge: Arc<Namespace>,
         notifier: Notifier,
     ) -> Self {
-        Self { number, namespace, bridge, notifier }
+        let state_directory = Arc::new(TempDir::with_prefix_in("vrrpd-lab-", "/dev/shm").unwrap());
+        // A daemon may run as another user.
+        fs::set_permissions(state_directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
+        Self { number, namespace, bridge, notifier, state_directory }
     }
 
     /// Whether an interface of this host has `address`, given as `10.0.0.100/24`.
     pub(crate) fn has_address(&self, address: &str) -> bool {
         self.namespace.addresses().iter().any(|have| have == address)
+    }
+
+    pub(crate) fn state_directory(&self) -> &Path {
+        self.state_directory.path()
     }
 
     pub(crate) fn namespace(&self) -> &Namespace {
@@ -228,6 +237,7 @@ impl Host {
         command.stdout(Stdio::null()).stderr(Stdio::piped()).stdin(Stdio::null());
         // Network namespaces do not isolate the host's system bus.
         command.env("DBUS_SYSTEM_BUS_ADDRESS", "unix:path=/nonexistent");
+        command.env("STATE_DIRECTORY", self.state_directory());
         let program = command.get_program().to_owned();
         let spawned = from.inside(|| command.spawn());
         let mut child = spawned.unwrap_or_else(|error| panic!("cannot start {program:?}: {error}"));

@@ -27,7 +27,7 @@ impl<'de> Deserialize<'de> for Timestamp {
 }
 
 impl Timestamp {
-    fn from_unix(time: Duration) -> Self {
+    pub(crate) fn from_unix(time: Duration) -> Self {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         Self(DateTime::from_timestamp(seconds, time.subsec_nanos()).unwrap_or_default())
     }
@@ -73,6 +73,12 @@ pub struct Change {
     /// Details on the cause of the state change, for the operator.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub detail: String,
+    /// The root cause of an instance's state change, such as a failed check with its exit status and output.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cause: Option<String>,
+    /// Whether the change happened before the daemon was last started.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub earlier_run: bool,
 }
 
 /// An administrative state that an operator has set: an instance in maintenance, an instance that stays

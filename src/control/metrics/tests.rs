@@ -60,6 +60,8 @@ fn cache() -> StateCache {
         cache.record_change(&InstanceTransition {
             name: "web".into(),
             identity: None,
+            cause: None,
+            earlier_run: None,
             at: at(seconds),
             state,
             reason: Reason::Recovered,

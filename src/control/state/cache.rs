@@ -13,6 +13,8 @@ use vrrpd_proto::takeover::fence::FenceProblem;
 use vrrpd_proto::vrrp::{AdminState, Reason, State};
 
 use super::description::{Description, InstanceDescription};
+use super::earlier_runs::EarlierRuns;
+use super::history::MAX_CHANGES;
 use super::identity::Identity;
 use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
@@ -23,8 +25,6 @@ use crate::api::{
 use crate::snmp::{Links, Objects, Oid};
 
 pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
-/// Number of state changes kept for each instance.
-pub(crate) const MAX_CHANGES: usize = 32;
 /// Limit on the state changes that are buffered during a reload, until the new configuration arrives. It
 /// allows a few changes for each of thousands of new instances.
 const MAX_DEFERRED: usize = 16 * 1024;
@@ -45,6 +45,7 @@ pub struct StateCache {
     statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
     /// Recent state changes of each instance, oldest first.
     changes: HashMap<Arc<str>, VecDeque<Change>>,
+    earlier_runs: EarlierRuns,
     pub virtual_servers: ServerCache,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
@@ -70,6 +71,7 @@ impl StateCache {
             }
         }
         let rename = |name: &str| new_names.get(name).cloned();
+        self.earlier_runs.rename(rename);
         let statuses = self.statuses.drain().filter_map(|(name, status)| Some((rename(&name)?, status)));
         self.statuses = statuses.collect();
         let changes = self.changes.drain().filter_map(|(name, changes)| Some((rename(&name)?, changes)));
@@ -186,8 +188,12 @@ impl StateCache {
     }
 
     /// Records an instance's state change and returns its JSON form. Returns `None` if the state is
-    /// unchanged, or if the instance is unknown until a reload completes.
+    /// unchanged, if the instance is unknown until a reload completes, or if the change is from an earlier run.
     pub fn record_change(&mut self, transition: &InstanceTransition) -> Option<Change> {
+        if transition.earlier_run.is_some() {
+            self.earlier_runs.add(transition);
+            return None;
+        }
         let Some((_, instance)) = self.instance_of(transition) else {
             if self.deferred.len() < MAX_DEFERRED {
                 self.deferred.push(transition.clone());
@@ -202,9 +208,7 @@ impl StateCache {
             return None;
         }
         self.count_changes(transition, 1);
-        let (at, reason) = (self.clock.at(transition.at), transition.reason.code().to_owned());
-        let change =
-            Change { at, name, real_server: None, from, to, reason, detail: transition.reason.to_string() };
+        let change = Change { from, ..transition.to_change(&name, self.clock.at(transition.at)) };
         let history = self.changes.entry(change.name.as_str().into()).or_default();
         history.push_back(change.clone());
         if history.len() > MAX_CHANGES {
@@ -397,6 +401,11 @@ impl StateCache {
     /// Iterates over the recent state changes of an instance, oldest first.
     pub(super) fn changes_of(&self, name: &str) -> impl DoubleEndedIterator<Item = &Change> + use<'_> {
         self.changes.get(name).into_iter().flatten()
+    }
+
+    /// Iterates over the state changes of an instance in earlier runs of the daemon, newest first.
+    pub(super) fn earlier_changes_of(&self, name: &str) -> impl Iterator<Item = Change> + use<> {
+        self.earlier_runs.changes(name)
     }
 
     pub(super) fn problems(&self) -> &[Problem] {

@@ -9,7 +9,7 @@ const TWO: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npr
                    vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
 
 fn transition(name: &str, seconds: u64, state: State, reason: Reason) -> InstanceTransition {
-    InstanceTransition { name: name.into(), identity: None, at: at(seconds), state, reason }
+    InstanceTransition::new(name.into(), at(seconds), state, reason)
 }
 
 #[test]

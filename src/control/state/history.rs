@@ -1,31 +1,38 @@
 //! A compact record of recent state changes. The supervisor keeps it for a control process that starts later.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::vrrp::{Reason, State};
 
-use super::cache::MAX_CHANGES;
 use super::identity::Identity;
 use super::updates::InstanceTransition;
 
+/// Number of state changes kept for each instance.
+pub(super) const MAX_CHANGES: usize = 32;
 /// Size limit for the encoded history of state changes, in bytes. It holds about ten thousand changes; older
-/// ones are dropped.
-const MAX_BYTES: usize = 256 * 1024;
+/// ones are dropped. The same limit applies to their causes.
+const MAX_BYTES: usize = 288 * 1024;
 /// Below this size in bytes, the history is not worth compacting.
 const MIN_COMPACT_BYTES: usize = 64 * 1024;
 
 /// Recent state changes of all instances, encoded with postcard, which takes a third of their size in memory.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct History {
-    /// The serialized VRRP state changes, oldest first.
+    /// The serialized VRRP state changes, oldest first. Each is followed by the index of its cause in `causes`.
     packed: Vec<u8>,
+    /// The root causes. They are stored separately, because one check can be the cause for thousands of instances.
+    causes: Vec<Arc<str>>,
+    /// The total length of `causes`, in bytes.
+    cause_bytes: usize,
     /// How many state changes were dropped from the history, for each instance, state and reason. These
     /// counts keep the Prometheus counters monotonic.
     dropped: Vec<u8>,
-    /// Size in bytes of the state change history at which it is next compacted.
+    /// Size in bytes of the state changes or their causes at which the history is next compacted.
     compact_at: usize,
 }
 
@@ -33,24 +40,37 @@ impl History {
     /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
     /// memory.
     pub fn add(&mut self, changes: &[InstanceTransition]) -> bool {
-        self.packed.extend(pack(changes));
-        let is_full = self.packed.len() > self.compact_at.max(MIN_COMPACT_BYTES);
+        self.append(changes);
+        let is_full = self.size() > self.compact_at.max(MIN_COMPACT_BYTES);
         if is_full {
-            self.compact();
-            self.compact_at = (2 * self.packed.len()).min(MAX_BYTES);
+            self.compact(self.changes().collect());
+            self.compact_at = (2 * self.size()).min(MAX_BYTES);
         }
         is_full
     }
 
     /// Iterates over the stored changes, oldest first.
     pub fn changes(&self) -> impl Iterator<Item = InstanceTransition> {
-        unpack(&self.packed).map(|(change, _)| change)
+        unpack(&self.packed).map(|(change, cause): (InstanceTransition, Option<usize>)| InstanceTransition {
+            cause: cause.and_then(|index| self.causes.get(index).cloned()),
+            ..change
+        })
     }
 
     /// Iterates over the number of state changes dropped from the history, per instance, state and reason. Each count
     /// is paired with one such change, which identifies the group.
     pub fn dropped(&self) -> impl Iterator<Item = (InstanceTransition, u64)> {
-        unpack(&self.dropped).map(|(counted, _)| counted)
+        unpack(&self.dropped)
+    }
+
+    /// Returns the changes that record the daemon's stop at `at`, one for each instance that has a history.
+    pub fn stops(&self, at: Instant) -> Vec<InstanceTransition> {
+        let last: HashMap<_, _> = self.changes().map(|change| (change.identity, change)).collect();
+        let stop = |last: InstanceTransition| InstanceTransition {
+            identity: last.identity,
+            ..InstanceTransition::new(last.name, at, State::Init, Reason::Stop)
+        };
+        last.into_values().filter(|last| last.reason != Reason::Stop).map(stop).collect()
     }
 
     /// Adapts the history to a reloaded configuration: drops the state changes of removed instances, and
@@ -65,44 +85,74 @@ impl History {
             let name = (*names.get(&identity)?).into();
             Some(InstanceTransition { name, identity: Some(identity), ..change })
         };
-        self.packed = pack(self.changes().filter_map(update));
         self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
-        self.compact();
+        self.compact(self.changes().filter_map(update).collect());
     }
 
-    /// Shrinks the history to at most half its size limit. The latest state changes of each instance stay,
-    /// and older ones are only counted.
-    fn compact(&mut self) {
-        let entries: Vec<(InstanceTransition, &[u8])> = unpack(&self.packed).collect();
+    fn size(&self) -> usize {
+        self.packed.len().max(self.cause_bytes)
+    }
+
+    fn append<'a>(&mut self, changes: impl IntoIterator<Item = &'a InstanceTransition>) {
+        let mut indexes: HashMap<&str, usize> = HashMap::new();
+        for change in changes {
+            let cause = change.cause.as_ref().map(|cause| {
+                *indexes.entry(cause).or_insert_with(|| {
+                    self.cause_bytes += cause.len();
+                    self.causes.push(cause.clone());
+                    self.causes.len() - 1
+                })
+            });
+            self.packed.extend(pack([(without_cause(change), cause)]));
+        }
+    }
+
+    /// Replaces the stored changes with as many of `changes` as fit into half the size limit. The latest state changes
+    /// of each instance stay, and older ones are only counted.
+    fn compact(&mut self, mut changes: Vec<InstanceTransition>) {
         let mut states = HashMap::new();
         // A restarted VRRP process reports the state in which it resumes, which is not a change.
-        let is_new = |(change, _): &&(InstanceTransition, _)| {
-            states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
-        };
-        let changes: Vec<_> = entries.iter().filter(is_new).collect();
+        changes.retain(|change| {
+            change.earlier_run.is_some()
+                || states.insert((change.identity, change.name.clone()), change.state) != Some(change.state)
+        });
         let mut counts: HashMap<_, (InstanceTransition, u64)> = HashMap::new();
         let mut count = |change: &InstanceTransition, more| {
             let key = (change.identity, change.name.clone(), change.state, change.reason.code());
-            counts.entry(key).or_insert_with(|| (change.clone(), 0)).1 += more;
+            counts.entry(key).or_insert_with(|| (without_cause(change), 0)).1 += more;
         };
         for (change, more) in self.dropped() {
             count(&change, more);
         }
         let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MAX_BYTES / 2, Vec::new());
-        for (change, bytes) in changes.into_iter().rev() {
-            let seen = per_instance.entry(&change.name).or_insert(0);
-            if *seen < MAX_CHANGES && bytes.len() <= bytes_left {
+        let (mut causes, mut cause_bytes_left) = (HashSet::new(), MAX_BYTES / 2);
+        for mut change in changes.into_iter().rev() {
+            let seen = per_instance.entry(change.name.clone()).or_insert(0);
+            let size = pack([(without_cause(&change), Some(causes.len()))]).len();
+            if *seen < MAX_CHANGES && size <= bytes_left {
                 *seen += 1;
-                bytes_left -= bytes.len();
-                kept.push(*bytes);
-            } else {
-                count(change, 1);
+                bytes_left -= size;
+                if let Some(cause) = change.cause.clone().filter(|cause| !causes.contains(cause)) {
+                    if cause.len() <= cause_bytes_left {
+                        cause_bytes_left -= cause.len();
+                        causes.insert(cause);
+                    } else {
+                        change.cause = None;
+                    }
+                }
+                kept.push(change);
+            } else if change.earlier_run.is_none() {
+                count(&change, 1);
             }
         }
-        self.packed = kept.into_iter().rev().flatten().copied().collect();
-        self.dropped = pack(counts.values());
+        *self = Self { dropped: pack(counts.values()), compact_at: self.compact_at, ..Self::default() };
+        self.append(kept.iter().rev());
         self.dropped.shrink_to_fit();
     }
+}
+
+fn without_cause(change: &InstanceTransition) -> InstanceTransition {
+    InstanceTransition { cause: None, ..change.clone() }
 }
 
 fn pack(values: impl IntoIterator<Item: Serialize>) -> Vec<u8> {
@@ -110,32 +160,26 @@ fn pack(values: impl IntoIterator<Item: Serialize>) -> Vec<u8> {
     values.into_iter().flat_map(|value| postcard::to_stdvec(&value).unwrap_or_default()).collect()
 }
 
-/// Decodes consecutive values, and returns each with its encoded bytes.
-fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = (T, &[u8])> {
+/// Decodes consecutive values.
+fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = T> {
     std::iter::from_fn(move || {
         let (value, after) = postcard::take_from_bytes(rest).ok()?;
-        let bytes = &rest[..rest.len() - after.len()];
         rest = after;
-        Some((value, bytes))
+        Some(value)
     })
 }
 
 #[cfg(test)]
 mod tests {
-    use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
-    use vrrpd_proto::vrrp::{Reason, State};
+    use std::time::Duration;
+
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
 
     use super::*;
 
     fn change(name: &str, at: u64) -> InstanceTransition {
         let state = if at.is_multiple_of(2) { State::Backup } else { State::Master };
-        InstanceTransition {
-            name: name.into(),
-            identity: None,
-            at: Instant::from_nanos(at),
-            state,
-            reason: Reason::Recovered,
-        }
+        InstanceTransition::new(name.into(), Instant::from_nanos(at), state, Reason::Recovered)
     }
 
     fn instance(name: &str, vrid: u8) -> Arc<VrrpInstance> {
@@ -172,6 +216,42 @@ mod tests {
         history.apply_reload(&[instance("a", 1), instance("b", 2), instance("c", 3)]);
         history.apply_reload(&[instance("b", 1), instance("a", 2), instance("c", 4)]);
         assert_eq!(["a", "b", "c"].map(|name| times(&history, name)), [vec![2], vec![1], vec![]]);
+    }
+
+    #[test]
+    fn thousands_of_instances_keep_a_long_cause_that_they_share() {
+        let mut history = History::default();
+        for at in 0..4 {
+            let cause = Some(Arc::from(format!("{at}").repeat(600)));
+            let failed =
+                |index| InstanceTransition { cause: cause.clone(), ..change(&format!("VI_{index}"), at) };
+            let all: Vec<InstanceTransition> = (0..4000).map(failed).collect();
+            history.add(&all);
+            assert!(history.changes().collect::<Vec<_>>().ends_with(&all));
+        }
+    }
+
+    #[test]
+    fn the_oldest_causes_are_dropped_when_all_differ() {
+        let mut history = History::default();
+        let failed = |at| InstanceTransition {
+            cause: Some(format!("{at:600}").into()),
+            ..change(&format!("VI_{at}"), at)
+        };
+        history.add(&(0..4000).map(failed).collect::<Vec<_>>());
+        assert!(history.cause_bytes <= MAX_BYTES / 2);
+        assert_eq!((history.changes().count(), history.changes().last()), (4000, Some(failed(3999))));
+    }
+
+    #[test]
+    fn changes_of_earlier_runs_are_evicted_without_being_counted() {
+        let mut history = History::default();
+        let earlier = |at| InstanceTransition { earlier_run: Some(Duration::ZERO), ..change("a", at) };
+        history.add(&(0..=100).map(earlier).collect::<Vec<_>>());
+        history.add(&[change("a", 200)]);
+        history.apply_reload(&[instance("a", 1)]);
+        assert_eq!(times(&history, "a")[MAX_CHANGES - 2..], [100, 200], "the same state in two runs");
+        assert_eq!(history.dropped().count(), 0);
     }
 
     #[test]

@@ -2,10 +2,12 @@
 
 mod cache;
 mod description;
+mod earlier_runs;
 mod history;
 mod identity;
 mod monitors;
 mod replies;
+mod server_history;
 mod servers;
 mod updates;
 
@@ -14,6 +16,7 @@ pub use description::Description;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
+pub use server_history::{ServerHistory, ServerRecord};
 pub(crate) use servers::{ServerCache, server_change};
 pub use updates::{
     AdvertDelays, DaemonStatus, GlobalStatus, InstanceTransition, StatusBatch, TrackScriptStatus,

@@ -5,8 +5,9 @@ use std::collections::HashSet;
 
 use vrrpd_model::text::nearest;
 
-use super::cache::{MAX_CHANGES, StateCache};
+use super::cache::StateCache;
 use super::description::InstanceDescription;
+use super::history::MAX_CHANGES;
 use super::monitors;
 use crate::api::{
     Change, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation, Problem, Reload,
@@ -62,10 +63,12 @@ impl StateCache {
         let position = node.instances.iter().position(|one| Some(&*one.name) == name);
         if let Some(position) = position.or((node.instances.len() == 1).then_some(0)) {
             let instance = node.instances.swap_remove(position);
+            let changes = self.changes_of(&instance.name).rev().cloned();
+            let changes = changes.chain(self.earlier_changes_of(&instance.name)).take(MAX_CHANGES).collect();
             return Ok(Explanation::Instance(InstanceExplanation {
                 schema: SCHEMA,
                 health: node.health,
-                changes: self.changes_of(&instance.name).rev().cloned().collect(),
+                changes,
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
                 monitors: node.monitors,
                 instance,
@@ -113,7 +116,13 @@ impl StateCache {
         let of_servers = self.virtual_servers.changes(&servers, self.clock());
         let of_instances = node.instances.iter().flat_map(|one| self.changes_of(&one.name).rev());
         let mut all: Vec<&Change> = of_instances.chain(&of_servers).collect();
-        all.sort_by_key(|change| Reverse(change.at));
+        let mut earlier: Vec<Change> = Vec::new();
+        if all.iter().filter(|change| !change.earlier_run).count() < limit {
+            earlier.extend(node.instances.iter().flat_map(|one| self.earlier_changes_of(&one.name)));
+        }
+        all.extend(&earlier);
+        // The clock may have been set back since an earlier run.
+        all.sort_by_key(|change| (change.earlier_run, Reverse(change.at)));
         all.into_iter().take(limit).cloned().collect()
     }
 

@@ -8,8 +8,11 @@ use vrrpd_proto::balancer::{
     StatusPage,
 };
 
+use super::history::MAX_CHANGES;
+use super::server_history::{ServerHistory, ServerRecord};
 use crate::api::{
-    Change, CheckResult, Quorum, RealServer, Selector, ServerOverride, SorryServer, VirtualServer, WallClock,
+    Change, CheckResult, Quorum, RealServer, Selector, ServerOverride, SorryServer, Timestamp, VirtualServer,
+    WallClock,
 };
 
 /// The cached status of all virtual servers. The checker process reports it in pages, which take effect only
@@ -18,6 +21,7 @@ use crate::api::{
 pub struct ServerCache {
     current: Poll,
     incoming: Poll,
+    history: ServerHistory,
 }
 
 #[derive(Debug, Default)]
@@ -36,6 +40,11 @@ struct CachedServer {
 }
 
 impl ServerCache {
+    /// Sets the state changes that the supervisor has recorded.
+    pub fn set_history(&mut self, history: ServerHistory) {
+        self.history = history;
+    }
+
     /// Stores one page of the checker process's status report. Returns the cursor of the next page, or `None`
     /// if the report is complete.
     pub fn add_page(&mut self, page: StatusPage) -> Option<StatusCursor> {
@@ -101,7 +110,16 @@ impl ServerCache {
     /// Returns the recent state changes of the virtual servers called `names`, newest first for each.
     pub(super) fn changes(&self, names: &HashSet<&str>, clock: WallClock) -> Vec<Change> {
         let servers = self.current.servers.iter().filter(|server| names.contains(&*server.status.name));
-        servers.flat_map(|server| server.changes.iter().rev()).map(|one| server_change(one, clock)).collect()
+        let mut changes = Vec::new();
+        for server in servers {
+            let recent = server.changes.iter().rev().map(|transition| server_change(transition, clock));
+            let older = self.history.iter().rev().filter(|record| {
+                record.transition.server == server.status.name && !server.changes.contains(&record.transition)
+            });
+            changes
+                .extend(recent.chain(older.map(|record| recorded_change(record, clock))).take(MAX_CHANGES));
+        }
+        changes
     }
 }
 
@@ -115,6 +133,16 @@ pub(crate) fn server_change(transition: &ServerTransition, clock: WallClock) -> 
         to: transition.to.as_str().to_owned(),
         reason: transition.cause.as_str().to_owned(),
         detail: transition.detail.clone(),
+        cause: None,
+        earlier_run: false,
+    }
+}
+
+fn recorded_change(record: &ServerRecord, clock: WallClock) -> Change {
+    let change = server_change(&record.transition, clock);
+    match record.earlier_run {
+        Some(unix) => Change { at: Timestamp::from_unix(unix), earlier_run: true, ..change },
+        None => change,
     }
 }
 

@@ -10,6 +10,7 @@ use vrrpd_proto::track::RunResult;
 use vrrpd_proto::vrrp::{Reason, State};
 
 use super::identity::Identity;
+use crate::api::{Change, Timestamp};
 
 /// An instance's name, status and priority adjustments, as reported by the VRRP process.
 pub(crate) type Status = (Arc<str>, InstanceStatus, Vec<Contribution>);
@@ -25,6 +26,35 @@ pub struct InstanceTransition {
     pub at: Instant,
     pub state: State,
     pub reason: Reason,
+    /// The root cause, bounded and escaped.
+    #[serde(default)]
+    pub cause: Option<Arc<str>>,
+    /// Set for a change in an earlier run of the daemon: its time since the Unix epoch. `at` may then belong to another
+    /// boot. Such a change is only displayed.
+    #[serde(default)]
+    pub earlier_run: Option<Duration>,
+}
+
+impl InstanceTransition {
+    /// Creates a state change in the current run, without an identity or a cause.
+    pub fn new(name: Arc<str>, at: Instant, state: State, reason: Reason) -> Self {
+        Self { name, identity: None, at, state, reason, cause: None, earlier_run: None }
+    }
+
+    /// Returns the JSON form of this change, without the previous state. `name` is the instance's current name.
+    pub(super) fn to_change(&self, name: &str, at: Timestamp) -> Change {
+        Change {
+            at,
+            name: name.to_owned(),
+            real_server: None,
+            from: None,
+            to: self.state.to_string().to_lowercase(),
+            reason: self.reason.code().to_owned(),
+            detail: self.reason.to_string(),
+            cause: self.cause.as_deref().map(str::to_owned),
+            earlier_run: self.earlier_run.is_some(),
+        }
+    }
 }
 
 /// The supervisor's part of the node status: VRRP process restarts and configuration reloads.

@@ -19,7 +19,11 @@ pub fn change(change: &Change, style: Style) -> String {
 
 /// Describes why a state changed.
 pub(crate) fn cause(change: &Change) -> String {
-    reason_text(&change.reason, &change.detail)
+    match &change.cause {
+        Some(cause) if change.detail.is_empty() => cause.clone(),
+        Some(cause) => format!("{}; cause: {cause}", change.detail),
+        None => reason_text(&change.reason, &change.detail),
+    }
 }
 
 /// Returns the detail of a state change, or describes its reason code if there is no detail.
@@ -27,6 +31,7 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
     match reason {
         _ if !detail.is_empty() => detail,
         "start" => "the instance started",
+        "stop" => "vrrpd was stopped",
         "silence" => "no adverts arrived from a MASTER",
         "preempted" => "this node preempted a lower-priority MASTER",
         "release" => "the previous MASTER released the VIP",

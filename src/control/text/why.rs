@@ -80,8 +80,10 @@ fn history(changes: &[Change], style: Style) -> String {
 }
 
 fn instance_state(instance: &Instance, changes: &[Change]) -> String {
-    let last =
-        changes.iter().find(|change| change.name == instance.name).filter(|last| last.to == instance.state);
+    let last = changes
+        .iter()
+        .find(|change| change.name == instance.name)
+        .filter(|last| last.to == instance.state && !last.earlier_run);
     let reason = last.map_or_else(|| reason_text(&instance.reason, ""), cause);
     let state = instance.state.to_ascii_uppercase();
     format!("{} is {state} since {}: {reason}", instance.name, time(instance.since))

@@ -3,7 +3,9 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::{BusCommand, DaemonStatus, Description, History, InstanceTransition, StatusBatch};
+use vrrpd_control::{
+    BusCommand, DaemonStatus, Description, History, InstanceTransition, ServerHistory, StatusBatch,
+};
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::vrrp::Rejection;
@@ -18,6 +20,7 @@ pub(crate) struct Start {
     pub(crate) description: Description,
     /// The recent state changes of VRRP instances.
     pub(crate) history: History,
+    pub(crate) server_history: ServerHistory,
     /// The daemon's own status: its reloads and the number of VRRP process restarts.
     pub(crate) daemon: DaemonStatus,
     /// The current status of all BFD sessions.

@@ -18,6 +18,7 @@ use super::children::{
 };
 use super::commands::{Commands, Request};
 use super::global_script;
+use super::history::{HistoryStore, history_path};
 use super::recovery::Recovery;
 use super::reload::{Reload, ReloadEvent};
 use super::service_status::ServiceStatus;
@@ -118,8 +119,9 @@ impl<'a> Supervisor<'a> {
         fifos.commit(&mut config.permissions);
 
         let listeners = previous.map(InheritedState::listeners).unwrap_or_default();
+        let history = HistoryStore::load(history_path(&pid_files.paths().worker), &changes);
         let mut control =
-            ControlProcess::new(logs.control, pid_files.paths().control_socket(), listeners, &changes);
+            ControlProcess::new(logs.control, pid_files.paths().control_socket(), listeners, history);
         control.configure(&config, &options.config_id);
         let mut commands =
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));

@@ -13,6 +13,7 @@ use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
 use super::action::{Action, Listen};
 use super::assess::{self, Contribution, HostView, contributions};
+use super::causes::{Causes, Circumstances};
 use super::check_queue::CheckQueue;
 use super::commands::{
     AdminOverride, AdminStates, Clock, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
@@ -45,7 +46,7 @@ use crate::takeover::services::Condition;
 use crate::track::{Interfaces, Link, LinkAddress, LinkDelays, ScriptMonitor};
 use crate::vrrp::{
     self, AdminState, Announcement, Conflict, Fault, Handover, Instance, InstanceConditions, InstanceId,
-    InterfaceAddress, NoticeKind, ResumeState, Routing, State, StepDown,
+    InterfaceAddress, NoticeKind, Reason, ResumeState, Routing, State, StepDown,
 };
 
 /// The smallest change of the wall clock that counts as a jump. A smaller change may be NTP slewing, which
@@ -84,6 +85,7 @@ pub struct Engine {
     pacing: Pacing,
     foreign_routers: ForeignRouters,
     removals: Removals,
+    causes: Causes,
 
     /// The end of `vrrp_startup_delay`.
     quiet_until: Instant,
@@ -135,6 +137,7 @@ impl Engine {
             pacing: Pacing::default(),
             foreign_routers: ForeignRouters::default(),
             removals: Removals::default(),
+            causes: Causes::default(),
             quiet_until: now + model.global.startup_delay,
             unix_at_zero: Duration::ZERO,
             other_deadline: None,
@@ -729,6 +732,7 @@ impl Engine {
                 self.forward_actions(now, id, out);
                 self.admin.remove(id, &instance.settings().name);
                 self.impairments.remove(id);
+                self.causes.remove(id);
                 self.instances.release_socket(listen, out);
             }
             ReloadStep::EnsureInterfaces => self.own_interfaces.ensure_all(now, &self.interfaces, out),
@@ -831,13 +835,53 @@ impl Engine {
         self.is_timer_only &= self.instance_actions.is_empty() && after == before;
         if after != before {
             self.instances.record_transition(slot, now);
+            self.attach_cause(now, slot);
             if after.0 == State::Master {
                 self.admin.end_hold(id);
             }
         }
+        if after.0 == State::Fault {
+            self.causes.record_faults(id, self.instances[slot].faults());
+        }
         self.commands.touch(id);
         self.forward_actions(now, id, out);
         self.instances.reschedule(slot);
+    }
+
+    /// Adds the root cause to the buffered notification of the state change that an instance has just made.
+    fn attach_cause(&mut self, now: Instant, slot: usize) {
+        let is_entry = |action: &vrrp::Action| matches!(action, vrrp::Action::Notify(notice) if matches!(notice.kind, NoticeKind::Entered(_)));
+        let Some(index) = self.instance_actions.iter().rposition(is_entry) else { return };
+        let mut causes = std::mem::take(&mut self.causes);
+        let cause = causes.describe(now, &self.circumstances(slot));
+        self.causes = causes;
+        if let Some(vrrp::Action::Notify(notice)) = self.instance_actions.get_mut(index) {
+            notice.cause = cause;
+        }
+    }
+
+    fn circumstances(&self, slot: usize) -> Circumstances<'_> {
+        let instance = &self.instances[slot];
+        let command_of = |slot| self.admin.get(self.instances.id(slot)).map(|admin| &*admin.info);
+        let command = match instance.reason() {
+            Reason::Maintenance | Reason::MaintenanceHandover(..) | Reason::Switchover(_) => {
+                command_of(slot).or_else(|| self.groups.siblings(slot).into_iter().find_map(command_of))
+            }
+            _ => None,
+        };
+        let failed_member =
+            (instance.state() == State::Fault).then(|| self.groups.failed_member(slot)).flatten();
+        Circumstances {
+            id: self.instances.id(slot),
+            instance,
+            settings: &self.model.instances[slot],
+            host: self.host_view(slot),
+            group: self.groups.name(slot),
+            failed_member: failed_member
+                .map(|member| (&*self.model.instances[member], self.host_view(member))),
+            command,
+            takeover: self.takeovers.of_member(slot),
+        }
     }
 
     /// Moves the buffered actions of the instance `id` to `out`. Announcements go through the rate limiter.

@@ -117,6 +117,11 @@ impl SyncGroups {
         self.with_siblings(slot).iter().any(|slot| instances[*slot].is_master())
     }
 
+    /// Returns the first member of the instance's sync group that has a fault of its own.
+    pub(super) fn failed_member(&self, slot: usize) -> Option<usize> {
+        self.with_siblings(slot).iter().copied().find(|member| self.members[*member].health.has_fault)
+    }
+
     /// Records a member's own faults. Returns whether the health of its sync group has changed.
     pub(super) fn record_health(&mut self, slot: usize, own: &InstanceConditions) -> bool {
         let Some(group) = self.index_of(slot) else { return false };
@@ -211,7 +216,8 @@ impl Group {
 
     fn notification(&self, kind: NoticeKind) -> Action {
         let (name, scripts) = (self.name.clone(), self.scripts.clone());
-        let notice = Notice { name, kind, subject: Subject::Group, scripts, reason: Reason::Group };
+        let notice =
+            Notice { name, kind, subject: Subject::Group, scripts, reason: Reason::Group, cause: None };
         Action::Vrrp(self.id, vrrp::Action::Notify(notice))
     }
 }

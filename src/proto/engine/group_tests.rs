@@ -90,6 +90,8 @@ struct Host {
     engine: Engine,
     /// The result that the simulated host returns at once whenever a track script is run.
     script: Outcome,
+    /// The root causes of the state changes so far, each after the name of its instance.
+    causes: Vec<String>,
 }
 
 const GOOD: Outcome = Outcome::Exited(0);
@@ -98,7 +100,7 @@ const BAD: Outcome = Outcome::Exited(1);
 impl Host {
     /// Returns a host whose engine knows its links and addresses, but has not started.
     fn gathering(model: Model) -> Self {
-        let mut host = Self { engine: Engine::new(model, at(0)), script: GOOD };
+        let mut host = Self { engine: Engine::new(model, at(0)), script: GOOD, causes: Vec::new() };
         for number in 1..=3 {
             host.handle(0, Event::Link(link(number, true)));
             let address = ip(&format!("10.0.{number}.1"));
@@ -124,7 +126,16 @@ impl Host {
     fn handle(&mut self, milliseconds: u64, event: Event<'_>) -> Vec<String> {
         let mut out = Vec::new();
         self.engine.handle(at(milliseconds), event, &mut out);
+        self.record_causes(&out);
         out.iter().filter_map(|action| self.describe(action)).collect()
+    }
+
+    fn record_causes(&mut self, actions: &[Action]) {
+        for action in actions {
+            if let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action {
+                self.causes.extend(notice.cause.as_ref().map(|cause| format!("{}: {cause}", notice.name)));
+            }
+        }
     }
 
     fn describe(&self, action: &Action) -> Option<String> {
@@ -158,8 +169,10 @@ impl Host {
             self.engine.handle(due, Event::Due, &mut out);
             let runs = |action: &Action| matches!(action, Action::Script(_, _, ScriptAction::Run { .. }));
             if out.iter().any(runs) {
-                self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script, None), &mut out);
+                let output = (self.script != GOOD).then(|| "refused".into());
+                self.engine.handle(due, Event::ScriptEnded(ScriptId(0), self.script, output), &mut out);
             }
+            self.record_causes(&out);
             trace.extend(
                 out.iter().filter_map(|action| self.describe(action)).map(|line| (due.since(at(0)), line)),
             );
@@ -454,3 +467,44 @@ fn pending_track_script_keeps_the_whole_group_in_init() {
 
 #[path = "tracked_tests.rs"]
 mod tracked;
+
+#[test]
+fn every_member_names_the_fault_that_began_and_the_one_that_ended_last() {
+    let mut host = Host::started(with_script(grouped(members(&[150, 150]))));
+    host.run_until(5_000);
+    host.script = BAD;
+    host.run_until(7_000);
+    host.handle(7_000, Event::Link(link(1, false)));
+    host.script = GOOD;
+    host.run_until(9_000);
+    host.handle(9_000, Event::Link(link(1, true)));
+    let expected = [
+        "V2: check check failed: exited with status 1: refused",
+        "V1: sync group member V2 entered FAULT: check check failed: exited with status 1: refused",
+        "V1: interface eth1 is up again",
+        "V2: sync group member V1 entered BACKUP: interface eth1 is up again",
+    ];
+    assert_eq!(host.causes, expected);
+}
+
+#[test]
+fn a_lost_election_names_the_weights_and_a_preemption_their_recovery() {
+    for (weight, lowered) in [(-60, 90), (60, 150)] {
+        let mut model = with_script(Model { instances: members(&[150, 150]), ..Model::default() });
+        Arc::make_mut(&mut model.instances[1]).track_scripts[0].weight = Weight::new(weight).unwrap();
+        let mut host = Host::started(model);
+        host.run_until(5_000);
+        host.script = BAD;
+        host.run_until(7_000);
+        host.receive(7_000, 2, lowered + 10);
+        host.script = GOOD;
+        for now in (8_000..14_000).step_by(1_000) {
+            host.run_until(now);
+            host.receive(now, 2, lowered + 10);
+        }
+        let lost = format!(
+            "V2: priority lowered to {lowered}: check check failed: exited with status 1: refused (weight {weight})"
+        );
+        assert_eq!(host.causes, [&lost, "V2: check check passes again"]);
+    }
+}

@@ -5,6 +5,7 @@
 
 mod action;
 mod assess;
+mod causes;
 mod check_queue;
 mod commands;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
@@ -27,6 +28,7 @@ mod tracking;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
+pub use causes::MAX_CAUSE_LEN;
 pub use commands::{
     Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, OperatorAction,
     OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,

@@ -82,6 +82,7 @@ mod tests {
             subject: Subject::Instance(Priority::DEFAULT),
             scripts: Arc::new(scripts),
             reason: Reason::Start,
+            cause: None,
         };
         let line = |call: Call| [call.command.argv, call.appended].concat().join("|");
         calls(&notice).into_iter().map(line).collect()

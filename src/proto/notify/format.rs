@@ -90,6 +90,7 @@ mod tests {
             subject,
             scripts: Arc::new(NotifyScripts::default()),
             reason: Reason::Start,
+            cause: None,
         }
     }
 

@@ -85,6 +85,8 @@ pub struct Notice {
     pub scripts: Arc<NotifyScripts>,
     /// The reason for the last state change.
     pub reason: Reason,
+    /// The root cause of an instance's state change, such as a failed check with its output. The engine adds it.
+    pub cause: Option<Arc<str>>,
 }
 
 /// Whether a notification ([`Notice`]) is about a VRRP instance or a sync group.

@@ -1141,6 +1141,7 @@ impl Instance {
             subject: Subject::Instance(self.conditions.priority),
             scripts: self.settings.notify.clone(),
             reason: self.reason,
+            cause: None,
         }));
     }
 

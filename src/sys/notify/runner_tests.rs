@@ -51,6 +51,7 @@ impl Fixture {
             subject: Subject::Instance(Priority::DEFAULT),
             scripts,
             reason: Reason::Start,
+            cause: None,
         };
         self.runner.notice(self.now, A, &notice, None);
         self.drive();
@@ -168,6 +169,7 @@ async fn a_hundred_instances_start_a_few_scripts_at_a_time() {
             subject: Subject::Instance(Priority::DEFAULT),
             scripts: Arc::clone(&scripts),
             reason: Reason::Start,
+            cause: None,
         };
         lab.runner.notice(lab.now, InstanceId(number), &notice, None);
     }

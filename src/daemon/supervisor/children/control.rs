@@ -13,11 +13,12 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use vrrpd_control::{BusCommand, DaemonStatus, History, InstanceTransition};
+use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Snmp;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::bfd::SessionStatus;
+use vrrpd_proto::health::Problem;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{kernel, os};
 
@@ -30,6 +31,7 @@ use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::supervisor::history::HistoryStore;
 use crate::daemon::workers::control::EmbeddedServer;
 
 /// Time for the control process to send its shutdown signals and traps.
@@ -70,7 +72,7 @@ pub(crate) struct ControlProcess {
     is_permanent: bool,
     connections: Connections,
     bus_commands: BusCommands,
-    history: History,
+    history: HistoryStore,
     daemon: DaemonStatus,
     bfd_sessions: Vec<SessionStatus>,
 }
@@ -89,16 +91,9 @@ pub(super) enum ControlEvent {
 
 impl ControlProcess {
     /// Creates the supervisor's state for a control process that will listen at `path`. [`Self::configure`] opens the
-    /// sockets. After an upgrade, `sockets` and `changes` are the inherited listeners and state change history.
-    pub(crate) fn new(
-        log: LogSettings,
-        path: PathBuf,
-        sockets: Vec<OwnedFd>,
-        changes: &[InstanceTransition],
-    ) -> Self {
+    /// sockets. After an upgrade, `sockets` are the inherited listeners.
+    pub(crate) fn new(log: LogSettings, path: PathBuf, sockets: Vec<OwnedFd>, history: HistoryStore) -> Self {
         let kind = Kind { log, listeners: Listeners::new(path, sockets), fd_channel: None };
-        let mut history = History::default();
-        history.add(changes);
         Self {
             process: Supervised::new(kind, ChildPidFile::default()),
             embedded: None,
@@ -114,7 +109,8 @@ impl ControlProcess {
     /// Applies a configuration and opens or closes sockets accordingly. `node` is the node's name if it has no `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
         let global = config.model.global();
-        self.history.apply_reload(&config.model.without_servers().instances);
+        self.history
+            .configure(&config.model.without_servers().instances, global.control || global.always_answers());
         let listeners = self.listeners();
         let sockets_changed =
             if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
@@ -143,7 +139,8 @@ impl ControlProcess {
         let start = Start {
             is_local: self.listeners().local().is_some(),
             description: config.description(node),
-            history: self.history.clone(),
+            history: self.history.snapshot(),
+            server_history: self.history.servers(),
             daemon: self.daemon,
             bfd_sessions: self.bfd_sessions.clone(),
         };
@@ -170,9 +167,22 @@ impl ControlProcess {
         self.send(&ToControl::Changes(changes));
     }
 
-    /// Returns the recent state changes of all instances.
+    /// Returns the health problem if the history file cannot be written.
+    pub(crate) fn history_problem(&self) -> Option<Problem> {
+        self.history.problem()
+    }
+
+    /// Forwards a message from the checker process, and adds any state changes in it to the history.
+    pub(super) fn forward(&mut self, message: &ToControl) {
+        if let ToControl::ServerChanges(changes) = message {
+            self.history.add_server_changes(changes);
+        }
+        self.send(message);
+    }
+
+    /// Returns the recent state changes of all instances in the current run.
     pub(super) fn changes(&self) -> impl Iterator<Item = InstanceTransition> {
-        self.history.changes()
+        self.history.current_run().into_iter()
     }
 
     /// Records the status of the BFD sessions and forwards it to the control process.
@@ -273,7 +283,7 @@ impl ControlProcess {
         self.listeners().sockets()
     }
 
-    /// Lets the control process announce the shutdown on D-Bus and by SNMP, and exit.
+    /// Lets the control process announce the shutdown on D-Bus and by SNMP, and exit. Records the stop in the history.
     pub(crate) async fn stop(&mut self) {
         if self.is_permanent && self.process.is_running() {
             self.process.send(&ToControl::End);
@@ -286,6 +296,7 @@ impl ControlProcess {
             self.process.kill();
         }
         self.process.disconnect();
+        self.history.stop().await;
     }
 }
 

@@ -184,7 +184,7 @@ impl Children {
         match event {
             CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
             CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),
-            CheckerEvent::Forward(message) => self.control.send(&message),
+            CheckerEvent::Forward(message) => self.control.forward(&message),
             CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
             CheckerEvent::Failed(reason) if self.balanced == IpvsStatus::NotYet => {
                 self.set_balanced(IpvsStatus::Except(reason))

@@ -84,7 +84,7 @@ async fn send_heartbeats(writer: StateWriter) {
 }
 
 pub(super) fn load_initial_state(service: &ControlService, start: Start) {
-    let Start { description, history, daemon, bfd_sessions, .. } = start;
+    let Start { description, history, server_history, daemon, bfd_sessions, .. } = start;
     set_clock(service);
     service.set_description(description);
     service.update(|cache| {
@@ -94,6 +94,7 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
         for change in history.changes() {
             cache.record_change(&change);
         }
+        cache.virtual_servers.set_history(server_history);
         cache.set_daemon_status(daemon);
         cache.set_bfd_sessions(bfd_sessions);
     });

@@ -174,6 +174,7 @@ fn a_group_is_notified_after_its_members() {
             subject,
             scripts: Arc::default(),
             reason: Reason::Start,
+            cause: None,
         })
     };
     let mut backlog = with_suspended_instance();

@@ -60,8 +60,9 @@ impl Reporter {
             }
             vrrp::Action::Notify(notice @ Notice { subject: Subject::Instance(_), .. }) => {
                 let NoticeKind::Entered(state) = notice.kind else { return };
-                let (name, at, reason) = (notice.name.clone(), kernel::now(), notice.reason);
-                self.changes.push((*id, InstanceTransition { name, identity: None, at, state, reason }));
+                let change =
+                    InstanceTransition::new(notice.name.clone(), kernel::now(), state, notice.reason);
+                self.changes.push((*id, InstanceTransition { cause: notice.cause.clone(), ..change }));
                 self.replay_changed.insert(*id);
             }
             _ => {}

@@ -81,7 +81,7 @@ mod tests {
 
     fn alert_text(subject: Subject, kind: NoticeKind, reports_deleted: bool) -> Option<(String, String)> {
         let scripts = Arc::new(NotifyScripts { reports_deleted, ..NotifyScripts::default() });
-        let notice = Notice { name: "X".into(), kind, subject, scripts, reason: Reason::Start };
+        let notice = Notice { name: "X".into(), kind, subject, scripts, reason: Reason::Start, cause: None };
         Alert::of(&notice).map(|alert| (alert.subject, alert.body))
     }
 

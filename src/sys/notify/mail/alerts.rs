@@ -67,6 +67,7 @@ mod tests {
             subject: Subject::Instance(Priority::DEFAULT),
             scripts: Arc::clone(&scripts),
             reason: Reason::Start,
+            cause: None,
         };
         kinds.iter().map(|kind| alerts.alert(InstanceId(1), &notice(*kind)).is_some()).collect()
     }

@@ -1,0 +1,156 @@
+//! Locates, reads and writes the history file. All functions here may block.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use nix::unistd::{AccessFlags, access, geteuid};
+
+use super::format::{HEADER, MAX_BATCH_LEN};
+use crate::cli::Options;
+
+const DIRECTORY: &str = "/var/lib/vrrpd";
+const NAME: &str = "history";
+/// Limit on the characters of a pid file's path that become part of the history file's name.
+const MAX_SUFFIX_LEN: usize = 120;
+/// Size above which a file cannot have been written by vrrpd, in bytes.
+const MAX_FILE_LEN: usize = 4 * MAX_BATCH_LEN;
+
+/// Why the history file could not be replaced.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum WriteError {
+    /// The system provides no state directory for this daemon, as in a container with a read-only root.
+    #[error("its directory is not available: {0}")]
+    NoDirectory(io::Error),
+    #[error(transparent)]
+    Io(#[from] io::Error),
+}
+
+/// Returns the path of the history file for the daemon with this VRRP pid file. Unlike the maintenance file, it
+/// stays after every stop, so it is beside the pid file only if there is no state directory.
+pub(crate) fn history_path(pid_file: &Path) -> PathBuf {
+    // systemd sets this for `StateDirectory=`.
+    let listed = std::env::var_os("STATE_DIRECTORY").unwrap_or_default();
+    let directory = std::env::split_paths(&listed).find(|directory| directory.is_absolute());
+    let may_use_default = geteuid().is_root() || access(DIRECTORY, AccessFlags::W_OK).is_ok();
+    path_in(directory.or_else(|| may_use_default.then(|| DIRECTORY.into())), pid_file)
+}
+
+fn path_in(directory: Option<PathBuf>, pid_file: &Path) -> PathBuf {
+    let Some(directory) = directory else { return with_suffix(pid_file, NAME) };
+    if pid_file == Path::new(Options::VRRP_PID_FILE) {
+        return directory.join(NAME);
+    }
+    let flat = pid_file.display().to_string().trim_start_matches('/').replace('/', "-");
+    let suffix: String = flat.chars().skip(flat.chars().count().saturating_sub(MAX_SUFFIX_LEN)).collect();
+    directory.join(format!("{NAME}-{suffix}"))
+}
+
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
+    let mut name = path.to_owned().into_os_string();
+    name.push(format!(".{suffix}"));
+    name.into()
+}
+
+/// Opens an existing regular file, without following a symbolic link or waiting for the other end of a FIFO.
+fn open_regular(path: &Path, options: &mut OpenOptions) -> io::Result<File> {
+    let file = options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK | libc::O_NOCTTY).open(path)?;
+    if file.metadata()?.is_file() { Ok(file) } else { Err(io::Error::other("it is not a regular file")) }
+}
+
+/// Returns the content of the history file, or `None` if there is no such file.
+pub(super) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
+    let file = match open_regular(path, OpenOptions::new().read(true)) {
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {
+            return Ok(None);
+        }
+        opened => opened?,
+    };
+    if file.metadata()?.len() > MAX_FILE_LEN as u64 {
+        return Err(io::ErrorKind::FileTooLarge.into());
+    }
+    let mut content = Vec::new();
+    file.take(MAX_FILE_LEN as u64).read_to_end(&mut content)?;
+    Ok(Some(content))
+}
+
+/// Appends `lines` to the file and returns its new length. Fails if the file does not have the `expected` length, which
+/// means that another program has changed it.
+pub(super) fn append(path: &Path, expected: usize, lines: &[u8], sync: bool) -> io::Result<usize> {
+    let mut file = open_regular(path, OpenOptions::new().append(true))?;
+    if file.metadata()?.len() != expected as u64 {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    file.write_all(lines)?;
+    if sync {
+        file.sync_data()?;
+    }
+    Ok(expected + lines.len())
+}
+
+/// Atomically replaces whatever is at `path` with a history file of these `lines`, and returns its length.
+pub(super) fn replace(path: &Path, lines: &[u8]) -> Result<usize, WriteError> {
+    let directory = path.parent().unwrap_or(Path::new("/"));
+    DirBuilder::new().mode(0o755).recursive(true).create(directory).map_err(|error| match error.kind() {
+        io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => WriteError::NoDirectory(error),
+        _ => WriteError::Io(error),
+    })?;
+    let new = with_suffix(path, "new");
+    // Left over if a previous daemon was killed while writing.
+    drop(fs::remove_file(&new));
+    let mut file =
+        OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new).map_err(|error| {
+            let is_foreign = fs::metadata(directory).is_ok_and(|found| found.uid() != geteuid().as_raw());
+            if is_foreign && error.kind() == io::ErrorKind::PermissionDenied {
+                WriteError::NoDirectory(error)
+            } else {
+                WriteError::Io(error)
+            }
+        })?;
+    let written = file.write_all(HEADER).and_then(|()| file.write_all(lines)).and_then(|()| file.sync_all());
+    written.and_then(|()| fs::rename(&new, path)).inspect_err(|_| drop(fs::remove_file(&new)))?;
+    // Some file systems cannot sync a directory. The rename then reaches the disk a little later.
+    drop(File::open(directory).and_then(|directory| directory.sync_all()));
+    Ok(HEADER.len() + lines.len())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn each_daemon_has_its_own_file() {
+        for (directory, pid_file, expected) in [
+            (Some(DIRECTORY), "/run/vrrp.pid", "/var/lib/vrrpd/history"),
+            (
+                Some(DIRECTORY),
+                "/run/keepalived/vrrp_a.pid",
+                "/var/lib/vrrpd/history-run-keepalived-vrrp_a.pid",
+            ),
+            (None, "/home/a/vrrp.pid", "/home/a/vrrp.pid.history"),
+        ] {
+            assert_eq!(path_in(directory.map(PathBuf::from), Path::new(pid_file)), Path::new(expected));
+        }
+    }
+
+    #[test]
+    fn a_fifo_a_link_and_a_huge_file_are_not_read_but_replaced() {
+        let directory = tempfile::tempdir().unwrap();
+        let [fifo, link, huge, target] =
+            ["fifo", "link", "huge", "target"].map(|name| directory.path().join(name));
+        nix::unistd::mkfifo(&fifo, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        fs::write(&target, HEADER).unwrap();
+        symlink(&target, &link).unwrap();
+        File::create(&huge).unwrap().set_len(1 << 30).unwrap();
+        for path in [fifo, link, huge] {
+            assert!(read(&path).is_err() && append(&path, HEADER.len(), b"x\n", false).is_err(), "{path:?}");
+            let length = replace(&path, b"one\n").unwrap();
+            append(&path, length, b"two\n", true).unwrap();
+            assert_eq!(read(&path).unwrap(), Some([HEADER, b"one\ntwo\n"].concat()));
+        }
+        assert_eq!(fs::read(target).unwrap(), HEADER);
+    }
+}

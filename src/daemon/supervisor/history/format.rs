@@ -1,0 +1,162 @@
+//! The format of the history file: a header line, then one line of JSON for each state change, oldest first.
+//!
+//! Other versions read the file, so the JSON names must not change, and a new field needs a default.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use vrrpd_control::{Identity, InstanceTransition, ServerRecord};
+use vrrpd_model::text::visible_within;
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::ServerTransition;
+use vrrpd_proto::engine::MAX_CAUSE_LEN;
+use vrrpd_proto::vrrp::{Reason, State};
+
+/// The first line of the file, with the format number.
+pub(super) const HEADER: &[u8] = b"{\"vrrpd_history\":1}\n";
+/// Limit on the bytes that are written at once. The oldest changes are omitted.
+pub(super) const MAX_BATCH_LEN: usize = 2 << 20;
+/// Limit on the length of a text that is read. It allows for the ellipsis of a cause that has been shortened.
+const MAX_TEXT_LEN: usize = MAX_CAUSE_LEN + "...".len();
+
+/// One line of the file after the header.
+#[derive(Clone, Debug, PartialEq)]
+pub(super) enum Entry {
+    Instance(InstanceTransition),
+    Server(ServerRecord),
+}
+
+#[derive(Serialize, Deserialize)]
+struct ServerLine {
+    unix_ms: u64,
+    virtual_server: ServerTransition,
+}
+
+#[derive(Serialize, Deserialize)]
+struct InstanceLine {
+    /// Wall-clock time of the change, in milliseconds since the Unix epoch.
+    unix_ms: u64,
+    /// Monotonic time of the change, by which it is recognized in an upgrade handover.
+    at: Instant,
+    name: Arc<str>,
+    identity: Option<Identity>,
+    state: State,
+    reason: Reason,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    cause: Option<Arc<str>>,
+}
+
+/// What is wrong with the content of a history file.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Damage {
+    #[error("it is damaged or has an unknown format")]
+    Header,
+    #[error("it has {0} damaged or unknown entries")]
+    Entries(usize),
+}
+
+/// Encodes entries, given oldest first. `unix_at_zero` is the wall-clock time at [`Instant::ZERO`] of this boot.
+pub(super) fn encode(entries: Vec<Entry>, unix_at_zero: Duration) -> Vec<u8> {
+    let (mut lines, mut size) = (Vec::new(), 0);
+    // Serializing these types cannot fail.
+    for mut line in entries.into_iter().rev().filter_map(|entry| encode_line(entry, unix_at_zero).ok()) {
+        line.push(b'\n');
+        size += line.len();
+        if size > MAX_BATCH_LEN {
+            break;
+        }
+        lines.push(line);
+    }
+    lines.reverse();
+    lines.concat()
+}
+
+fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u8>> {
+    let unix_ms = |at: Instant, earlier_run: Option<Duration>| {
+        let unix = earlier_run.unwrap_or_else(|| unix_at_zero + at.since(Instant::ZERO));
+        u64::try_from(unix.as_millis()).unwrap_or(u64::MAX)
+    };
+    match entry {
+        Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }) => {
+            let unix_ms = unix_ms(at, earlier_run);
+            serde_json::to_vec(&InstanceLine { unix_ms, at, name, identity, state, reason, cause })
+        }
+        Entry::Server(ServerRecord { transition, earlier_run }) => serde_json::to_vec(&ServerLine {
+            unix_ms: unix_ms(transition.at, earlier_run),
+            virtual_server: transition,
+        }),
+    }
+}
+
+/// Returns the readable entries in a file's `content`, as changes of an earlier run, and any damage.
+pub(super) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
+    let Some(body) = content.strip_prefix(HEADER) else { return (Vec::new(), Some(Damage::Header)) };
+    let (mut entries, mut damaged) = (Vec::new(), 0);
+    for line in body.split_inclusive(|byte| *byte == b'\n') {
+        match decode_instance(line).or_else(|| decode_server(line)) {
+            Some(entry) => entries.push(entry),
+            None => damaged += 1,
+        }
+    }
+    (entries, (damaged > 0).then_some(Damage::Entries(damaged)))
+}
+
+fn decode_instance(line: &[u8]) -> Option<Entry> {
+    let InstanceLine { unix_ms, at, name, identity, state, reason, cause } =
+        serde_json::from_slice(line).ok()?;
+    let cause = cause.map(|cause| visible_within(&cause, MAX_TEXT_LEN).into());
+    let earlier_run = Some(Duration::from_millis(unix_ms));
+    Some(Entry::Instance(InstanceTransition { name, identity, at, state, reason, cause, earlier_run }))
+}
+
+fn decode_server(line: &[u8]) -> Option<Entry> {
+    let ServerLine { unix_ms, virtual_server: mut transition } = serde_json::from_slice(line).ok()?;
+    for text in [&mut transition.server, &mut transition.detail].into_iter().chain(&mut transition.real) {
+        *text = visible_within(text, MAX_TEXT_LEN);
+    }
+    Some(Entry::Server(ServerRecord { transition, earlier_run: Some(Duration::from_millis(unix_ms)) }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const SAMPLE: &[u8] = include_bytes!("../../../../tests/upgrade/history-1.jsonl");
+
+    fn instance_changes(content: &[u8]) -> Vec<InstanceTransition> {
+        let of_instance = |entry| if let Entry::Instance(change) = entry { Some(change) } else { None };
+        decode(content).0.into_iter().filter_map(of_instance).collect()
+    }
+
+    #[test]
+    fn a_file_of_format_1_is_read_and_written_unchanged() {
+        let ((entries, damage), changes) = (decode(SAMPLE), instance_changes(SAMPLE));
+        assert_eq!(damage, None);
+        let codes: Vec<&str> = changes.iter().map(|change| change.reason.code()).collect();
+        assert_eq!(codes, ["start", "silence", "better_master", "fault", "stop"]);
+        assert_eq!(changes[3].cause.as_deref(), Some("interface eth0 is down"));
+        assert_eq!(changes[0].earlier_run, Some(Duration::from_millis(1_798_300_000_000)));
+        assert_eq!([HEADER, &encode(entries, Duration::ZERO)].concat(), SAMPLE);
+    }
+
+    #[test]
+    fn a_file_that_is_cut_anywhere_keeps_its_complete_entries() {
+        for end in HEADER.len()..SAMPLE.len() {
+            let complete = SAMPLE[..=end].split(|byte| *byte == b'\n').count() - 2;
+            assert_eq!(decode(&SAMPLE[..end]).0.len(), complete, "{end}");
+        }
+        assert_eq!(decode(&SAMPLE[..SAMPLE.len() - 5]).1, Some(Damage::Entries(1)));
+        for foreign in [&b""[..], b"\0\xff", b"{\"vrrpd_history\":2}\n"] {
+            assert_eq!(decode(foreign), (Vec::new(), Some(Damage::Header)));
+        }
+    }
+
+    #[test]
+    fn a_cause_from_the_file_is_bounded_and_escaped() {
+        let hostile = format!("\\u001b[2J{}", "x".repeat(10_000));
+        let content = String::from_utf8_lossy(SAMPLE).replace("interface eth0 is down", &hostile);
+        let cause = instance_changes(content.as_bytes()).swap_remove(3).cause.unwrap();
+        assert!(cause.starts_with("\\x1b[2Jx") && cause.len() < 2 * MAX_CAUSE_LEN, "{cause}");
+    }
+}

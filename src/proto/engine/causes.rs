@@ -1,0 +1,284 @@
+//! Describes the root cause of an instance's state change, at the time of the change.
+//!
+//! A [`Reason`] says how the election went. The cause says why: which check, link, service or command was behind it.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::text::visible_within;
+use vrrpd_model::units::{Instant, Weight};
+
+use super::assess::{self, HostView};
+use super::commands::CommandInfo;
+use crate::takeover::coordinator::{FailurePenalty, TakeoverEntry};
+use crate::takeover::fence::Fencing;
+use crate::track::{Effect, ScriptMonitor, ScriptState, effect_of_file};
+use crate::vrrp::{Fault, Instance, InstanceId, Reason, State};
+
+/// Limit on the length of a cause, in bytes.
+pub const MAX_CAUSE_LEN: usize = 600;
+
+/// The state from which the cause of one instance's change is derived.
+pub(super) struct Circumstances<'a> {
+    pub(super) id: InstanceId,
+    pub(super) instance: &'a Instance,
+    /// The instance's newest settings, which match `host`.
+    pub(super) settings: &'a VrrpInstance,
+    pub(super) host: HostView<'a>,
+    pub(super) group: Option<Arc<str>>,
+    /// A member of the instance's sync group that has faults of its own.
+    pub(super) failed_member: Option<(&'a VrrpInstance, HostView<'a>)>,
+    /// The maintenance or switchover command in effect for the instance or its sync group.
+    pub(super) command: Option<&'a CommandInfo>,
+    pub(super) takeover: Option<&'a TakeoverEntry>,
+}
+
+/// What must be remembered from one state change to explain a later one.
+#[derive(Debug, Default)]
+pub(super) struct Causes {
+    /// The failures for which each instance is in FAULT, or has lost the election.
+    failures: FxHashMap<InstanceId, Box<[Fault]>>,
+    /// The last change of a sync group member that the other members follow: its time, group and description.
+    leader: Option<(Instant, Arc<str>, String)>,
+    /// The previous cause. Thousands of instances may change for the same one, and then share it.
+    previous: Option<Arc<str>>,
+}
+
+impl Causes {
+    /// Records the current faults of an instance in FAULT, so that its recovery can name them.
+    pub(super) fn record_faults(&mut self, id: InstanceId, faults: &[Fault]) {
+        if !faults.is_empty() && self.failures.get(&id).is_none_or(|known| **known != *faults) {
+            self.failures.insert(id, faults.into());
+        }
+    }
+
+    /// Forgets an instance that a reload has removed.
+    pub(super) fn remove(&mut self, id: InstanceId) {
+        self.failures.remove(&id);
+    }
+
+    /// Returns the cause of the state change that an instance has just made, as one bounded and escaped line. Returns
+    /// `None` if the [`Reason`] says all that this node knows.
+    pub(super) fn describe(&mut self, now: Instant, of: &Circumstances<'_>) -> Option<Arc<str>> {
+        let reason = of.instance.reason();
+        let before = self.failures.remove(&of.id).unwrap_or_default();
+        let follows_group = reason == Reason::Group
+            || reason == Reason::Recovered && matches!(*before, [Fault::SyncGroup(_)]);
+        let text = if follows_group { self.leader_of(now, of) } else { self.own_cause(of, &before) };
+        if let Some(group) = of.group.clone().filter(|_| !follows_group && reason != Reason::Fault) {
+            self.leader = Some((now, group, describe_leader(of.instance, &text)));
+        }
+        if text.is_empty() {
+            return None;
+        }
+        let text = visible_within(&text, MAX_CAUSE_LEN);
+        if self.previous.as_deref() != Some(&text) {
+            self.previous = Some(text.into());
+        }
+        self.previous.clone()
+    }
+
+    fn leader_of(&self, now: Instant, of: &Circumstances<'_>) -> String {
+        let leader =
+            self.leader.as_ref().filter(|(at, group, _)| *at == now && of.group.as_ref() == Some(group));
+        leader.map(|(.., text)| text.clone()).unwrap_or_default()
+    }
+
+    /// `before` are the failures that were recorded for the instance's previous state.
+    fn own_cause(&mut self, of: &Circumstances<'_>, before: &[Fault]) -> String {
+        match of.instance.reason() {
+            Reason::Fault => describe_faults(of),
+            Reason::Recovered => join(before.iter().map(|fault| describe_recovery(fault, &of.host))),
+            Reason::HigherPriority(..) => {
+                let lowering = weighted_failures(of.settings, &of.host);
+                let text = describe_lowered_priority(of, &lowering);
+                if !lowering.is_empty() {
+                    self.failures.insert(of.id, lowering.into_iter().map(|(fault, _)| fault).collect());
+                }
+                text
+            }
+            Reason::Preempted(..) if !before.is_empty() => {
+                let remaining = weighted_failures(of.settings, &of.host);
+                let recovered =
+                    before.iter().filter(|fault| !remaining.iter().any(|(other, _)| other == *fault));
+                join(recovered.map(|fault| describe_recovery(fault, &of.host)))
+            }
+            Reason::Maintenance | Reason::MaintenanceHandover(..) | Reason::Switchover(_) => {
+                let service_failure = || of.takeover.and_then(describe_service_failure);
+                of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
+            }
+            Reason::Services => of.takeover.and_then(describe_service_failure).unwrap_or_default(),
+            Reason::Lease => match of.takeover.and_then(TakeoverEntry::etcd_error) {
+                Some((_, error)) => format!("the etcd lease could not be renewed: {error}"),
+                None => "the etcd lease was not renewed in time, or etcd revoked it".to_owned(),
+            },
+            Reason::Start
+            | Reason::Stop
+            | Reason::MasterDown(..)
+            | Reason::Preempted(..)
+            | Reason::Release(_)
+            | Reason::Group
+            | Reason::AddressRemoved
+            | Reason::Stalled => String::new(),
+        }
+    }
+}
+
+/// Describes the change of a sync group member for the members that follow it.
+fn describe_leader(leader: &Instance, cause: &str) -> String {
+    let (name, state) = (&leader.settings().name, leader.state());
+    let detail = if cause.is_empty() { leader.reason().to_string() } else { cause.to_owned() };
+    let detail = if detail.is_empty() { leader.reason().code() } else { &detail };
+    format!("sync group member {name} entered {state}: {detail}")
+}
+
+fn describe_faults(of: &Circumstances<'_>) -> String {
+    if let ([Fault::SyncGroup(_)], Some((member, host))) = (of.instance.faults(), &of.failed_member) {
+        let faults = assess::assess(member, false, host).faults;
+        if !faults.is_empty() {
+            let cause = join(faults.iter().map(|fault| describe_failure(fault, host)));
+            return format!("sync group member {} entered {}: {cause}", member.name, State::Fault);
+        }
+    }
+    join(of.instance.faults().iter().map(|fault| describe_failure(fault, &of.host)))
+}
+
+fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) -> String {
+    let weights = lowering
+        .iter()
+        .map(|(fault, weight)| format!("{} (weight {weight})", describe_failure(fault, &of.host)));
+    let penalized = of.takeover.filter(|takeover| FailurePenalty::of(takeover.services()).is_some());
+    let causes = join(weights.chain(penalized.and_then(describe_service_failure)));
+    if causes.is_empty() {
+        causes
+    } else {
+        format!("priority lowered to {}: {causes}", of.instance.priority())
+    }
+}
+
+/// Returns the tracked objects that keep an instance's priority below its maximum, each with its configured weight. This
+/// includes a failed object with a positive weight, which contributes nothing to the priority.
+fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault, i64)> {
+    let mut failures = Vec::new();
+    let mut add = |is_healthy: bool, weight: Weight, reverse: bool, fault: &dyn Fn() -> Fault| {
+        if is_healthy == reverse && !weight.is_fault() {
+            failures.push((fault(), i64::from(weight.get())));
+        }
+    };
+    for tracked in &settings.track_interfaces {
+        let is_up = host.interfaces.by_name(&tracked.name).is_some_and(|link| link.up);
+        add(is_up, tracked.weight, tracked.reverse, &|| Fault::InterfaceDown(tracked.name.clone()));
+    }
+    for script in &host.tracks.scripts {
+        let state = host.tracking.script_state(script.key);
+        if matches!(state, ScriptState::Up | ScriptState::Down) {
+            add(state == ScriptState::Up, script.weight, script.reverse, &|| {
+                Fault::Script(script.name.clone())
+            });
+        }
+    }
+    for process in &host.tracks.processes {
+        let is_met = host.tracking.quorums()[process.key].is_met();
+        add(is_met, process.weight, process.reverse, &|| Fault::Process(process.name.clone()));
+    }
+    for session in &settings.track_bfds {
+        let up = host.tracking.is_session_up(&session.name);
+        add(up, session.weight, session.reverse, &|| Fault::Bfd { name: session.name.clone(), up });
+    }
+    for file in &host.tracks.files {
+        let effect = effect_of_file(host.tracking.file_value(&file.key), file.weight, file.reverse);
+        if let Effect::Adds(weight @ ..0) = effect {
+            failures.push((Fault::File(file.name.clone()), weight));
+        }
+    }
+    failures
+}
+
+/// Describes a fault with the details that only the current state of the host has.
+fn describe_failure(fault: &Fault, host: &HostView<'_>) -> String {
+    let described = match fault {
+        Fault::Script(name) => {
+            find_check(name, host).map(|check| match (check.state(), check.last_failure()) {
+                (ScriptState::Up, _) => format!("check {name} passes and is tracked with `reverse`"),
+                (_, Some(failure)) => format!("check {name} failed: {failure}"),
+                (_, None) => format!("check {name} has not passed yet"),
+            })
+        }
+        Fault::InterfaceDown(name) => match host.interfaces.by_name(name) {
+            None => Some(Fault::InterfaceMissing(name.clone()).to_string()),
+            Some(link) => link.up.then(|| format!("interface {name} is up and is tracked with `reverse`")),
+        },
+        Fault::File(name) => describe_file(name, host),
+        Fault::Process(name) => describe_process(name, host),
+        _ => None,
+    };
+    described.unwrap_or_else(|| fault.to_string())
+}
+
+/// Describes the end of a fault. A reload can also end one, by removing the tracked object.
+fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> String {
+    let described = match fault {
+        Fault::Script(name) => find_check(name, host)
+            .filter(|check| check.state() == ScriptState::Up)
+            .map(|_| format!("check {name} passes again")),
+        Fault::InterfaceDown(name) | Fault::InterfaceMissing(name) => host
+            .interfaces
+            .by_name(name)
+            .filter(|link| link.up)
+            .map(|_| format!("interface {name} is up again")),
+        Fault::Bfd { name, up: false } => {
+            host.tracking.is_session_up(name).then(|| format!("BFD session {name} is up again"))
+        }
+        Fault::File(name) => describe_file(name, host),
+        Fault::Process(name) => describe_process(name, host),
+        _ => None,
+    };
+    described.unwrap_or_else(|| format!("cleared: {fault}"))
+}
+
+fn find_check<'a>(name: &str, host: &HostView<'a>) -> Option<&'a ScriptMonitor> {
+    let script = host.tracks.scripts.iter().find(|script| script.name == name)?;
+    Some(host.tracking.check(script.key))
+}
+
+fn describe_file(name: &str, host: &HostView<'_>) -> Option<String> {
+    let file = host.tracks.files.iter().find(|file| file.name == name)?;
+    Some(format!("tracked file {name} has the value {}", host.tracking.file_value(&file.key)))
+}
+
+fn describe_process(name: &str, host: &HostView<'_>) -> Option<String> {
+    let process = host.tracks.processes.iter().find(|process| process.name == name)?;
+    Some(format!("tracked process {name}: {} running", host.tracking.quorums()[process.key].processes()))
+}
+
+fn describe_command(command: &CommandInfo) -> String {
+    match command.reason.as_str() {
+        "" => format!("requested by {}", command.by),
+        reason => format!("requested by {}: {reason}", command.by),
+    }
+}
+
+/// Describes why the services of a `vrrp_takeover` block cannot run on this node.
+fn describe_service_failure(takeover: &TakeoverEntry) -> Option<String> {
+    if let Some(problem) = takeover.fencing().and_then(Fencing::blocker) {
+        return Some(format!("cannot fence node {}: {}", problem.node, problem.detail));
+    }
+    let failed = takeover.services().statuses().filter(|service| service.is_failed);
+    let failures = failed.filter_map(|service| Some((service.name, service.last_failure?)));
+    let (name, failure) = failures.max_by_key(|(_, failure)| failure.at)?;
+    Some(format!("service {name} failed: {failure}"))
+}
+
+/// Joins descriptions with semicolons. Stops once the text is too long to be shown in full.
+fn join(parts: impl Iterator<Item = String>) -> String {
+    let mut text = String::new();
+    for part in parts {
+        text += if text.is_empty() { "" } else { "; " };
+        text += &part;
+        if text.len() > MAX_CAUSE_LEN {
+            break;
+        }
+    }
+    text
+}
