@@ -117,6 +117,7 @@ const FILES: &[(&str, &str)] = &[
         "/run/keepalived.pid, /run/vrrp.pid",
         "The processes: the one that takes signals, and the one that serves.",
     ),
+    ("/var/lib/vrrpd/history", "The recent state changes with their causes, which vrrpd why shows."),
     (
         "/var/lib/vrrpd/maintenance",
         "The instances that are in maintenance or held after a switchover, and the unmanaged services.",
