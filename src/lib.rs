@@ -96,6 +96,9 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
         Action::Command { command, json } => {
             cli::run_command(command, *json, &daemon::control_socket(options)).print_utf8()
         }
+        Action::ReloadMainProcess { pid, command, json } => {
+            daemon::reload_main_process(*pid, command, *json).print_utf8()
+        }
         Action::Simulate(arguments) => cli::simulate(arguments).print(),
         Action::Format(arguments) => cli::format_config(arguments).print(),
         Action::Genhash(arguments) => arguments.run().print(),

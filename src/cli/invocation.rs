@@ -42,6 +42,8 @@ pub enum Action {
     Query(Query),
     /// A subcommand that changes the state of the running daemon. With `json`, the reply is printed as JSON.
     Command { command: ControlCommand, json: bool },
+    /// `reload --main-pid`: reload the daemon with this PID.
+    ReloadMainProcess { pid: i32, command: ControlCommand, json: bool },
     /// `--genhash`: print the digest of a web page.
     Genhash(Box<Genhash>),
     /// `--simulate`: simulate a failure scenario.
@@ -119,8 +121,12 @@ fn subcommand_action(name: ProgramName, args: &[OsString]) -> Result<Action, Out
     match subcommand::parse(name, args)? {
         Subcommand::Query(query) => Ok(Action::Query(query)),
         Subcommand::Command(arguments) => {
+            let main_pid = arguments.main_pid();
             let (command, json) = arguments.into_command()?;
-            Ok(Action::Command { command, json })
+            Ok(match main_pid {
+                Some(pid) => Action::ReloadMainProcess { pid, command, json },
+                None => Action::Command { command, json },
+            })
         }
         Subcommand::Version => Err(Outcome::output(info::version(name))),
     }

@@ -165,8 +165,15 @@ pub(super) enum CommandArgs {
     },
     /// Reload the configuration and report the result
     ///
-    /// Prints the problems in the configuration, and waits until it has been applied (exit status 0) or rejected (1).
+    /// Prints the problems in the configuration, and waits until it has been applied (exit status 0) or rejected (1). A
+    /// configuration with errors that the running one does not have is rejected, and nothing changes.
     Reload {
+        /// Apply the configuration even if it has new errors, ignoring the invalid lines as SIGHUP does
+        #[arg(long)]
+        force: bool,
+        /// For service managers: reload the daemon with this PID, by SIGHUP if its control socket is disabled
+        #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
+        main_pid: Option<i32>,
         /// Print JSON
         #[arg(long)]
         json: bool,
@@ -282,13 +289,18 @@ pub(super) enum ServerAction {
 }
 
 impl CommandArgs {
+    /// Returns the value of `reload --main-pid`.
+    pub(super) fn main_pid(&self) -> Option<i32> {
+        if let Self::Reload { main_pid, .. } = self { *main_pid } else { None }
+    }
+
     /// Returns the command to send, and whether to print the reply as JSON.
     ///
     /// # Errors
     /// A usage error that clap cannot detect, because it depends on the value of an argument.
     pub(super) fn into_command(self) -> Result<(ControlCommand, bool), Outcome> {
         let (command, json) = match self {
-            Self::Reload { json } => (ControlCommand::Reload {}, json),
+            Self::Reload { force, json, .. } => (ControlCommand::Reload { force }, json),
             Self::Upgrade { json } => (ControlCommand::Upgrade {}, json),
             Self::Announce { instances: Instances { names, all }, json } => {
                 (ControlCommand::Announce { names, all }, json)

@@ -4,6 +4,7 @@ mod alive;
 mod dumps;
 mod init;
 mod ipc;
+mod main_process;
 mod process;
 mod roles;
 mod startup;
@@ -12,6 +13,7 @@ mod systemd;
 mod workers;
 
 pub use alive::{alive, control_socket};
+pub use main_process::reload_main_process;
 pub use process::role::has_role;
 pub use process::signals::{block_all as block_all_signals, unblock_all as unblock_all_signals};
 pub use roles::run_role;

@@ -34,10 +34,10 @@ fn the_reload_command_reports_its_result_and_the_diagnostics() {
         let node = lab.host(1).start(Program::Subject, &configuration(100, ""));
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         node.write_configuration(&configuration(120, "vrrp_skip_chek_adv_addr\n"));
-        let (status, output) = run_command(&node, &["reload"]);
+        let (status, output) = run_command(&node, &["reload", "--force"]);
         assert_eq!(status, Some(0), "{output}");
         assert!(
-            output.contains("vrrp_skip_check_adv_addr") && output.contains("the configuration runs"),
+            output.contains("vrrp_skip_check_adv_addr") && output.contains("Configuration reloaded"),
             "{output}"
         );
         assert!(
@@ -47,10 +47,7 @@ fn the_reload_command_reports_its_result_and_the_diagnostics() {
         node.write_configuration("vrrp_instance web {\n");
         let (status, output) = run_command(&node, &["reload"]);
         assert_eq!(status, Some(1), "{output}");
-        assert!(
-            output.contains("daemon.conf:1:") && output.contains("the old one stays in force"),
-            "{output}"
-        );
+        assert!(output.contains("daemon.conf:1:") && output.contains("Reload rejected"), "{output}");
         assert!(node.has_address("10.0.0.100/24"));
         assert_eq!(run_command(&node, &["reload", "web"]).0, Some(2));
     });

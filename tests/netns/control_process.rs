@@ -1,6 +1,7 @@
 //! Status requests and commands work again after the control process hangs or its sockets are removed.
 
 use std::fs;
+use std::os::unix::net::UnixListener;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -56,6 +57,11 @@ fn a_reload_recreates_removed_control_sockets() {
         }
         for socket in ["read.sock", "steer.sock"] {
             fs::remove_file(directory.join(socket)).unwrap();
+            reload_and_check();
+        }
+        for socket in ["read.sock", "steer.sock"].map(|name| directory.join(name)) {
+            fs::remove_file(&socket).unwrap();
+            drop(UnixListener::bind(&socket).unwrap());
             reload_and_check();
         }
         let before = control_processes(&node);

@@ -89,6 +89,7 @@ mod recipes;
 mod released;
 mod reload;
 mod reload_changes;
+mod reload_errors;
 mod reload_options;
 mod routing;
 mod script_groups;

@@ -104,9 +104,7 @@ fn the_control_process_runs_on_demand_and_knows_the_history() {
         lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
         node.write_configuration("vrrp_instance web {");
         node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the configuration is rejected", || {
-            node.count_log("the old one stays in force") == 1
-        });
+        lab.wait(LIMIT, "the configuration is rejected", || node.count_log("Reload rejected") == 1);
         assert_eq!(control_processes(&node).0, 0, "no control process runs before the first request");
         let (status, output) = run_command(&node, &["why", "web"]);
         assert_eq!(status, Some(0), "{output}");

@@ -13,7 +13,12 @@ use vrrpd_proto::engine::ServiceAction;
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
 pub enum ControlCommand {
     /// Reload the configuration. The reply is sent when it has been applied or rejected.
-    Reload {},
+    Reload {
+        /// Apply the configuration even if it has new errors. Omitted when false, because older daemons reject unknown
+        /// fields.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        force: bool,
+    },
     /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
     Upgrade {},
     /// Send gratuitous ARP or neighbour advertisements for the VIPs again.
@@ -123,7 +128,7 @@ impl ControlCommand {
     /// Returns the command if its fields are within their limits and consistent with each other.
     pub fn validate(self) -> Result<Self, InvalidCommand> {
         let (names, all) = match &self {
-            Self::Reload {} | Self::Upgrade {} => return Ok(self),
+            Self::Reload { .. } | Self::Upgrade {} => return Ok(self),
             Self::Server(command) => return command.validate().map(|()| self),
             Self::Service { action, lasts: Some(_), .. } if *action != ServiceAction::Unmanage => {
                 return Err(InvalidCommand::DurationNotAllowed(*action));

@@ -88,5 +88,11 @@ pub fn events(socket: &Path, with_health: bool) -> Result<impl Iterator<Item = S
 /// Sends a command to the command socket and waits for its result.
 pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, ClientError> {
     let (path, body) = command.to_request();
-    post(socket, &path, &body)?.parse()
+    match post(socket, &path, &body)?.parse() {
+        // A daemon that does not know the field applies every reload as if it were forced.
+        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Reload { force: true }) => {
+            send(socket, &ControlCommand::Reload { force: false })
+        }
+        result => result,
+    }
 }

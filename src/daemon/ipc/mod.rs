@@ -4,6 +4,7 @@ pub(super) mod bfd;
 pub(super) mod bfd_listener;
 pub(super) mod channel;
 pub(super) mod checker;
+pub(super) mod config_errors;
 pub(super) mod control;
 pub(super) mod etcd;
 pub(super) mod split_model;

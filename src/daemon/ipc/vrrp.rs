@@ -20,6 +20,7 @@ use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
 
+use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::split_model::{Instances, SplitModel};
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
@@ -147,6 +148,7 @@ pub(crate) struct StoredConfig {
     pub(crate) longest_stop: Duration,
     /// The part of the configuration that the VRRP process needs.
     pub(crate) config: PackedConfig,
+    pub(crate) errors: ConfigErrors,
     servers: PackedServers,
 }
 
@@ -200,6 +202,7 @@ impl StoredConfig {
         model: SplitModel,
         servers: PackedServers,
         permissions: ScriptPermissions,
+        errors: ConfigErrors,
         fifos: &mut FifoFiles,
     ) -> Self {
         let (model, instances) = model.choose_interface_names();
@@ -213,7 +216,7 @@ impl StoredConfig {
         let longest_stop = takeovers.iter().map(|one| one.longest_stop() + one.longest_farewell()).sum();
         let virtual_servers = servers.iter().map(|server| server.service.clone()).collect();
         let rest = Packed::of(&WorkerConfig { model, virtual_servers, permissions, fifos });
-        Self { global, longest_stop, config: PackedConfig { rest, instances }, servers }
+        Self { global, longest_stop, config: PackedConfig { rest, instances }, errors, servers }
     }
 
     /// Returns the serialized virtual servers of the running configuration.

@@ -18,6 +18,7 @@ pub(super) mod run;
 pub(super) mod run_files;
 pub(super) mod shm_owner;
 pub(super) mod signals;
+pub(super) mod socket_file;
 pub(super) mod state_directory;
 pub(super) mod supervised;
 pub(super) mod unprivileged;

@@ -20,7 +20,7 @@ use super::commands::{Commands, Request};
 use super::global_script;
 use super::history::{HistoryStore, history_path};
 use super::recovery::Recovery;
-use super::reload::{Reload, ReloadEvent};
+use super::reload::{OnNewErrors, Reload, ReloadEvent};
 use super::service_status::ServiceStatus;
 use super::upgrade::{
     Handover, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
@@ -34,7 +34,7 @@ use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::daemon::process::supervised::ChildExit;
-use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult};
+use crate::daemon::workers::config_reader::LoadedConfig;
 use crate::daemon::{dumps, systemd};
 use crate::dump::{Dump, DumpFile, DumpWriter};
 use crate::exit::Exit;
@@ -96,8 +96,8 @@ impl<'a> Supervisor<'a> {
     /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
     pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
         let Startup { logs, mut fifos, mut pid_files, mut inherited, .. } = startup;
-        let LoadedConfig { model, servers, permissions, envelope } = startup.config;
-        let stored = StoredConfig::new(model, servers, permissions, &mut fifos);
+        let LoadedConfig { model, servers, permissions, envelope, errors } = startup.config;
+        let stored = StoredConfig::new(model, servers, permissions, errors, &mut fifos);
         let mut config = stored.unpack();
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
@@ -190,7 +190,7 @@ impl<'a> Supervisor<'a> {
                 },
                 signal = self.signals.next() => match signal {
                     Signalled::Terminate | Signalled::Interrupt => break,
-                    Signalled::Hangup => self.request_reload(),
+                    Signalled::Hangup => self.request_reload(OnNewErrors::Apply),
                     Signalled::Dump(dump) => self.dump(dump),
                 },
                 event = self.reload.next(&mut self.fifos) => self.advance_reload(event),
@@ -267,7 +267,7 @@ impl<'a> Supervisor<'a> {
                 self.revert_reload();
                 self.reject_reload(Some(reason));
             }
-            Some(FromVrrp::ReloadRequested) => self.request_reload(),
+            Some(FromVrrp::ReloadRequested) => self.request_reload(OnNewErrors::Apply),
             Some(FromVrrp::AdminStates(states)) => self.commands.admin_state().set_instances(states),
             Some(FromVrrp::Unmanaged(services)) => self.commands.admin_state().set_unmanaged(services),
             Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
@@ -304,10 +304,11 @@ impl<'a> Supervisor<'a> {
                 let message = "an upgrade is under way, which reads the file as well";
                 self.commands.reply(id, Outcome::refused(RefusalReason::Busy, message));
             }
-            Request::Reload { id, by } => {
+            Request::Reload { id, by, force } => {
                 info!("reload asked for by {by}");
-                self.commands.await_reload(id, self.can_start_reload() || self.reload.has_yet_to_read());
-                self.request_reload();
+                let policy = if force { OnNewErrors::Apply } else { OnNewErrors::Reject };
+                self.reload.add_client(id, policy);
+                self.request_reload(policy);
             }
             // Only the user who installs binaries may decide which one runs.
             Request::Upgrade { id, by, .. } if !by.is_root() => {
@@ -343,7 +344,7 @@ impl<'a> Supervisor<'a> {
                 BusCommand::Announce(name) => announced.push(name),
                 BusCommand::Reload => {
                     info!("reload asked for on D-Bus");
-                    self.request_reload();
+                    self.request_reload(OnNewErrors::Apply);
                 }
             }
         }
@@ -415,7 +416,7 @@ impl<'a> Supervisor<'a> {
         self.service.show(self.recovery.summary());
         if self.reload.is_idle() {
             // If the previous VRRP process died during a reload, this one has started with the new configuration.
-            self.commands.reload_finished(None);
+            self.commands.reply_all(self.reload.confirm());
         }
         self.start_queued_reload();
     }
@@ -490,34 +491,32 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Starts a reload, or queues it if none can start now.
-    fn request_reload(&mut self) {
-        if self.can_start_reload() { self.start_reload() } else { self.reload.enqueue() }
+    fn request_reload(&mut self, policy: OnNewErrors) {
+        if self.can_start_reload() { self.start_reload(policy) } else { self.reload.enqueue(policy) }
     }
 
     fn start_queued_reload(&mut self) {
-        if self.reload.take_queued() {
-            self.request_reload();
+        if let Some(policy) = self.reload.take_queued() {
+            self.request_reload(policy);
         }
     }
 
-    fn start_reload(&mut self) {
+    fn start_reload(&mut self, policy: OnNewErrors) {
         info!("Reloading ...");
         systemd::reloading();
-        self.commands.reload_started();
-        self.reload.start(self.options, &self.config);
+        // Even a reload that is then rejected recreates the sockets whose files have been removed.
+        self.children.control_mut().open_sockets(&self.config.global);
+        self.commands.configure(&self.config.global);
+        self.reload.start(self.options, &self.config, policy);
     }
 
     fn advance_reload(&mut self, event: ReloadEvent) {
         match event {
-            ReloadEvent::Due => self.request_reload(),
-            ReloadEvent::Read(result) => {
-                let problems = (*result).as_ref().map(ReadResult::lines);
-                self.commands.set_reload_problems(problems.unwrap_or_default());
-                match self.reload.validate(*result, &self.config) {
-                    Ok(()) => self.fifos.end_readers(),
-                    Err(error) => self.reject_reload(error.reason()),
-                }
-            }
+            ReloadEvent::Due(policy) => self.request_reload(policy),
+            ReloadEvent::Read(result) => match self.reload.validate(*result, &self.config) {
+                Ok(()) => self.fifos.end_readers(),
+                Err(error) => self.reject_reload(error.reason()),
+            },
             ReloadEvent::Ready(config) => self.send_reload(*config),
         }
     }
@@ -525,11 +524,11 @@ impl<'a> Supervisor<'a> {
     /// Sends a reloaded configuration to the VRRP process, after updating mail settings, FIFOs and crash cleanup
     /// records.
     fn send_reload(&mut self, loaded: LoadedConfig) {
-        let LoadedConfig { mut model, servers, permissions, envelope } = loaded;
+        let LoadedConfig { mut model, servers, permissions, envelope, errors } = loaded;
         self.recovery.apply_proven_checks(&mut model);
         self.mailer.reload(envelope);
         self.alerts.set_faults(model.global().mail.faults);
-        let config = StoredConfig::new(model, servers, permissions, &mut self.fifos);
+        let config = StoredConfig::new(model, servers, permissions, errors, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
         self.children.vrrp_mut().send(&ToVrrp::Reload(config.config.clone()));
@@ -549,16 +548,10 @@ impl<'a> Supervisor<'a> {
 
     /// Reports a reload that has changed nothing. `reason` is `None` if the log already explains it.
     fn reject_reload(&mut self, reason: Option<String>) {
-        let reason = reason.map_or(String::new(), |reason| format!(": {reason}"));
         if self.reload.was_superseded() {
-            info!("the configuration is read again for the next reload{reason}");
-            self.commands.reload_superseded();
+            info!("Reload aborted: {}", reason.unwrap_or_default());
         } else {
-            let retry = if self.reload.will_retry() { "; the reload will be retried" } else { "" };
-            let message =
-                format!("the new configuration is not usable; the old one stays in force{reason}{retry}");
-            error!("{message}");
-            self.commands.reload_finished(Some(&message));
+            self.commands.reply_all(self.reload.reject(&self.options.file, reason));
             self.children.control_mut().record_reload(false);
         }
         systemd::ready();
@@ -581,7 +574,7 @@ impl<'a> Supervisor<'a> {
         self.configure(&mut config);
         self.children.control_mut().record_reload(true);
         info!("Reload complete");
-        self.commands.reload_finished(None);
+        self.commands.reply_all(self.reload.confirm());
         systemd::ready();
         self.service.show(self.recovery.summary());
         drop(config);
@@ -608,7 +601,8 @@ impl<'a> Supervisor<'a> {
         match self.upgrade.next_step() {
             None => {}
             Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
-            Some(Step::Reload) => self.start_reload(),
+            // The preflight check has accepted the configuration.
+            Some(Step::Reload) => self.start_reload(OnNewErrors::Apply),
             Some(Step::Execute(binary)) => {
                 let source = self.switch_to(&binary).await;
                 return Err(UpgradeError::Execute { version: binary.version, source });
@@ -630,6 +624,7 @@ impl<'a> Supervisor<'a> {
         let mut handover = Handover::new(&model, self.pid_files.paths());
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
+        handover.config_errors = Some(self.config.errors.codes());
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);
         self.children.save(&mut handover);
@@ -646,7 +641,7 @@ impl<'a> Supervisor<'a> {
         std::mem::replace(&mut self.mailer, Mailer::start(envelope.clone())).finish().await;
         self.children.pause_for_upgrade().await;
         self.signals.requeue_for_exec().await;
-        if self.reload.take_queued() {
+        if self.reload.take_queued().is_some() {
             signals::raise_sighup();
         }
         self.log_thread = None;
@@ -667,7 +662,8 @@ impl<'a> Supervisor<'a> {
         open.command_socket = self.commands.socket().map(|socket| descriptors.add(socket)).transpose()?;
         self.children.hand_over(open, &mut descriptors)?;
         let WorkerConfig { model, virtual_servers: servers, permissions, .. } = self.config.unpack();
-        let config = LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope };
+        let errors = self.config.errors.clone();
+        let config = LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope, errors };
         let running = PreparedConfig { config, warnings: Vec::new() };
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use tokio::time::timeout;
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
-use vrrpd_model::config::Snmp;
+use vrrpd_model::config::{GlobalDefs, Snmp};
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
@@ -111,16 +111,24 @@ impl ControlProcess {
         let global = config.model.global();
         self.history
             .configure(&config.model.without_servers().instances, global.control || global.always_answers());
-        let listeners = self.listeners();
-        let sockets_changed =
-            if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
+        self.open_sockets(global);
         self.is_permanent = global.always_answers();
-        if self.connections.configure(master_agent(&global.snmp), &global.message_bus) || sockets_changed {
-            // A process receives its listening sockets only at its start.
+        if self.connections.configure(master_agent(&global.snmp), &global.message_bus) {
             self.discard_process();
         }
         if self.process.is_running() || self.embedded.is_some() {
             self.send(&ToControl::Configuration(config.description(node)));
+        }
+    }
+
+    /// Opens the listening sockets that `global` configures, including lost ones, and closes the others.
+    pub(crate) fn open_sockets(&mut self, global: &GlobalDefs) {
+        let listeners = self.listeners();
+        let has_changed =
+            if global.control { listeners.open(&global.metrics.addresses) } else { listeners.close() };
+        if has_changed {
+            // A process receives its listening sockets only at its start.
+            self.discard_process();
         }
     }
 

@@ -14,6 +14,8 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tracing::warn;
 use vrrpd_sys::os::ListenerWatch;
 
+use crate::daemon::process::socket_file::SocketFile;
+
 /// Listen backlog of the TCP sockets, in which clients wait for the control process to start.
 const BACKLOG: i32 = 128;
 
@@ -22,6 +24,8 @@ const BACKLOG: i32 = 128;
 pub(crate) struct Listeners {
     local: Option<UnixListener>,
     path: PathBuf,
+    /// The file that leads to `local`.
+    file: Option<SocketFile>,
     remote: Vec<(SocketAddr, OwnedFd)>,
     /// Detects a new client while no control process is accepting connections.
     watcher: Option<ListenerWatch>,
@@ -33,7 +37,7 @@ impl Listeners {
     /// Creates the status and metrics listeners, with the Unix socket at `path`. `sockets` are those that an
     /// upgrade has handed over, if any.
     pub(crate) fn new(path: PathBuf, sockets: Vec<OwnedFd>) -> Self {
-        let mut listeners = Self { path, ..Self::default() };
+        let mut listeners = Self { file: SocketFile::at(&path), path, ..Self::default() };
         for socket in sockets.into_iter().map(Socket::from) {
             match socket.local_addr().ok().and_then(|address| address.as_socket()) {
                 Some(address) => listeners.remote.push((address, socket.into())),
@@ -46,11 +50,11 @@ impl Listeners {
     /// Opens the Unix status socket and the TCP metrics listeners at `addresses`, and closes listeners at other
     /// addresses. Returns whether any socket was opened or closed.
     pub(crate) fn open(&mut self, addresses: &[SocketAddr]) -> bool {
-        // No client can connect to a socket whose file has been removed.
-        let mut changed = self.local.take_if(|_| matches!(self.path.try_exists(), Ok(false))).is_some();
+        let mut changed = self.local.take_if(|_| SocketFile::is_lost(self.file, &self.path)).is_some();
         if self.local.is_none() {
             let opened = listen(&self.path);
             self.local = self.log_failure(&self.path.display().to_string(), opened);
+            self.file = SocketFile::at(&self.path);
             changed |= self.local.is_some();
         }
         let before = self.remote.len();
@@ -122,12 +126,7 @@ impl Listeners {
 /// Creates the Unix socket for status requests, to which every user may connect.
 fn listen(path: &Path) -> io::Result<UnixListener> {
     if let Some(directory) = path.parent() {
-        match fs::DirBuilder::new().mode(0o755).create(directory) {
-            // The daemon's umask is restrictive.
-            Ok(()) => fs::set_permissions(directory, fs::Permissions::from_mode(0o755))?,
-            Err(_) if directory.is_dir() => {}
-            Err(error) => return Err(error),
-        }
+        create_directory(directory)?;
     }
     // Any existing file belongs to a dead daemon, since this one holds the pid file.
     drop(fs::remove_file(path));
@@ -135,6 +134,19 @@ fn listen(path: &Path) -> io::Result<UnixListener> {
     listener.set_nonblocking(true)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
     Ok(listener)
+}
+
+/// Creates `directory` and its missing parents, so that every user can enter them.
+fn create_directory(directory: &Path) -> io::Result<()> {
+    if let Some(parent) = directory.parent().filter(|parent| parent.is_absolute() && !parent.exists()) {
+        create_directory(parent)?;
+    }
+    match fs::DirBuilder::new().mode(0o755).create(directory) {
+        // The daemon's umask is restrictive.
+        Ok(()) => fs::set_permissions(directory, fs::Permissions::from_mode(0o755)),
+        Err(_) if directory.is_dir() => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 fn listen_at(address: SocketAddr) -> io::Result<OwnedFd> {

@@ -21,12 +21,6 @@ pub(crate) struct Commands {
     admin_state: AdminStore,
     /// Commands that the VRRP process has not answered yet.
     awaiting_vrrp: Vec<CommandId>,
-    /// `vrrpd reload` commands that the reload in progress will answer.
-    awaiting_reload: Vec<CommandId>,
-    /// `vrrpd reload` commands that arrived too late for the reload in progress.
-    awaiting_next_reload: Vec<CommandId>,
-    /// The problems that the reload in progress has found in the configuration, one per line.
-    reload_problems: Vec<String>,
 }
 
 /// An operator command that another part of the supervisor must execute.
@@ -34,7 +28,7 @@ pub(crate) enum Request {
     /// `vrrpd upgrade`, with the client's connection, on which the new binary replies.
     Upgrade { id: CommandId, by: Requester, connection: Option<OwnedFd> },
     /// `vrrpd reload`, which is answered when the reload has ended.
-    Reload { id: CommandId, by: Requester },
+    Reload { id: CommandId, by: Requester, force: bool },
     /// A `vrrpd server` command, which the supervisor forwards to the checker process.
     Server { id: CommandId, by: Requester, command: RealServerCommand },
     /// An operator command for the VRRP process.
@@ -57,9 +51,6 @@ impl Commands {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
             admin_state: AdminStore::load(paths),
             awaiting_vrrp: Vec::new(),
-            awaiting_reload: Vec::new(),
-            awaiting_next_reload: Vec::new(),
-            reload_problems: Vec::new(),
         }
     }
 
@@ -83,6 +74,12 @@ impl Commands {
         self.socket.reply(id, outcome);
     }
 
+    pub(crate) fn reply_all(&mut self, replies: Vec<(CommandId, Outcome)>) {
+        for (id, outcome) in replies {
+            self.reply(id, outcome);
+        }
+    }
+
     /// Waits for an operator command or for the end of a write of the maintenance file. Returns `None` if the
     /// supervisor has nothing to do. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Option<Request> {
@@ -100,7 +97,7 @@ impl Commands {
     ) -> Option<Request> {
         let (names, task, remark) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
-            ControlCommand::Reload {} => return Some(Request::Reload { id, by }),
+            ControlCommand::Reload { force } => return Some(Request::Reload { id, by, force }),
             ControlCommand::Server(command) => return Some(Request::Server { id, by, command }),
             ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());
@@ -203,39 +200,6 @@ impl Commands {
 
     pub(crate) fn admin_state(&mut self) -> &mut AdminStore {
         &mut self.admin_state
-    }
-
-    /// Defers the reply to a `vrrpd reload` command until a reload has ended. With `is_covered`, that is the current
-    /// reload, which has not read the configuration yet. Otherwise it is the next one.
-    pub(crate) fn await_reload(&mut self, id: CommandId, is_covered: bool) {
-        if is_covered { &mut self.awaiting_reload } else { &mut self.awaiting_next_reload }.push(id);
-    }
-
-    /// Assigns all waiting `vrrpd reload` commands to the reload that starts now.
-    pub(crate) fn reload_started(&mut self) {
-        self.awaiting_reload.append(&mut self.awaiting_next_reload);
-        self.reload_problems.clear();
-    }
-
-    /// Stores the problems of the configuration for the replies to `vrrpd reload`.
-    pub(crate) fn set_reload_problems(&mut self, lines: Vec<String>) {
-        self.reload_problems = lines;
-    }
-
-    /// Makes the `vrrpd reload` commands of an aborted reload wait for the next reload.
-    pub(crate) fn reload_superseded(&mut self) {
-        self.awaiting_next_reload.append(&mut self.awaiting_reload);
-    }
-
-    /// Replies to the commands of the reload that has ended. `failure` is the reason if the configuration was rejected.
-    pub(crate) fn reload_finished(&mut self, failure: Option<&str>) {
-        let mut lines = std::mem::take(&mut self.reload_problems);
-        lines.push(failure.unwrap_or("the configuration runs").to_owned());
-        let text = lines.join("\n");
-        let outcome = if failure.is_some() { Outcome::Failed(text) } else { Outcome::Done(text) };
-        for id in std::mem::take(&mut self.awaiting_reload) {
-            self.reply(id, outcome.clone());
-        }
     }
 }
 

@@ -27,6 +27,8 @@ use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::config::{ControlGroup, GlobalDefs};
 use vrrpd_sys::os;
 
+use crate::daemon::process::socket_file::SocketFile;
+
 /// Maximum number of concurrent connections to the command socket. Further clients wait in the listen backlog.
 const MAX_CONNECTIONS: usize = 16;
 /// Timeout for the lookup of a client's user name, since a name service may not respond.
@@ -79,6 +81,8 @@ type Submission = (Received, oneshot::Sender<Outcome>);
 /// The command socket, and the clients that wait for a reply.
 pub(crate) struct CommandSocket {
     path: PathBuf,
+    /// The file that leads to the listening socket.
+    file: Option<SocketFile>,
     /// Aborts the task that accepts connections on the command socket; `None` while that socket is closed.
     listening: Option<AbortHandle>,
     /// A duplicate of the listening command socket, kept so that an upgrade can pass it to the new binary. Right after
@@ -97,6 +101,7 @@ impl CommandSocket {
     pub(crate) fn new(path: PathBuf, socket: Option<OwnedFd>) -> Self {
         let (sender, receiver) = mpsc::channel(MAX_CONNECTIONS);
         Self {
+            file: SocketFile::at(&path),
             path,
             listening: None,
             socket,
@@ -111,8 +116,7 @@ impl CommandSocket {
     /// Opens, reopens or closes the command socket according to `control` and `control_group`. Requires a
     /// tokio runtime.
     pub(crate) fn configure(&mut self, global: &GlobalDefs) {
-        if matches!(self.path.try_exists(), Ok(false)) {
-            // No client can connect to a socket whose file has been removed.
+        if SocketFile::is_lost(self.file, &self.path) {
             self.close();
         }
         let is_same = self.listening.is_some() && self.group == global.control_group;
@@ -128,6 +132,7 @@ impl CommandSocket {
         let gid = self.group.as_ref().and_then(|group| group.gid);
         match listen(&self.path, inherited, gid) {
             Ok(listener) => {
+                self.file = SocketFile::at(&self.path);
                 self.socket = listener.as_fd().try_clone_to_owned().ok();
                 self.listening =
                     Some(tokio::spawn(accept(listener, gid, self.sender.clone())).abort_handle());

@@ -1,14 +1,19 @@
 //! The state machine of a reload. The supervisor keeps handling other events during each stage.
 
 use std::future::pending;
+use std::path::Path;
 use std::time::Duration;
 
+use tracing::error;
+use vrrpd_control::Outcome;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, Instant};
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::FifoFiles;
 
+use super::clients::{Clients, OnNewErrors};
 use super::known_interfaces::KnownInterfaces;
 use super::marker::ReloadMarker;
 use super::reader::{ReadError, Reader};
@@ -17,7 +22,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::upgrade::Handover;
-use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadRequest, ReadResult, Rejection};
 
 /// Delay before a reload that failed because of a resource shortage is repeated.
 const RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -29,9 +34,16 @@ pub(crate) struct Reload {
     marker: Option<ReloadMarker>,
     /// Number of reloads so far, which numbers the copies in `config_save_dir`.
     count: u32,
-    /// Whether another reload must follow, because one was requested while none could start or too late for the current
+    /// How the reload in progress, or the last one, treats new errors.
+    policy: OnNewErrors,
+    /// Set if another reload must follow, because one was requested while none could start or too late for the current
     /// one.
-    is_queued: bool,
+    queued: Option<OnNewErrors>,
+    clients: Clients,
+    /// The errors of the configuration that was read last, in one line without secrets.
+    error_summary: Option<String>,
+    /// The health problem of a rejected reload, until a reload is applied.
+    rejection: Option<Problem>,
     /// The last read of the configuration was aborted in favor of a newer reload. Two reads in a row are
     /// never aborted, or a large configuration would never be read while reloads are requested every few
     /// seconds.
@@ -59,7 +71,7 @@ enum Stage {
 /// An event that tells the supervisor to start a reload or to advance the one in progress.
 pub(crate) enum ReloadEvent {
     /// A scheduled reload, or the retry of a failed one, is due.
-    Due,
+    Due(OnNewErrors),
     /// The configuration has been read: call [`Reload::validate`].
     Read(Box<Result<ReadResult, ReadError>>),
     /// The configuration can be sent to the VRRP process: call [`Reload::set_applying`].
@@ -74,7 +86,11 @@ impl Reload {
             stage: Stage::Idle,
             marker: None,
             count: handover.map_or(0, |handover| handover.reloads + 1),
-            is_queued: false,
+            policy: OnNewErrors::Reject,
+            queued: None,
+            clients: Clients::default(),
+            error_summary: None,
+            rejection: None,
             was_superseded: false,
             retry_at: None,
             schedule: ScheduledReload::new(&model.global.reload),
@@ -93,12 +109,20 @@ impl Reload {
     }
 
     /// Whether a reload is in progress that will still see a change made to the configuration now.
-    pub(crate) fn has_yet_to_read(&self) -> bool {
+    fn has_yet_to_read(&self) -> bool {
         matches!(&self.stage, Stage::Reading(reader) if !reader.has_begun())
     }
 
+    /// Makes the `vrrpd reload` command `id` wait for the first reload that sees the configuration as it is now. The
+    /// caller must start or queue that reload.
+    pub(crate) fn add_client(&mut self, id: u32, policy: OnNewErrors) {
+        self.clients.add(id, policy, self.has_yet_to_read());
+    }
+
     /// Starts a reload of a daemon that runs `current`. No reload may be in progress.
-    pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig) {
+    pub(crate) fn start(&mut self, options: &Options, current: &StoredConfig, policy: OnNewErrors) {
+        self.policy = policy;
+        self.clients.start();
         self.marker = ReloadMarker::create(&current.global);
         self.count = self.count.wrapping_add(1);
         self.retry_at = None;
@@ -116,28 +140,31 @@ impl Reload {
     }
 
     /// Remembers a request for a reload that cannot start now, unless the reload in progress covers it.
-    pub(crate) fn enqueue(&mut self) {
+    pub(crate) fn enqueue(&mut self, policy: OnNewErrors) {
         match &mut self.stage {
-            Stage::Reading(reader) if !reader.has_begun() => return,
+            Stage::Reading(reader) if !reader.has_begun() => {
+                self.policy = self.policy.max(policy);
+                return;
+            }
             Stage::Reading(reader) if !self.was_superseded => reader.hurry(),
             _ => {}
         }
-        self.is_queued = true;
+        self.queued = self.queued.max(Some(policy));
     }
 
-    /// Returns whether a reload is queued, and removes it from the queue.
-    pub(crate) fn take_queued(&mut self) -> bool {
-        std::mem::take(&mut self.is_queued)
+    /// Removes the queued reload, if there is one, and returns how it treats new errors.
+    pub(crate) fn take_queued(&mut self) -> Option<OnNewErrors> {
+        self.queued.take()
     }
 
     /// Waits until a scheduled reload is due or the reload in progress can advance. Cancel-safe.
     pub(crate) async fn next(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         tokio::select! {
             biased;
-            () = self.schedule.due() => ReloadEvent::Due,
+            () = self.schedule.due() => ReloadEvent::Due(OnNewErrors::Apply),
             () = sleep_until(self.retry_at) => {
                 self.retry_at = None;
-                ReloadEvent::Due
+                ReloadEvent::Due(self.policy)
             }
             event = self.stage.finished(fifos) => event,
         }
@@ -150,14 +177,28 @@ impl Reload {
         current: &StoredConfig,
     ) -> Result<(), ReadError> {
         self.was_superseded = matches!(result, Err(ReadError::Superseded(_)));
+        if self.was_superseded {
+            // The next reload also serves the requests of this one.
+            self.queued = self.queued.max(Some(self.policy));
+        }
         let hit_shortage = match &result {
             Ok(read) => read.hit_shortage(),
             Err(error) => matches!(error, ReadError::NotStarted(error) if shortage::is_shortage(error)),
         };
         self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
         let marker = self.marker.take();
+        let read = result?;
+        let new_errors = read.errors().added_to(&current.errors);
+        self.clients.set_messages(read.lines(), new_errors.is_some());
+        let summary = new_errors.clone().or_else(|| read.errors().summary());
         let running = || current.config.vrrp_model().instances;
-        let config = result?.for_reload(&current.global.place, current.servers(), running)?;
+        let config = read.for_reload(&current.global.place, current.servers(), running);
+        self.error_summary = summary.filter(|_| matches!(config, Err(Rejection::Invalid)));
+        let mut config = config?;
+        if let (Some(errors), OnNewErrors::Reject) = (new_errors, self.policy) {
+            return Err(Rejection::NewErrors(errors).into());
+        }
+        config.errors.keep_times(&current.errors);
         self.stage = Stage::StoppingFifoScripts(Box::new(config));
         self.marker = marker;
         Ok(())
@@ -194,14 +235,36 @@ impl Reload {
         self.was_superseded
     }
 
-    /// Whether the last reload failed because of a resource shortage and will be repeated.
-    pub(crate) fn will_retry(&self) -> bool {
-        self.retry_at.is_some()
+    /// Logs and records that the configuration in `file` has been rejected, and returns the replies to `vrrpd reload`.
+    /// `reason` is `None` if the configuration's errors, which have been logged, are the reason.
+    pub(crate) fn reject(&mut self, file: &Path, reason: Option<String>) -> Vec<(u32, Outcome)> {
+        let retry = if self.retry_at.is_some() { "; the reload will be retried" } else { "" };
+        let describe = |reason: Option<String>| {
+            let reason = reason.map_or(String::new(), |reason| format!(": {reason}"));
+            format!("Reload rejected, the previous configuration is still running{reason}{retry}")
+        };
+        let message = describe(reason.clone());
+        error!("{message}");
+        let since = self.rejection.as_ref().map_or_else(kernel::now, Problem::since);
+        let cause = describe(reason.or(self.error_summary.take()));
+        self.rejection =
+            Some(Problem::new(Code::ReloadRejected, ObjectKind::File, file.display(), since, cause));
+        self.clients.finish(Some(&message))
     }
 
-    /// Updates the reload schedule and the list of configured interfaces from a configuration that has just taken
-    /// effect.
+    /// Returns the replies to `vrrpd reload` for a reload that has been applied.
+    pub(crate) fn confirm(&mut self) -> Vec<(u32, Outcome)> {
+        self.clients.finish(None)
+    }
+
+    /// Returns the health problem of the last reload, if that was rejected.
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        self.rejection.clone()
+    }
+
+    /// Records that a configuration has just taken effect, with its reload schedule and its interfaces.
     pub(crate) fn configure(&mut self, model: &Model) {
+        self.rejection = None;
         self.schedule.configure(&model.global.reload);
         self.interfaces.set_configuration(model);
     }

@@ -66,6 +66,9 @@ pub(crate) struct Handover {
     /// Interfaces that the configuration may name even if they have been deleted.
     #[serde(default)]
     pub(crate) interfaces: Vec<IfName>,
+    /// The code of each error in the running configuration; `None` from a version that does not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) config_errors: Option<Vec<String>>,
 }
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.

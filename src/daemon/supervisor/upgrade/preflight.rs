@@ -212,6 +212,11 @@ enum Refusal {
     NotADaemon,
     #[error("the configuration is not usable\n{}", .0.join("\n"))]
     Configuration(Vec<String>),
+    #[error(
+        "the configuration has changed and has new errors: {0}. Correct them, or apply it with `vrrpd reload --force` \
+         first"
+    )]
+    NewErrors(String),
 }
 
 /// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
@@ -258,13 +263,22 @@ fn prepare(
     request.wait_for_writers();
     let result = request.read(|| {});
     let warnings = result.lines();
-    let config =
-        result.for_reload(&handover.place, &[], || handover.model.instances).map_err(|rejection| {
+    let config = result.for_reload(&handover.place, &[], || handover.model.instances.clone()).map_err(
+        |rejection| {
             let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
             Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
-        })?;
+        },
+    )?;
     let model = config.model.unpack();
     let keys: HashSet<_> = model.without_servers().instances.iter().map(|instance| instance.key()).collect();
     let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
+    // An upgrade must not apply an edit that `vrrpd reload` would reject. Errors that only this version finds in an
+    // unchanged configuration do not prevent it.
+    let new_errors = handover.config_errors.as_ref().and_then(|codes| config.errors.added_to_codes(codes));
+    if let Some(errors) = new_errors
+        && (drops_instances || handover.differs_from(model.without_servers()))
+    {
+        return Err(Refusal::NewErrors(errors));
+    }
     Ok((PreparedConfig { config, warnings }, drops_instances))
 }

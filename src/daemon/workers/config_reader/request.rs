@@ -16,11 +16,12 @@ use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::IfName;
 use vrrpd_model::units::any_bytes::bytes_of;
-use vrrpd_sys::os;
+use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
 use super::result::{ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, render_problems};
+use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::exit::Exit;
 
@@ -108,6 +109,7 @@ impl ReadRequest {
         });
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
         let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
+        let errors = ConfigErrors::of(&reading.problems, kernel::now());
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.
@@ -120,7 +122,7 @@ impl ReadRequest {
         };
         let mut model = self.command_line.apply_overrides(model);
         messages.extend(resolve_control_group(&mut model.global).map(|warning| (warning, false)));
-        ReadResult::new(model, servers, refusal, messages)
+        ReadResult::new(model, servers, refusal, messages, errors)
     }
 
     /// Decides whether a parsed configuration is usable, and writes the `config_save_dir` copy and the

@@ -10,6 +10,7 @@ use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, V
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
+use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
 use crate::exit::Exit;
@@ -22,6 +23,7 @@ pub(crate) struct LoadedConfig {
     pub(crate) servers: PackedServers,
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
+    pub(crate) errors: ConfigErrors,
 }
 
 /// The result of reading the configuration, whether or not that is usable.
@@ -55,6 +57,11 @@ pub(crate) enum Rejection {
     /// The configuration has errors, each of which is logged separately.
     #[error("the configuration has errors")]
     Invalid,
+    /// The configuration could run, but has these errors, which the running one does not have.
+    #[error(
+        "the configuration has new errors: {0}. Correct them, or run `vrrpd reload --force` to apply it anyway"
+    )]
+    NewErrors(String),
     /// `reload_check_config` is set and the configuration has problems, which have been written to this file.
     #[error("New config failed validation, see {0} for details")]
     ValidationFailed(String),
@@ -78,6 +85,7 @@ impl ReadResult {
         servers: Vec<ServerUpdate>,
         refusal: Option<Refusal>,
         messages: Vec<(String, bool)>,
+        errors: ConfigErrors,
     ) -> Self {
         // A virtual server with a script is never skipped.
         let permissions =
@@ -92,7 +100,7 @@ impl ReadResult {
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
         let model = SplitModel::new(BaseModel::new(model));
-        let config = LoadedConfig { model, servers: PackedServers::new(), permissions, envelope };
+        let config = LoadedConfig { model, servers: PackedServers::new(), permissions, envelope, errors };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
@@ -109,6 +117,10 @@ impl ReadResult {
     /// Whether the configuration was rejected because of a resource shortage, so that reading it again may succeed.
     pub(crate) fn hit_shortage(&self) -> bool {
         matches!(self.refusal, Some((Rejection::Shortage(_), _)))
+    }
+
+    pub(crate) fn errors(&self) -> &ConfigErrors {
+        &self.config.errors
     }
 
     /// Returns the configuration's warnings and errors, one per line.
