@@ -1,12 +1,14 @@
 //! The shared state of the control process. It polls other processes when the cached status is too old, and distributes events.
 
 use std::cell::{Cell, Ref, RefCell};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::{Notify, broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout_at};
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
+use vrrpd_proto::health::{ObjectKind, Problem, Severity};
 use vrrpd_proto::vrrp::Rejection;
 
 use super::limits::ConnectionLimits;
@@ -18,10 +20,21 @@ use crate::state::{Description, InstanceTransition, StateCache, server_change};
 
 /// Number of state changes queued for a slow subscriber.
 const EVENT_QUEUE_LEN: usize = 1024;
-/// Timeout for a status poll of the VRRP process.
+/// Timeout for a status poll of the VRRP process or the checker process.
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for a status poll of the checker process.
-const SERVER_POLL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for a poll of the health problems. It may have to wait for an earlier one, and each for a hung worker.
+const PROBLEM_POLL_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// What the latest health problems imply for the cached status.
+#[derive(Clone, Copy, Debug, Default)]
+struct ProblemDigest {
+    /// A hash of the codes and objects, which is 0 without problems.
+    hash: u64,
+    /// When the poll began that found `hash` changed.
+    changed_at: Option<Instant>,
+    /// The VRRP process is down or hung, so a status poll would only time out.
+    is_vrrp_down: bool,
+}
 
 /// The state shared by client connections, D-Bus, SNMP and the task that receives updates from the
 /// supervisor.
@@ -32,6 +45,9 @@ pub struct ControlService {
     queries: QueryQueue,
     instances_polled: watch::Sender<Option<Instant>>,
     servers_polled: watch::Sender<Option<Instant>>,
+    problems_requested: Notify,
+    problems_polled: watch::Sender<Option<Instant>>,
+    problem_digest: Cell<ProblemDigest>,
     /// When the configuration last changed or an operator command last ended. Cached status from before that
     /// time is stale.
     invalidated_at: Cell<Option<Instant>>,
@@ -51,6 +67,9 @@ impl Default for ControlService {
             queries: QueryQueue::default(),
             instances_polled: watch::Sender::new(None),
             servers_polled: watch::Sender::new(None),
+            problems_requested: Notify::new(),
+            problems_polled: watch::Sender::new(None),
+            problem_digest: Cell::default(),
             invalidated_at: Cell::default(),
             changes: broadcast::Sender::new(EVENT_QUEUE_LEN),
             bus_events: broadcast::Sender::new(EVENT_QUEUE_LEN),
@@ -103,6 +122,7 @@ impl ControlService {
         // Wake tasks that wait for a status poll, which will never be answered.
         self.instances_polled.send_modify(|_| {});
         self.servers_polled.send_modify(|_| {});
+        self.problems_polled.send_modify(|_| {});
     }
 
     fn is_shut_down(&self) -> bool {
@@ -135,7 +155,7 @@ impl ControlService {
 
     /// Polls the status of all instances, and returns when it has arrived or the poll has timed out.
     pub(crate) async fn poll_instances(&self) {
-        self.await_poll(&self.instances_polled, Instant::now(), POLL_TIMEOUT).await;
+        self.await_status(&self.instances_polled, Instant::now()).await;
     }
 
     /// Records an instance's state change and publishes it to watchers, D-Bus and SNMP.
@@ -197,38 +217,85 @@ impl ControlService {
         self.servers_polled.send_replace(Some(started));
     }
 
+    /// Waits until a client needs the health problems to be polled. Cancel-safe.
+    pub async fn problems_requested(&self) {
+        self.problems_requested.notified().await;
+    }
+
+    /// Stores the health problems that the supervisor has collected for a poll that began at `started`.
+    pub fn problems_polled(&self, started: Instant, problems: Vec<Problem>) {
+        let hasher = BuildHasherDefault::<DefaultHasher>::default();
+        let hashes = problems.iter().map(|problem| hasher.hash_one((problem.code(), &problem.object().name)));
+        let (hash, previous) = (hashes.fold(0, u64::wrapping_add), self.problem_digest.get());
+        let changed_at = if hash == previous.hash { previous.changed_at } else { Some(started) };
+        let is_vrrp_down = problems.iter().any(|problem| {
+            let object = problem.object();
+            object.kind == ObjectKind::Process
+                && object.name == "vrrp"
+                && problem.severity() == Severity::Critical
+        });
+        self.problem_digest.set(ProblemDigest { hash, changed_at, is_vrrp_down });
+        self.update(|cache| cache.set_problems(problems));
+        self.problems_polled.send_replace(Some(started));
+    }
+
     /// Waits until clients need the status of particular instances. Cancel-safe.
     pub async fn next_queries(&self) -> Vec<StatusQuery> {
         self.queries.next().await
     }
 
+    /// Polls the health problems, and the status like [`Self::refresh_status`]. Returns false if the supervisor or the
+    /// VRRP process does not respond. In the latter case the problems are up to date nevertheless.
+    pub(crate) async fn refresh(&self, since: Instant) -> bool {
+        self.refresh_named(None, since).await
+    }
+
+    /// Polls the health problems unless the cached ones are at least as recent as `since`. Returns false if the
+    /// supervisor does not respond.
+    pub(crate) async fn refresh_problems(&self, since: Instant) -> bool {
+        self.await_poll(&self.problems_requested, &self.problems_polled, since, PROBLEM_POLL_TIMEOUT).await
+    }
+
+    /// Like [`Self::refresh`], but polls only the instance or sync group `name` if there is one.
+    pub(super) async fn refresh_named(&self, name: Option<&str>, since: Instant) -> bool {
+        let arrived = Instant::now();
+        let problems = async {
+            let is_polled = self.refresh_problems(arrived).await;
+            if is_polled && !self.problem_digest.get().is_vrrp_down { Ok(()) } else { Err(()) }
+        };
+        let status = async { Ok(self.refresh_named_status(name, since).await) };
+        if tokio::try_join!(problems, status) != Ok(((), true)) {
+            return false;
+        }
+        // A status that was cached before the problems changed could contradict them.
+        self.problem_digest.get().changed_at.is_none_or(|changed_at| changed_at < arrived)
+            || self.refresh_named_status(name, arrived).await
+    }
+
     /// Polls the status of instances and virtual servers unless the cache is at least as recent as `since`.
     /// Returns false if the VRRP process does not respond. A timeout of the checker process is only recorded
     /// in the cache.
-    pub(crate) async fn refresh(&self, since: Instant) -> bool {
-        let instances = self.await_poll(&self.instances_polled, since, POLL_TIMEOUT);
+    pub(crate) async fn refresh_status(&self, since: Instant) -> bool {
+        let instances = self.await_status(&self.instances_polled, since);
         tokio::join!(instances, self.refresh_servers(since)).0
     }
 
     /// Refreshes the cached status of the instance or sync group `name`. Polls all instances if there is no
     /// such name.
-    pub(super) async fn refresh_named(&self, name: Option<&str>, since: Instant) -> bool {
+    async fn refresh_named_status(&self, name: Option<&str>, since: Instant) -> bool {
         let instances = name.and_then(|name| self.cache.borrow().find_instances(name));
-        let Some(instances) = instances else { return self.refresh(since).await };
+        let Some(instances) = instances else { return self.refresh_status(since).await };
         let (responded, ()) =
             tokio::join!(self.queries.query(instances, POLL_TIMEOUT), self.refresh_servers(since));
         match responded {
             Some(responded) => responded,
-            None => self.refresh(since).await,
+            None => self.refresh_status(since).await,
         }
     }
 
     async fn refresh_servers(&self, since: Instant) {
         let has_servers = self.cache().has_virtual_servers();
-        if has_servers
-            && !self.await_poll(&self.servers_polled, since, SERVER_POLL_TIMEOUT).await
-            && !self.is_shut_down()
-        {
+        if has_servers && !self.await_status(&self.servers_polled, since).await && !self.is_shut_down() {
             self.update(|cache| cache.virtual_servers.set_error("the checker process does not answer"));
         }
     }
@@ -251,8 +318,14 @@ impl ControlService {
         }
     }
 
+    async fn await_status(&self, polled: &watch::Sender<Option<Instant>>, since: Instant) -> bool {
+        self.await_poll(&self.poll_requested, polled, since, POLL_TIMEOUT).await
+    }
+
+    /// Requests polls until one that began no earlier than `since` is complete. Returns false after `limit`.
     async fn await_poll(
         &self,
+        requested: &Notify,
         polled: &watch::Sender<Option<Instant>>,
         since: Instant,
         limit: Duration,
@@ -261,7 +334,7 @@ impl ControlService {
         let until = Instant::now() + limit;
         while !polled.borrow_and_update().is_some_and(|started| started >= since && self.is_current(started))
         {
-            self.poll_requested.notify_one();
+            requested.notify_one();
             if self.is_shut_down() || !matches!(timeout_at(until, polled.changed()).await, Ok(Ok(()))) {
                 return false;
             }

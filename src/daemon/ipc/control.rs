@@ -6,8 +6,10 @@ use serde::{Deserialize, Serialize};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, ServerHistory, StatusBatch,
 };
+use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::Rejection;
 
 /// The initial state of a control process.
@@ -64,6 +66,8 @@ pub(crate) enum ToControl {
     Rejections(Vec<Rejection>),
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
     Servers(StatusPage),
+    /// All health problems of the node, in response to [`FromControl::Problems`].
+    Problems { requested_at: Instant, problems: Vec<Problem> },
     /// Up and down transitions of real servers, and of the quorums of virtual servers.
     ServerChanges(Vec<ServerTransition>),
     /// The current status of all BFD sessions.
@@ -86,6 +90,9 @@ pub(crate) enum FromControl {
     Instances(usize),
     /// Requests a page of virtual server status, starting at this cursor.
     Servers(StatusCursor),
+    /// Requests the health problems. The response repeats the time of the request, because it may reach the next control
+    /// process.
+    Problems(Instant),
     /// Requests a connection to the SNMP master agent or D-Bus, at startup or after the connection was lost.
     Connect(Peer),
     /// A command received over D-Bus.

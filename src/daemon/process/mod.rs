@@ -5,6 +5,7 @@ pub(super) mod background;
 pub(super) mod child;
 pub(super) mod context;
 pub(super) mod exec;
+pub(super) mod failures;
 pub(super) mod heartbeat;
 pub(super) mod other_daemon;
 pub(super) mod packed;

@@ -19,6 +19,7 @@ use vrrpd_sys::kernel;
 
 use super::child::{Child, ChildEvent};
 use super::exec::InheritableFds;
+use super::failures::FailureStreak;
 use super::pid_files::ChildPidFile;
 use super::respawn::{Restart, RestartPolicy, Restarts};
 
@@ -55,7 +56,21 @@ pub(crate) struct Supervised<W: WorkerKind> {
     /// A spare worker process that replaces the active one when that exits. Until then its messages and heartbeats are ignored.
     standby: Option<Process<W>>,
     restarts: Restarts,
+    /// The status of the latest exit, which counts as a failure if the owner schedules a restart.
+    last_exit: ExitStatus,
+    failures: Option<FailureStreak>,
     pid_file: ChildPidFile,
+}
+
+/// The facts from which the health problems of a worker process are derived.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Condition<'a> {
+    /// When the active process was started; `None` if there is none.
+    pub(crate) started: Option<Instant>,
+    /// The latest heartbeat of the active process.
+    pub(crate) heartbeat: Option<Instant>,
+    pub(crate) is_restart_pending: bool,
+    pub(crate) failures: Option<&'a FailureStreak>,
 }
 
 /// A message, hang, exit or due restart of a supervised worker process.
@@ -80,7 +95,17 @@ pub(crate) struct ChildExit {
 impl<W: WorkerKind> Supervised<W> {
     /// Creates the state for supervising a worker, without starting a process.
     pub(crate) fn new(kind: W, pid_file: ChildPidFile) -> Self {
-        Self { kind, active: None, standby: None, restarts: Restarts::new(W::RESTART), pid_file }
+        let (restarts, last_exit) = (Restarts::new(W::RESTART), ExitStatus::default());
+        Self { kind, active: None, standby: None, restarts, last_exit, failures: None, pid_file }
+    }
+
+    pub(crate) fn condition(&self) -> Condition<'_> {
+        Condition {
+            started: self.active.as_ref().map(Child::started),
+            heartbeat: self.last_heartbeat(),
+            is_restart_pending: self.is_restart_pending(),
+            failures: self.failures.as_ref(),
+        }
     }
 
     pub(crate) fn kind(&self) -> &W {
@@ -156,11 +181,22 @@ impl<W: WorkerKind> Supervised<W> {
     /// Schedules another start after a resource shortage, which does not count as a crash.
     pub(crate) fn retry_later(&mut self) {
         self.restarts.retry_later(kernel::now());
+        self.record_failure(
+            "a failed start (the host may be out of memory, PIDs or file descriptors)".to_owned(),
+        );
+    }
+
+    /// Records a crash or a failed start, whose restart has been scheduled.
+    fn record_failure(&mut self, reason: String) {
+        let now = kernel::now();
+        let restart_at = self.restarts.due_at().unwrap_or(now);
+        self.failures = Some(FailureStreak::after(self.failures.take(), now, restart_at, reason));
     }
 
     /// Records a crash after `lifetime`, and returns when to restart. A delayed restart is announced by [`Event::RestartDue`].
     pub(crate) fn schedule_restart(&mut self, lifetime: Duration) -> Restart {
         let restart = self.restarts.record_exit(kernel::now(), lifetime);
+        self.record_failure(self.last_exit.to_string());
         match restart {
             Restart::Now => {}
             Restart::After(delay) => {
@@ -205,11 +241,13 @@ impl<W: WorkerKind> Supervised<W> {
                 event = or_pending(self.active.as_mut().map(Child::next)) => return match event {
                     ChildEvent::Message(message) => Event::Message(message),
                     ChildEvent::Exited(status) => {
-                        Self::exit_event(std::mem::replace(&mut self.active, self.standby.take()), status)
+                        let child = std::mem::replace(&mut self.active, self.standby.take());
+                        self.exit_event(child, status)
                     }
                 },
                 status = or_pending(self.standby.as_mut().map(|child| child.exited(drop))) => {
-                    return Self::exit_event(self.standby.take(), status);
+                    let child = self.standby.take();
+                    return self.exit_event(child, status);
                 }
                 () = sleep_until(self.restarts.due_at()) => {
                     self.restarts.cancel();
@@ -223,7 +261,8 @@ impl<W: WorkerKind> Supervised<W> {
         }
     }
 
-    fn exit_event(child: Option<Process<W>>, status: ExitStatus) -> Event<W::FromWorker> {
+    fn exit_event(&mut self, child: Option<Process<W>>, status: ExitStatus) -> Event<W::FromWorker> {
+        self.last_exit = status;
         let lifetime = child.map_or(Duration::ZERO, |child| kernel::now().since(child.started()));
         Event::Exited(ChildExit { status, lifetime })
     }
@@ -266,6 +305,7 @@ impl<W: WorkerKind> Supervised<W> {
         self.kill();
         self.disconnect();
         self.restarts = Restarts::new(W::RESTART);
+        self.failures = None;
     }
 
     /// Waits at most `limit` for the active worker process to exit, passing its messages to `on_message`. Returns

@@ -18,6 +18,7 @@ use super::children::{
 };
 use super::commands::{Commands, Request};
 use super::global_script;
+use super::health::Collector;
 use super::history::{HistoryStore, history_path};
 use super::recovery::Recovery;
 use super::reload::{OnNewErrors, Reload, ReloadEvent};
@@ -75,6 +76,7 @@ pub(crate) struct Supervisor<'a> {
     upgrade: Upgrade,
     commands: Commands,
     recovery: Recovery,
+    health: Collector,
     service: ServiceStatus,
     signals: Signals,
     /// The notify FIFOs, which the supervisor holds open so that no line is lost when a worker crashes.
@@ -135,6 +137,7 @@ impl<'a> Supervisor<'a> {
             || config.virtual_servers.is_empty();
         Ok(Self {
             options,
+            health: Collector::default(),
             service: ServiceStatus::new()?,
             children: Children::new(vrrp, checker, bfd, control, is_table_filled),
             reload: Reload::new(model, handover),
@@ -197,8 +200,10 @@ impl<'a> Supervisor<'a> {
                 result = self.upgrade.preflight_finished() => if let Err(error) = result {
                     self.fail_upgrade(&error);
                 },
-                () = self.service.due() => self.notify_systemd(),
+                is_status_due = self.service.due() => self.notify_systemd(is_status_due),
+                () = self.health.timeout() => {}
             }
+            self.report_health();
             if let Err(error) = self.advance_upgrade().await {
                 self.fail_upgrade(&error);
             }
@@ -234,7 +239,7 @@ impl<'a> Supervisor<'a> {
     async fn handle_child(&mut self, event: ChildrenEvent) -> Result<(), Exit> {
         match event {
             ChildrenEvent::VrrpMessage(message) => self.handle_vrrp_message(message),
-            ChildrenEvent::StatesChanged => self.service.states_changed(),
+            ChildrenEvent::StatesChanged => self.service.update_soon(),
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
             ChildrenEvent::ControlNeeded => {
@@ -243,6 +248,8 @@ impl<'a> Supervisor<'a> {
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
+            ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
+            ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
         }
         Ok(())
@@ -271,6 +278,7 @@ impl<'a> Supervisor<'a> {
             Some(FromVrrp::AdminStates(states)) => self.commands.admin_state().set_instances(states),
             Some(FromVrrp::Unmanaged(services)) => self.commands.admin_state().set_unmanaged(services),
             Some(FromVrrp::CommandResults(results)) => self.commands.vrrp_answered(results),
+            Some(FromVrrp::Problems { problems, next, .. }) => self.health.record_vrrp(problems, next),
             Some(FromVrrp::Interfaces(names)) => self.reload.record_interfaces(names),
             // `record` and `Children` have handled these.
             None
@@ -281,7 +289,6 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Notices(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
-                | FromVrrp::Problems { .. }
                 | FromVrrp::Instances(_),
             ) => {}
         }
@@ -362,17 +369,28 @@ impl<'a> Supervisor<'a> {
         self.children.dump(dump, !self.options.without_vrrp);
     }
 
-    /// Pings systemd's watchdog and updates the text of `systemctl status`, unless the VRRP process hangs.
-    fn notify_systemd(&mut self) {
-        if self.children.vrrp_mut().kill_if_hung() {
-            return;
+    /// Pings systemd's watchdog unless the VRRP process hangs, and begins an update of the status line if one is due.
+    fn notify_systemd(&mut self, is_status_due: bool) {
+        if is_status_due && self.children.vrrp().has_been_ready() {
+            self.health.request_for_systemd();
         }
         // A rollback process pings the watchdog itself.
-        if !self.upgrade.has_rollback_process() {
+        if !self.children.vrrp_mut().kill_if_hung() && !self.upgrade.has_rollback_process() {
             self.service.ping();
         }
-        if self.children.vrrp().has_been_ready() {
-            self.service.show(self.recovery.summary());
+    }
+
+    /// Advances the collection of health problems, and delivers each complete one.
+    fn report_health(&mut self) {
+        while let Some((readers, problems)) =
+            self.health.advance(&mut self.children, &self.config, &self.reload)
+        {
+            if readers.systemd {
+                self.service.show(&self.recovery.summary(), &problems);
+            }
+            if let Some(requested_at) = readers.control {
+                self.children.control_mut().send_problems(requested_at, problems);
+            }
         }
     }
 
@@ -413,7 +431,7 @@ impl<'a> Supervisor<'a> {
         if !self.caller.report_status(Exit::Success) {
             signals::raise_sigterm();
         }
-        self.service.show(self.recovery.summary());
+        self.service.update_now();
         if self.reload.is_idle() {
             // If the previous VRRP process died during a reload, this one has started with the new configuration.
             self.commands.reply_all(self.reload.confirm());
@@ -553,6 +571,7 @@ impl<'a> Supervisor<'a> {
         } else {
             self.commands.reply_all(self.reload.reject(&self.options.file, reason));
             self.children.control_mut().record_reload(false);
+            self.service.update_now();
         }
         systemd::ready();
         self.start_queued_reload();
@@ -576,7 +595,7 @@ impl<'a> Supervisor<'a> {
         info!("Reload complete");
         self.commands.reply_all(self.reload.confirm());
         systemd::ready();
-        self.service.show(self.recovery.summary());
+        self.service.update_now();
         drop(config);
         os::trim_heap();
     }

@@ -5,6 +5,7 @@ mod children;
 mod commands;
 mod event_loop;
 pub(super) mod global_script;
+mod health;
 mod history;
 mod kernel_model;
 pub(super) mod recovery;

@@ -24,7 +24,7 @@ use crate::daemon::process::exec::{self, InheritableFds};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::Restart;
 use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{InheritedBfd, OpenBfd};
 use crate::dump::Dump;
 
@@ -187,6 +187,10 @@ impl BfdProcess {
         let [memory, inlet, outlet, ..] = &self.process.kind().descriptors;
         let session_store = [descriptors.add(memory)?, descriptors.add(inlet)?, descriptors.add(outlet)?];
         Ok(OpenBfd { process: self.process.hand_over(descriptors)?, session_store })
+    }
+
+    pub(crate) fn condition(&self) -> Condition<'_> {
+        self.process.condition()
     }
 
     pub(super) fn dump(&mut self, dump: Dump) {

@@ -12,6 +12,7 @@ use vrrpd_control::{RealServerAction, RealServerCommand};
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
 use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, StatusCursor, StatusPage};
 use vrrpd_proto::engine::{FailedVirtualServers, IpvsStatus};
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
@@ -31,7 +32,7 @@ use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::respawn::Restart;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::process::supervised::{ChildExit, Event, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{ChildExit, Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{CheckerState, Handover};
 use crate::daemon::systemd;
 use crate::dump::Dump;
@@ -119,6 +120,8 @@ pub(super) enum CheckerEvent {
     Forward(Box<ToControl>),
     /// The reply to the `vrrpd server` command with this ID.
     Reply(u32, String),
+    /// A page of health problems, and the cursor of the next page.
+    Problems(Vec<Problem>, Option<StatusCursor>),
 }
 
 impl CheckerProcess {
@@ -366,7 +369,9 @@ impl CheckerProcess {
                 self.undo.timeouts.get_or_insert(timeouts);
                 self.write_undo_log();
             }
-            FromChecker::Problems { .. } => {}
+            FromChecker::Problems { problems, next, .. } => {
+                return Some(CheckerEvent::Problems(problems, next));
+            }
             FromChecker::QuorumReported => self.quorum_pending = false,
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
@@ -409,6 +414,15 @@ impl CheckerProcess {
             (false, _) => self.config.is_some().then(|| NOT_RUNNING.to_owned()),
         };
         Some(StatusPage { requested: from, is_first: true, error, ..StatusPage::default() })
+    }
+
+    pub(crate) fn condition(&self) -> Condition<'_> {
+        self.process.condition()
+    }
+
+    /// Requests a page of health problems, which arrives as [`CheckerEvent::Problems`].
+    pub(crate) fn query_problems(&mut self, from: StatusCursor) {
+        self.process.send(&ToChecker::QueryProblems(from));
     }
 
     pub(super) fn dump(&mut self, dump: Dump) {

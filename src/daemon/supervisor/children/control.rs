@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
+use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
@@ -30,7 +31,7 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::history::HistoryStore;
 use crate::daemon::workers::control::EmbeddedServer;
 
@@ -85,6 +86,8 @@ pub(super) enum ControlEvent {
     Instances(usize),
     /// A request for the status of the virtual servers from this position on.
     Servers(StatusCursor),
+    /// A request for the health problems, which was made at this time.
+    Problems(Instant),
     /// Commands received over D-Bus.
     BusCommands(BTreeSet<BusCommand>),
 }
@@ -199,6 +202,20 @@ impl ControlProcess {
         self.send(&ToControl::BfdSessions(sessions));
     }
 
+    pub(crate) fn condition(&self) -> Condition<'_> {
+        self.process.condition()
+    }
+
+    /// Returns the health problems of the state that is kept here for the control process.
+    pub(crate) fn problems(&self, now: Instant) -> impl Iterator<Item = Problem> {
+        self.bfd_sessions.iter().filter_map(move |session| session.problem(now))
+    }
+
+    /// Answers the request for the health problems that was made at `requested_at`.
+    pub(crate) fn send_problems(&mut self, requested_at: Instant, problems: Vec<Problem>) {
+        self.send(&ToControl::Problems { requested_at, problems });
+    }
+
     /// Records the end of a reload, and whether the new configuration was applied.
     pub(crate) fn record_reload(&mut self, is_applied: bool) {
         let now = kernel::now();
@@ -228,6 +245,7 @@ impl ControlProcess {
         while let Some(embedded) = &mut self.embedded {
             match embedded.next().await {
                 Some(FromControl::Instances(first)) => return ControlEvent::Instances(first),
+                Some(FromControl::Problems(at)) => return ControlEvent::Problems(at),
                 Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 // SNMP and D-Bus are served only by the unprivileged process.
                 Some(FromControl::BusCommand(_) | FromControl::Connect(_)) => {}
@@ -255,6 +273,7 @@ impl ControlProcess {
             match event {
                 Event::Message(FromControl::Instances(first)) => return ControlEvent::Instances(first),
                 Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
+                Event::Message(FromControl::Problems(at)) => return ControlEvent::Problems(at),
                 Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
                 Event::Exited(exit) => {

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 use std::io;
 
 use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::engine::IpvsStatus;
+use vrrpd_proto::health::Problem;
 use vrrpd_sys::notify::Alert;
 
 use super::bfd::BfdProcess;
@@ -46,6 +49,10 @@ pub(crate) enum ChildrenEvent {
     ServerReply(u32, String),
     /// An email from the checker process.
     Mail(Alert),
+    /// A page of the checker process's health problems, and the cursor of the next page.
+    CheckerProblems(Vec<Problem>, Option<StatusCursor>),
+    /// The control process has requested the health problems at this time.
+    ProblemsRequested(Instant),
 }
 
 impl Children {
@@ -68,6 +75,22 @@ impl Children {
 
     pub(crate) fn vrrp_mut(&mut self) -> &mut VrrpProcess {
         &mut self.vrrp
+    }
+
+    pub(crate) fn checker(&self) -> &CheckerProcess {
+        &self.checker
+    }
+
+    pub(crate) fn checker_mut(&mut self) -> &mut CheckerProcess {
+        &mut self.checker
+    }
+
+    pub(crate) fn bfd(&self) -> &BfdProcess {
+        &self.bfd
+    }
+
+    pub(crate) fn control(&self) -> &ControlProcess {
+        &self.control
     }
 
     pub(crate) fn control_mut(&mut self) -> &mut ControlProcess {
@@ -184,6 +207,7 @@ impl Children {
         match event {
             CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
             CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),
+            CheckerEvent::Problems(page, next) => return Some(ChildrenEvent::CheckerProblems(page, next)),
             CheckerEvent::Forward(message) => self.control.forward(&message),
             CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
             CheckerEvent::Failed(reason) if self.balanced == IpvsStatus::NotYet => {
@@ -206,6 +230,7 @@ impl Children {
         match event {
             ControlEvent::StartNeeded => return Some(ChildrenEvent::ControlNeeded),
             ControlEvent::BusCommands(commands) => return Some(ChildrenEvent::BusCommands(commands)),
+            ControlEvent::Problems(at) => return Some(ChildrenEvent::ProblemsRequested(at)),
             ControlEvent::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
             ControlEvent::Servers(from) => {
                 if let Some(status) = self.checker.request_status(from) {

@@ -20,7 +20,7 @@ use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::role::Role;
-use crate::daemon::process::supervised::{ChildExit, Event, KILL_TIMEOUT, Supervised, WorkerKind};
+use crate::daemon::process::supervised::{ChildExit, Condition, Event, KILL_TIMEOUT, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::OpenFiles;
 use crate::daemon::systemd;
 use crate::exit::Exit;
@@ -180,6 +180,10 @@ impl VrrpProcess {
     /// Whether the first startup is complete and no restart is in progress.
     pub(super) fn is_settled(&self) -> bool {
         self.has_been_ready && !self.is_being_replaced && self.is_running()
+    }
+
+    pub(crate) fn condition(&self) -> Condition<'_> {
+        self.process.condition()
     }
 
     pub(super) fn states(&self) -> &StateFile {

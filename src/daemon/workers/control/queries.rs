@@ -1,21 +1,28 @@
 //! Status queries of the control process. Instance queries go to the VRRP process and virtual server queries to the
-//! checker process. They are independent, because the checker process may be busy or absent.
+//! checker process, and the supervisor collects the health problems. They are independent, because the checker process may
+//! be busy or absent.
 //!
 //! The VRRP process responds in small batches so that no advert is delayed. All batches are requested at
 //! once, because a round trip takes a millisecond or more on a busy host and 4,000 instances need about 60
 //! batches.
 
 use std::collections::BTreeSet;
+use std::future::pending;
 use std::time::Duration;
 
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 use vrrpd_control::{ControlService, StatusBatch, StatusQuery};
+use vrrpd_model::units;
 use vrrpd_proto::balancer::{StatusCursor, StatusPage};
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
+use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::control::FromControl;
 
 /// Time after which a status query counts as lost, because the VRRP or checker process has died.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Time after which the supervisor counts as hung. It may wait twice for a hung worker, and clients wait a little longer.
+const SUPERVISOR_TIMEOUT: Duration = Duration::from_millis(4500);
 
 /// The instance status queries that are in progress.
 #[derive(Debug, Default)]
@@ -130,6 +137,53 @@ impl ServerQuery {
             service.servers_polled(step.started);
         }
         next.map(|next| self.request(step.started, next))
+    }
+}
+
+/// The query for the health problems that is in progress, if any. It is never repeated, because the supervisor answers
+/// even if a worker does not.
+#[derive(Debug, Default)]
+pub(super) struct ProblemQuery {
+    /// When the query began, and the time that identifies it.
+    pending: Option<(Instant, units::Instant)>,
+    is_overdue: bool,
+}
+
+impl ProblemQuery {
+    /// Starts a query unless one is in progress. Returns the request to send.
+    pub(super) fn begin(&mut self) -> Option<FromControl> {
+        if self.pending.is_some() {
+            return None;
+        }
+        let requested_at = kernel::now();
+        *self = Self { pending: Some((Instant::now(), requested_at)), is_overdue: false };
+        Some(FromControl::Problems(requested_at))
+    }
+
+    /// Records the supervisor's response, unless it was meant for an earlier control process.
+    pub(super) fn record(
+        &mut self,
+        requested_at: units::Instant,
+        problems: Vec<Problem>,
+        service: &ControlService,
+    ) {
+        if let Some((started, _)) = self.pending.take_if(|(_, at)| *at == requested_at) {
+            service.problems_polled(started, problems);
+        }
+    }
+
+    /// Waits until the query is overdue, and then replaces the outdated problems with that of the hung supervisor.
+    /// Cancel-safe.
+    pub(super) async fn report_timeout(&mut self, service: &ControlService) {
+        let Some((started, since)) = self.pending.filter(|_| !self.is_overdue) else {
+            return pending().await;
+        };
+        sleep_until(started + SUPERVISOR_TIMEOUT).await;
+        self.is_overdue = true;
+        let cause = "The supervisor process does not answer status queries";
+        let problem =
+            Problem::new(Code::ProcessUnresponsive, ObjectKind::Process, "supervisor", since, cause);
+        service.update(|cache| cache.set_problems(vec![problem]));
     }
 }
 

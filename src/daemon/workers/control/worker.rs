@@ -19,7 +19,7 @@ use vrrpd_sys::os;
 
 use super::bus::Bus;
 use super::master_agent::MasterAgent;
-use super::queries::{InstanceQueries, ServerQuery};
+use super::queries::{InstanceQueries, ProblemQuery, ServerQuery};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
@@ -110,6 +110,7 @@ pub(super) async fn serve(
 ) -> io::Result<()> {
     let mut queries = InstanceQueries::default();
     let mut server_query = ServerQuery::default();
+    let mut problem_query = ProblemQuery::default();
     let mut bus = Bus::serve(service);
     let mut requests = Vec::new();
     loop {
@@ -127,6 +128,11 @@ pub(super) async fn serve(
                 }
                 continue;
             }
+            () = service.problems_requested() => {
+                requests.extend(problem_query.begin());
+                continue;
+            }
+            () = problem_query.report_timeout(service) => continue,
             named = service.next_queries() => {
                 requests = queries.query(named, service.update(|cache| cache.instance_count()));
                 continue;
@@ -154,6 +160,9 @@ pub(super) async fn serve(
             ToControl::Daemon(daemon) => service.update(|cache| cache.set_daemon_status(daemon)),
             ToControl::Instances(batch) => requests.extend(queries.record(batch, service)),
             ToControl::Servers(page) => requests.extend(server_query.record(page, service)),
+            ToControl::Problems { requested_at, problems } => {
+                problem_query.record(requested_at, problems, service)
+            }
             ToControl::Changes(changes) => changes.iter().for_each(|change| service.publish_change(change)),
             ToControl::ServerChanges(changes) => {
                 changes.iter().for_each(|one| service.publish_server_change(one))
