@@ -28,10 +28,10 @@ cargo tree --locked --prefix none --no-dedupe --edges normal,no-proc-macro --for
 while IFS='|' read -r package licence; do
     read -r name version _ <<< "$package"
     [[ $name != vrrpd && $name != vrrpd-* ]] || continue
-    manifest=$(grep -F -m 1 "/$name-${version#v}/Cargo.toml" "$work/manifests") || fail "no sources of $name $version"
+    manifest=$(grep -F -m 1 "/$name-${version#v}/Cargo.toml" "$work/manifests") || fail "cannot find the sources of $name $version"
     mapfile -t texts < <(find "${manifest%/*}" -maxdepth 1 -type f -regextype posix-extended \
         -iregex '.*/(licen[cs]e|copying|copyright|notice|unlicense)[^/]*' | sort)
-    [ ${#texts[@]} -gt 0 ] || fail "$name $version ($licence) has no licence in its sources"
+    [ ${#texts[@]} -gt 0 ] || fail "$name $version ($licence) has no license file in its sources"
     take "$name ${version#v} ($licence)" "${texts[@]}"
 done < "$work/crates"
 
@@ -55,12 +55,12 @@ for file; do
         mapfile -t texts < <(rpm -q --licensefiles "$owner")
         owner=$(rpm -q "$owner")
     else
-        fail "$file belongs to no package that names its licence"
+        fail "$file belongs to no package, so its license is unknown"
     fi
-    take "$file of $owner, whose sources $(. /etc/os-release && echo "$PRETTY_NAME") has" "${texts[@]}"
+    take "$file of $owner, whose sources are available from $(. /etc/os-release && echo "$PRETTY_NAME")" "${texts[@]}"
 done
 
-printf 'vrrpd is under the Apache License 2.0. It holds the work of others under the licences below.\n'
+printf 'vrrpd is licensed under the Apache License 2.0. It includes third-party software under the licenses below.\n'
 while read -r sum; do
     printf '\n%s\n' "$(printf '=%.0s' {1..100})"
     sort -u "$work/$sum.names"

@@ -16,19 +16,19 @@ Recommends: libssl.so.3()(64bit)
 Recommends: libpcre2-8.so.0()(64bit)
 
 %description
-vrrpd moves IP addresses from a node that dies to one that lives. It speaks VRRP versions 2 and 3 and takes the place of
-the VRRP part of keepalived: the same configuration file, options, signals and hooks.
+vrrpd moves virtual IP addresses from a failed node to a healthy one. It implements VRRP versions 2 and 3, and is a
+drop-in replacement for keepalived, with the same configuration file, options, signals and notify scripts.
 
 %package keepalived
-Summary: vrrpd under the name of keepalived
+Summary: keepalived compatibility package for vrrpd
 BuildArch: noarch
 Requires: vrrpd >= %{version}
 Provides: keepalived = 2.4.3
 Conflicts: keepalived
 
 %description keepalived
-Links and a service unit, so that whatever calls, starts or depends on keepalived finds vrrpd. The configuration in
-/etc/keepalived stays.
+Provides the keepalived command and keepalived.service, both of which run vrrpd. The configuration in /etc/keepalived is
+kept.
 
 %package debuginfo
 Summary: Debug symbols for vrrpd

@@ -19,7 +19,10 @@ pub fn alive(options: &Options) -> Outcome {
     let paths = PidPaths::of_running(options, &global);
     for path in [&paths.daemon, &paths.worker] {
         if !pid_file::locked_pid(path).is_some_and(is_running) {
-            return Outcome::failure(format!("no daemon runs that is named in {}", path.display()));
+            return Outcome::failure(format!(
+                "vrrpd is not running: {} names no running process",
+                path.display()
+            ));
         }
     }
     Outcome::default()

@@ -29,7 +29,7 @@ pub(super) fn run_as_init() -> Option<ExitCode> {
         }
         Ok(Forked::Child) => None,
         Err(error) => {
-            error!("cannot start a process: {error}");
+            error!("cannot start the daemon as a child of PID 1: {error}");
             Some(Exit::Failure.into())
         }
     }

@@ -201,7 +201,8 @@ fn resume_after_exec(
 fn run_supervisor(options: &Options, prepare: impl FnOnce() -> io::Result<Startup>) -> Result<(), Exit> {
     runtime()?.block_on(async {
         let supervisor = prepare().and_then(|startup| Supervisor::new(options, startup));
-        let supervisor = supervisor.map_err(|error| fatal(format!("cannot start the worker: {error}")))?;
+        let supervisor =
+            supervisor.map_err(|error| fatal(format!("cannot start the VRRP process: {error}")))?;
         supervisor.supervise().await
     })
 }
@@ -263,7 +264,7 @@ fn log_file_with_suffix(file: &Path, suffix: &str) -> PathBuf {
 }
 
 fn to_background() -> Result<Caller, Exit> {
-    background::to_background().map_err(|error| fatal(format!("cannot go to the background: {error}")))
+    background::to_background().map_err(|error| fatal(format!("cannot daemonize: {error}")))
 }
 
 fn runtime() -> Result<tokio::runtime::Runtime, Exit> {
@@ -271,7 +272,7 @@ fn runtime() -> Result<tokio::runtime::Runtime, Exit> {
     // be lost.
     blocking::on_thread_start(signals::block_all);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.map_err(|error| fatal(format!("no runtime: {error}")))
+    runtime.map_err(|error| fatal(format!("cannot create the event loop: {error}")))
 }
 
 fn enter_namespace(place: &Place) -> Result<(), Exit> {

@@ -27,7 +27,7 @@ pub(super) fn stopping() {
 pub(super) fn reloading() {
     match NotifyState::monotonic_usec_now() {
         Ok(now) => send(&[NotifyState::Reloading, now]),
-        Err(error) => debug!("no monotonic time: {error}"),
+        Err(error) => debug!("cannot read the monotonic clock to notify systemd: {error}"),
     }
 }
 
@@ -60,6 +60,6 @@ pub(super) fn ping_watchdog() {
 
 fn send(state: &[NotifyState<'_>]) {
     if let Err(error) = notify(state) {
-        debug!("systemd was not told: {error}");
+        debug!("cannot notify systemd: {error}");
     }
 }

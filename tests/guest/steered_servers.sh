@@ -70,6 +70,6 @@ check "the weight can be overridden" "$(control server 10.0.0.100:80 10.1.1.2:80
 check "and is in the table" "$(cat /proc/net/ip_vs)" "0A010102:0050 +Masq +5 "
 sed -i '/real_server 10.1.1.2/,/^    }/d' /work/steered_servers.conf
 kill -HUP $(cat /tmp/$name.p)
-eventually "the override of a removed real server is dropped" "cat /tmp/$name.log" "10.1.1.2:80 of 10.0.0.100:80/tcp is gone, and so is its order"
+eventually "the override of a removed real server is dropped" "cat /tmp/$name.log" "10.1.1.2:80 of 10.0.0.100:80/tcp is no longer configured; removing its override"
 kill $(cat /tmp/$name.p)
 eventually "it stops" "is_gone $name" gone

@@ -268,7 +268,10 @@ fn an_instance_whose_key_is_unusable_never_advertises_without_authentication() {
     for command in ["reload", "upgrade"] {
         let (status, output) = run_command(&node, &[command]);
         assert_eq!(status, Some(1), "{output}");
-        assert!(output.contains("the authentication of vrrp_instance `VI_1` is unusable"), "{output}");
+        assert!(
+            output.contains("the authentication settings of vrrp_instance `VI_1` are invalid"),
+            "{output}"
+        );
     }
     assert_eq!(node.host().count_removals("10.0.0.100/24"), 0);
 }

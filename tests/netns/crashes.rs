@@ -139,7 +139,7 @@ fn all_addresses_are_removed_before_a_restart_backoff() {
             });
             kill(last.unwrap(), Signal::SIGKILL).unwrap();
         }
-        lab.wait(LIMIT, "a pause begins", || node.count_log("the next one starts in 1 s") == 1);
+        lab.wait(LIMIT, "a pause begins", || node.count_log("keeps crashing; restarting it in 1 s") == 1);
         lab.wait(Duration::from_millis(500), "nothing is left", || {
             !node.has_address(VIP) && !node.has_address("10.0.0.77/24") && node.worker().is_none()
         });

@@ -185,7 +185,7 @@ fn every_call_that_the_bus_policy_allows_is_executed() {
         let refusal = bus.call(DENIED_USER, DAEMON, reload, &[]);
         assert!(refusal.contains("org.freedesktop.DBus.Error.AccessDenied"), "{refusal}");
         for (path, member, line) in [
-            (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "announcements asked for on D-Bus"),
+            (INSTANCE, "org.keepalived.Vrrp1.Instance.SendGarp", "Gratuitous ARP requested over D-Bus"),
             (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintData", "Printing VRRP data on DBus request"),
             (DAEMON, "org.keepalived.Vrrp1.Vrrp.PrintStats", "Printing VRRP stats on DBus request"),
             (DAEMON, reload, "Reload complete"),
@@ -212,7 +212,7 @@ fn of_two_daemons_the_second_gets_the_name_when_the_first_ends() {
             first.count_log("Acquired DBus bus org.keepalived.Vrrp1") == 1
         });
         let second = bus.start(&lab, 2, &configuration("enable_dbus\n"));
-        lab.wait(LIMIT, "the second waits", || second.count_log("another program has the name") == 1);
+        lab.wait(LIMIT, "the second waits", || second.count_log("another process owns the D-Bus name") == 1);
         assert!(first.stop(LIMIT).success());
         lab.wait(LIMIT, "the second daemon has the bus name", || {
             second.count_log("Acquired DBus bus org.keepalived.Vrrp1") == 1

@@ -152,7 +152,7 @@ fn a_vrrp_process_that_cannot_be_replaced_is_retried_and_is_no_crash_loop() {
     limit.exhaust();
     kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
     lab.wait(LIMIT, "the VIP is removed", || !node.has_address(VIP) && node.count_log("out of PIDs") > 0);
-    lab.assert_holds(SHORTAGE, "no crash loop is reported", || node.count_log("again and again") == 0);
+    lab.assert_holds(SHORTAGE, "no crash loop is reported", || node.count_log("keeps crashing") == 0);
     limit.lift();
     lab.wait(LIMIT, "the node is MASTER again", || node.has_address(VIP));
 }

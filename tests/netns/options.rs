@@ -40,7 +40,7 @@ fn a_checker_only_daemon_holds_no_vip() {
         node.exit_status().is_none() && !node.has_address("10.0.0.100/24")
     });
     assert!(
-        Program::is_keepalived_under_test() || node.count_log("there is nothing to do") == 1,
+        Program::is_keepalived_under_test() || node.count_log("has no vrrp_instance") == 1,
         "{}",
         node.log()
     );

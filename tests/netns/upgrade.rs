@@ -44,7 +44,7 @@ fn an_upgrade_is_invisible_to_the_peer() {
     let (supervisor, worker) = (master.supervisor(), master.worker());
     install_next(&master);
     let (status, output) = run_command(&master, &["upgrade"]);
-    assert_eq!((status, output), (Some(0), format!("{NEXT} serves; it was {VERSION}\n")));
+    assert_eq!((status, output), (Some(0), format!("Now running {NEXT} (previously {VERSION})\n")));
     assert_ne!(master.worker(), worker, "another worker holds the VIP");
     assert_eq!(
         std::fs::read_to_string(master.directory().join("parent.pid")).unwrap(),
@@ -69,12 +69,12 @@ const UNUSABLE: [(&str, &str); 5] = [
     // comparison.
     (
         "LC_ALL=C sed 's/__upgrad/__upgrbd/g' vrrpd",
-        "is no vrrpd that can take over (exit status: 0): vrrpd v",
+        "is not a vrrpd binary that supports upgrades (exit status: 0): vrrpd v",
     ),
-    ("cat /bin/false", "is no vrrpd that can take over (exit status: 1)"),
-    ("cat /bin/yes", "is no vrrpd that can take over"),
-    ("printf '\\177ELF'", "cannot be started"),
-    ("printf '#!/bin/sh\\nexec sleep 60\\n'", "says nothing for 20 s"),
+    ("cat /bin/false", "is not a vrrpd binary that supports upgrades (exit status: 1)"),
+    ("cat /bin/yes", "is not a vrrpd binary that supports upgrades"),
+    ("printf '\\177ELF'", "cannot execute the installed binary"),
+    ("printf '#!/bin/sh\\nexec sleep 60\\n'", "did not respond within 20 s"),
 ];
 
 #[test]
@@ -88,7 +88,7 @@ fn an_unusable_binary_changes_nothing() {
         let (status, output) = run_command(&node, &["upgrade"]);
         assert_eq!(status, Some(1), "{what}: {output}");
         assert!(
-            output.contains(why) && output.ends_with(&format!("{VERSION} goes on\n")),
+            output.contains(why) && output.ends_with(&format!("{VERSION} is still running\n")),
             "{what}: {output}"
         );
         assert_eq!(node.worker(), worker, "{what}: the worker keeps the VIP");
@@ -172,7 +172,7 @@ fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() 
     lab.wait(LIMIT, "the new VRRP process is ready", || node.count_log("Startup complete") == 2);
     node.signal(Signal::SIGKILL);
     kill(rollback, Signal::SIGCONT).unwrap();
-    let is_settled = || !node.has_address("10.0.0.100/24") || node.count_log("No upgrade") > 0;
+    let is_settled = || !node.has_address("10.0.0.100/24") || node.count_log("Upgrade failed") > 0;
     lab.wait(LIMIT, "the VIP is released, or the old version has resumed", is_settled);
     upgrade.wait().unwrap();
 }
@@ -239,7 +239,7 @@ fn notifications_maintenance_and_kernel_state_survive_an_upgrade() {
 #[test]
 fn a_stop_during_an_upgrade_stops_the_daemon() {
     let lab = Lab::new(1);
-    for log_line in ["upgrade asked for", "takes over", "Resuming MASTER STATE"] {
+    for log_line in ["Upgrade requested", "Upgrading to", "Resuming MASTER STATE"] {
         let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
         wait_for_vip(&lab, &node, Protocol::V3);
         let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
@@ -278,7 +278,7 @@ mod exclusive {
             install(&node, "cat script");
             let (status, output) = run_command(&node, &["upgrade"]);
             assert_eq!(status, Some(1), "{output}");
-            assert!(output.contains("could not take over") && output.contains("goes on"), "{output}");
+            assert!(output.contains("failed to start") && output.contains("Rolled back to"), "{output}");
             node.restore_binary();
         }
         assert!(node.has_address("10.0.0.100/24"));
@@ -305,7 +305,7 @@ mod exclusive {
             let (status, output) = run_command(&node, &["upgrade"]);
             assert_eq!(status, Some(1), "{how}: {output}");
             assert!(
-                output.contains("ended before it served") && output.contains("goes on"),
+                output.contains("exited during its startup") && output.contains("Rolled back to"),
                 "{how}: {output}"
             );
             node.restore_binary();

@@ -296,7 +296,7 @@ impl ControlService {
     async fn refresh_servers(&self, since: Instant) {
         let has_servers = self.cache().has_virtual_servers();
         if has_servers && !self.await_status(&self.servers_polled, since).await && !self.is_shut_down() {
-            self.update(|cache| cache.virtual_servers.set_error("the checker process does not answer"));
+            self.update(|cache| cache.virtual_servers.set_error("the checker process is not responding"));
         }
     }
 

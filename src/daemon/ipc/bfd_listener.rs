@@ -51,7 +51,7 @@ impl Listener {
                 Ok(updates) => return updates,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                 Err(error) => {
-                    warn!("nothing more is heard of BFD sessions: {error}");
+                    warn!("cannot receive session states from the BFD process any more: {error}");
                     self.0 = None;
                 }
             }

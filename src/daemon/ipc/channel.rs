@@ -134,7 +134,7 @@ impl<Out: Serialize> Sender<Out> {
     /// Sends a worker's message to the supervisor like [`Self::send`], and logs a failure.
     pub(crate) fn report(&mut self, message: &Out) {
         if let Err(error) = self.send(message) {
-            warn!("the supervisor does not hear us: {error}");
+            warn!("cannot send a message to the supervisor: {error}");
         }
     }
 

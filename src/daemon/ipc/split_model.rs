@@ -57,7 +57,7 @@ impl SplitModel {
             let model = base.without_servers_mut();
             model.instances = instances.unpack();
             if let Err(error) = kernel::choose_names(model) {
-                warn!("names of VMACs are not checked against this host: {error}");
+                warn!("cannot check VMAC names against the existing interfaces: {error}");
             }
             instances = Instances::take(model);
         }

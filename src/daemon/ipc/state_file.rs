@@ -50,7 +50,9 @@ impl StateFile {
             match path.replace(&bytes) {
                 Ok(file) => return Ok(Self { file, path: Some(path), host_id }),
                 Err(error) => {
-                    warn!("cannot write {path}: states will be lost if all processes are killed: {error}")
+                    warn!(
+                        "cannot write the state file {path}, which a new daemon needs to resume after a crash: {error}"
+                    )
                 }
             }
         }
@@ -89,7 +91,7 @@ impl StateFile {
     /// could not be stopped.
     pub(crate) fn clear_instances(&self) {
         if let Err(error) = self.fill(&self.records().resumed(&[])) {
-            warn!("cannot write the file of states: {error}");
+            warn!("cannot write the state file: {error}");
         }
     }
 

@@ -210,7 +210,7 @@ impl StoredConfig {
         let Model { global, statics, bfd_instances, takeovers, .. } = model.without_servers();
         let has_vrrp = !instances.is_empty() || *statics != Statics::default();
         if !has_vrrp && servers.is_empty() && bfd_instances.is_empty() {
-            warn!("there is nothing to do: no vrrp_instance is to run");
+            warn!("the configuration has no vrrp_instance, virtual_server or bfd_instance to run");
         }
         let (fifos, global) = (fifos.prepare(&global.fifos, &permissions), global.clone());
         let longest_stop = takeovers.iter().map(|one| one.longest_stop() + one.longest_farewell()).sum();

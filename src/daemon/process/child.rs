@@ -118,7 +118,7 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
     /// Queues a message without blocking. If the child is dead, [`Self::next`] reports its exit.
     pub(super) fn send(&mut self, message: &Out) {
         if let Err(error) = self.sender.send(message) {
-            warn!("a child does not listen: {error}");
+            warn!("cannot send a message to a child process: {error}");
         }
     }
 

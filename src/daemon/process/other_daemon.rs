@@ -89,7 +89,7 @@ pub(crate) async fn wait_for_exit(orphan: i32, timeout: Duration) {
         }
     };
     if tokio::time::timeout(timeout, exited).await.is_err() {
-        warn!("process {orphan} of a daemon that was killed still runs");
+        warn!("process {orphan} of a previous, killed daemon is still running");
     }
 }
 

@@ -179,7 +179,7 @@ fn wait_for_other_daemon(paths: &PidPaths, options: &Options, timeout: Duration)
             return Err(PidFileError::Running { path: path.to_owned(), program, pid });
         }
         if std::mem::take(&mut should_log) {
-            info!("{program} still runs (pid {pid}); waiting for its end");
+            info!("Waiting for the previous {program} process (pid {pid}) to exit");
         }
         signals::interruptible_sleep(POLL_INTERVAL);
     }

@@ -110,7 +110,9 @@ impl PidPaths {
     pub(crate) fn create_directories(&self) {
         for directory in &self.directories {
             match fs::DirBuilder::new().mode(0o755).create(directory) {
-                Err(error) if !directory.is_dir() => warn!("cannot make {}: {error}", directory.display()),
+                Err(error) if !directory.is_dir() => {
+                    warn!("cannot create the pid file directory {}: {error}", directory.display())
+                }
                 _ => {}
             }
         }

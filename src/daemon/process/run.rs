@@ -31,7 +31,7 @@ pub(crate) fn run_child<W: Future<Output = io::Result<()>>>(
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.and_then(|runtime| runtime.block_on(work(log)));
     let Err(error) = result else { return Exit::Success };
-    error!("the {what} cannot go on: {}", shortage::describe(&error));
+    error!("the {what} is exiting: {}", shortage::describe(&error));
     match error.kind() {
         io::ErrorKind::PermissionDenied => Exit::Permission,
         _ if shortage::is_shortage(&error) => Exit::Shortage,

@@ -200,9 +200,9 @@ impl<W: WorkerKind> Supervised<W> {
         match restart {
             Restart::Now => {}
             Restart::After(delay) => {
-                error!("{} dies again and again; the next one starts in {} s", W::NAME, delay.as_secs());
+                error!("{} keeps crashing; restarting it in {} s", W::NAME, delay.as_secs());
             }
-            Restart::Never => error!("{} dies again and again; giving up", W::NAME),
+            Restart::Never => error!("{} keeps crashing; giving up", W::NAME),
         }
         restart
     }
@@ -322,7 +322,7 @@ impl<W: WorkerKind> Supervised<W> {
 
     /// Logs that a worker process has not stopped on request, then kills it and waits for its exit.
     pub(crate) async fn force_stop(&mut self, on_message: impl FnMut(W::FromWorker)) {
-        error!("{} does not stop; killing it", W::NAME);
+        error!("{} did not stop in time; killing it", W::NAME);
         self.kill_and_wait(on_message).await;
     }
 

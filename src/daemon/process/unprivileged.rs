@@ -11,7 +11,7 @@ pub(crate) fn drop_privileges(user: fn() -> (Uid, Gid)) -> io::Result<()> {
         && let Err(error) = switch_user(user())
     {
         // Some containers forbid this. Without capabilities, root can do little more than read its own files.
-        debug!("the control process stays with its user: {error}");
+        debug!("cannot switch to an unprivileged user: {error}");
     }
     // The effective set must be a subset of the permitted one, so it is cleared first.
     for set in [caps::CapSet::Effective, caps::CapSet::Permitted] {

@@ -261,7 +261,7 @@ impl<'a> Supervisor<'a> {
             None if changes_settings => self.write_inventory(),
             Some(FromVrrp::Ready) => self.vrrp_ready(),
             Some(FromVrrp::StartFailed(reason)) => {
-                self.caller.show_error(&format!("the worker cannot go on: {reason}"));
+                self.caller.show_error(&format!("the VRRP process cannot start: {reason}"));
                 if let Some(inherited) = self.upgrade.inherited() {
                     inherited.set_start_error(reason);
                 }
@@ -308,25 +308,26 @@ impl<'a> Supervisor<'a> {
                 }
             }
             Request::Reload { id, .. } if self.upgrade.has_begun() => {
-                let message = "an upgrade is under way, which reads the file as well";
+                let message = "an upgrade is in progress; run `vrrpd reload` again when it has finished";
                 self.commands.reply(id, Outcome::refused(RefusalReason::Busy, message));
             }
             Request::Reload { id, by, force } => {
-                info!("reload asked for by {by}");
+                info!("Reload requested by {by}");
                 let policy = if force { OnNewErrors::Apply } else { OnNewErrors::Reject };
                 self.reload.add_client(id, policy);
                 self.request_reload(policy);
             }
             // Only the user who installs binaries may decide which one runs.
             Request::Upgrade { id, by, .. } if !by.is_root() => {
-                let message = "only root may have another program take over";
+                let message = "permission denied: only root may run `vrrpd upgrade`";
                 self.commands.reply(id, Outcome::refused(RefusalReason::NotPermitted, message));
             }
             Request::Upgrade { id, .. } if !self.upgrade.is_idle() => {
-                self.commands.reply(id, Outcome::refused(RefusalReason::Busy, "an upgrade is under way"));
+                self.commands
+                    .reply(id, Outcome::refused(RefusalReason::Busy, "another upgrade is in progress"));
             }
             Request::Upgrade { id, by, connection } => {
-                info!("upgrade asked for by {by}");
+                info!("Upgrade requested by {by}");
                 self.upgrade.request(id, connection);
             }
         }
@@ -350,13 +351,13 @@ impl<'a> Supervisor<'a> {
                 }
                 BusCommand::Announce(name) => announced.push(name),
                 BusCommand::Reload => {
-                    info!("reload asked for on D-Bus");
+                    info!("Reload requested over D-Bus");
                     self.request_reload(OnNewErrors::Apply);
                 }
             }
         }
         if !announced.is_empty() {
-            info!("announcements asked for on D-Bus");
+            info!("Gratuitous ARP requested over D-Bus");
             self.handle_request(Request::announce(announced));
         }
     }
@@ -440,7 +441,7 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn vrrp_exited(&mut self, exit: ChildExit) -> Result<(), Exit> {
-        self.roll_back(&format!("its worker ended ({})", exit.status)).await;
+        self.roll_back(&format!("its VRRP process exited ({})", exit.status)).await;
         self.commands.vrrp_exited();
         match self.children.vrrp_mut().handle_exit(exit, !self.options.dont_respawn) {
             AfterExit::Resume => self.restart_vrrp(self.resume_states(), false),
@@ -652,7 +653,7 @@ impl<'a> Supervisor<'a> {
 
     /// Pauses the supervisor's work and executes the new binary. If that fails, resumes the work and returns the error.
     async fn switch_to(&mut self, binary: &NewBinary) -> io::Error {
-        info!("{} takes over", binary.version);
+        info!("Upgrading to {}", binary.version);
         systemd::reloading();
         let envelope = Envelope::new(&self.config.global);
         // The new binary restarts the FIFO scripts. Unread lines stay in the FIFOs.

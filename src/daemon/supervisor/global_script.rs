@@ -36,9 +36,9 @@ pub(crate) async fn run(
     let group = leader.group();
     tokio::select! {
         ended = leader.ended() => return log_result(keyword, ended),
-        () = cancelled => info!("The daemon is to stop; ending {keyword}"),
+        () = cancelled => info!("Terminating {keyword}, because the daemon is stopping"),
         () = tokio::time::sleep(script.timeout) => {
-            warn!("{keyword} runs for more than {} s; ending it", script.timeout.as_secs());
+            warn!("{keyword} timed out after {} s; terminating it", script.timeout.as_secs());
         }
     }
     group.end(Signal::SIGTERM);
@@ -54,6 +54,6 @@ fn log_result(keyword: &str, ended: io::Result<ExitStatus>) {
     match ended {
         Ok(status) if status.success() => info!("{keyword} succeeded"),
         Ok(status) => warn!("{keyword} failed: {status}"),
-        Err(error) => warn!("{keyword}: {error}"),
+        Err(error) => warn!("cannot get the exit status of {keyword}: {error}"),
     }
 }

@@ -38,7 +38,8 @@ use crate::daemon::systemd;
 use crate::dump::Dump;
 
 /// Reply to a `vrrpd server` command that has been saved but cannot take effect yet.
-const DEFERRED: &str = "noted; it counts as soon as virtual servers are served again";
+const DEFERRED: &str =
+    "Override saved. It takes effect when the checker process can update the IPVS table again";
 /// Reason shown in the status of virtual servers while the checker process is down.
 const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
@@ -54,7 +55,7 @@ struct Kind {
 impl WorkerKind for Kind {
     type ToWorker = ToChecker;
     type FromWorker = FromChecker;
-    const NAME: &'static str = "the healthcheck process";
+    const NAME: &'static str = "the checker process";
 
     fn spawn(&mut self) -> io::Result<Child<ToChecker, FromChecker>> {
         let heartbeat = heartbeat_file()?;
@@ -232,7 +233,7 @@ impl CheckerProcess {
         };
         let action = task.map_or_else(|| "ready".to_owned(), |task| task.to_string());
         let reason = command.reason.as_ref().map_or_else(String::new, |reason| format!(": {reason}"));
-        info!("{real} of {server}: {action} asked for by {by}{reason}");
+        info!("Real server {real} of {server}: {action} requested by {by}{reason}");
         let entry = task.map(|task| RealServerOverride {
             server: server.clone(),
             real: real.clone(),

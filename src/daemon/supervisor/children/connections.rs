@@ -109,7 +109,7 @@ impl Connections {
 }
 
 fn not_configured() -> io::Error {
-    io::Error::other("it is not wanted")
+    io::Error::other("it is disabled in the configuration")
 }
 
 async fn join_bus(name: &str) -> io::Result<UnixStream> {
@@ -117,7 +117,7 @@ async fn join_bus(name: &str) -> io::Result<UnixStream> {
     if is_ours {
         info!("Acquired DBus bus {name}");
     } else {
-        warn!("another program has the name {name} on D-Bus; it is ours when that one ends");
+        warn!("another process owns the D-Bus name {name}; vrrpd acquires it when that process exits");
     }
     Ok(stream)
 }

@@ -157,9 +157,9 @@ impl Children {
             Err(OverrideError::Unknown(message, did_you_mean)) => {
                 Some(Outcome::Refused { why: RefusalReason::UnknownName, message, did_you_mean })
             }
-            Err(OverrideError::WriteFailed(error)) => {
-                Some(Outcome::Failed(format!("nothing was changed: it cannot be written down: {error}")))
-            }
+            Err(OverrideError::WriteFailed(error)) => Some(Outcome::Failed(format!(
+                "cannot save the real server override, so nothing was changed: {error}"
+            ))),
         }
     }
 

@@ -45,8 +45,8 @@ impl ServerOverrides {
             let Some(bytes) = file.read()? else { return Ok(Vec::new()) };
             Ok(serde_json::from_slice::<OverrideFile>(&bytes)?.overrides)
         };
-        let overrides = read()
-            .inspect_err(|error| warn!("real servers are as their file says; ignoring {file}: {error}"));
+        let overrides =
+            read().inspect_err(|error| warn!("ignoring the real server overrides in {file}: {error}"));
         Self { file: Some(file), overrides: overrides.unwrap_or_default() }
     }
 
@@ -61,18 +61,21 @@ impl ServerOverrides {
         server: &str,
         real: &str,
     ) -> Result<(String, String), OverrideError> {
-        let unknown = |what: &str, name: &str, names: &[String]| {
+        let unknown = |what: &str, name: &str, place: &str, names: &[String]| {
             let similar = vrrpd_model::text::nearest(name, names.iter().map(String::as_str));
-            OverrideError::Unknown(format!("no {what} \"{name}\""), similar.map(ToOwned::to_owned))
+            OverrideError::Unknown(
+                format!("unknown {what} \"{name}\"{place}"),
+                similar.map(ToOwned::to_owned),
+            )
         };
         let all: Vec<(String, Vec<String>)> = titles(model).collect();
         let mut matching = all.iter().filter(|(title, _)| matches_server_name(title, server));
         let Some((title, _)) = matching.next() else {
             let names: Vec<String> = all.into_iter().map(|(title, _)| title).collect();
-            return Err(unknown("virtual server", server, &names));
+            return Err(unknown("virtual server", server, "", &names));
         };
         if let Some((other, _)) = matching.find(|(other, _)| other != title) {
-            let message = format!("\"{server}\" may be {title} or {other}");
+            let message = format!("virtual server \"{server}\" is ambiguous: use {title} or {other}");
             return Err(OverrideError::Unknown(message, None));
         }
         // The IPv4 and the IPv6 service of a fwmark have the same title.
@@ -80,7 +83,7 @@ impl ServerOverrides {
         let reals: Vec<String> = same_title.flat_map(|(_, reals)| reals.clone()).collect();
         match reals.iter().find(|name| matches_server_name(name, real)) {
             Some(real) => Ok((title.clone(), real.clone())),
-            None => Err(unknown(&format!("real server of {title} is called"), real, &reals)),
+            None => Err(unknown("real server", real, &format!(" in {title}"), &reals)),
         }
     }
 
@@ -111,13 +114,16 @@ impl ServerOverrides {
         self.overrides.retain(|entry| {
             let stays = configured.get(&entry.server).is_some_and(|reals| reals.contains(&entry.real));
             if !stays {
-                info!("{} of {} is gone, and so is its order: {entry}", entry.real, entry.server);
+                info!(
+                    "Real server {} of {} is no longer configured; removing its override: {entry}",
+                    entry.real, entry.server
+                );
             }
             stays
         });
         let has_dropped = self.overrides.len() != before;
         if has_dropped && let Err(error) = self.write(&self.overrides) {
-            warn!("what was ordered for real servers cannot be written: {error}");
+            warn!("cannot save the real server overrides: {error}");
         }
         has_dropped
     }
@@ -128,7 +134,7 @@ impl ServerOverrides {
         let file = self
             .file
             .as_ref()
-            .ok_or_else(|| io::Error::other("there is no memory that outlives the daemon"))?;
+            .ok_or_else(|| io::Error::other("no runtime directory is available for the file"))?;
         if overrides.is_empty() {
             file.remove();
             return Ok(());

@@ -92,17 +92,12 @@ fn names_are_found_and_wrong_ones_get_a_hint() {
     assert!(resolve("fwmark:3", "10.0.0.6:80").is_ok());
     let hint = |name: &str| Some(name.to_owned());
     for (server, real, message, suggestion) in [
-        ("fwmark:4", "10.0.0.5:80", "no virtual server \"fwmark:4\"", hint("fwmark:3")),
-        (
-            "fwmark:3",
-            "10.0.0.7:80",
-            "no real server of fwmark:3 is called \"10.0.0.7:80\"",
-            hint("10.0.0.5:80"),
-        ),
+        ("fwmark:4", "10.0.0.5:80", "unknown virtual server \"fwmark:4\"", hint("fwmark:3")),
+        ("fwmark:3", "10.0.0.7:80", "unknown real server \"10.0.0.7:80\" in fwmark:3", hint("10.0.0.5:80")),
         (
             "10.0.0.100:80",
             "10.0.0.5:80",
-            "\"10.0.0.100:80\" may be 10.0.0.100:80/tcp or 10.0.0.100:80/udp",
+            "virtual server \"10.0.0.100:80\" is ambiguous: use 10.0.0.100:80/tcp or 10.0.0.100:80/udp",
             None,
         ),
     ] {

@@ -44,7 +44,7 @@ struct Kind {
 impl WorkerKind for Kind {
     type ToWorker = ToVrrp;
     type FromWorker = FromVrrp;
-    const NAME: &'static str = "the worker";
+    const NAME: &'static str = "the VRRP process";
     const RESTART: RestartPolicy = RestartPolicy::Limited;
 
     fn spawn(&mut self) -> io::Result<Child<ToVrrp, FromVrrp>> {
@@ -57,7 +57,7 @@ impl WorkerKind for Kind {
 
     async fn wait_for_check(&mut self, deadline: Instant) {
         if let Err(error) = self.check_timer.set(Some(deadline)) {
-            debug!("a worker that hangs will be noticed late: {error}");
+            debug!("cannot set the timer that detects a hung VRRP process: {error}");
             return pending().await;
         }
         drop(self.check_timer.expired().await);
@@ -107,7 +107,7 @@ impl VrrpProcess {
                 shortage::report("Cannot start the VRRP process, retrying", &error);
                 return self.wait_for_resources();
             }
-            error!("cannot start the worker: {error}");
+            error!("cannot start the VRRP process: {error}");
             self.after_crash(Duration::ZERO, AfterExit::Resume)
         })
     }
@@ -127,7 +127,7 @@ impl VrrpProcess {
             }
             Some(Exit::Shortage) if !self.has_been_ready => AfterExit::Release(Err(Exit::Failure)),
             _ if !may_restart => {
-                error!("the worker is not started again");
+                error!("the VRRP process is not restarted, because of --dont-respawn");
                 AfterExit::Release(Err(Exit::Failure))
             }
             Some(Exit::Shortage) => self.wait_for_resources(),
@@ -155,7 +155,7 @@ impl VrrpProcess {
     /// Kills the VRRP process after a reload that needs capabilities which it has dropped. Its replacement
     /// keeps them.
     pub(crate) fn replace(&mut self) {
-        info!("Another worker takes over, with the privileges that the configuration needs now");
+        info!("Replacing the VRRP process, because the new configuration needs more capabilities");
         self.is_being_replaced = true;
         self.process.kill();
     }

@@ -56,7 +56,9 @@ impl KernelEntries {
         if !self.routing.is_empty() {
             match RoutingTables::new() {
                 Ok(mut tables) => log_failures(&tables.remove(None, &self.routing)),
-                Err(error) => warn!("virtual routes and rules may stay behind: {error}"),
+                Err(error) => warn!(
+                    "cannot remove the virtual routes and rules; check `ip route` and `ip rule`: {error}"
+                ),
             }
         }
         if !self.addresses.is_empty() {
@@ -64,7 +66,7 @@ impl KernelEntries {
                 .and_then(|mut addresses| addresses.remove_leftovers(&self.addresses));
             match removed {
                 Ok(failed) => log_failures(&failed),
-                Err(error) => warn!("virtual addresses may stay behind: {error}"),
+                Err(error) => warn!("cannot remove the VIPs; check `ip address`: {error}"),
             }
         }
         // The firewall goes last, so that no VIP accepts packets just before its removal.
@@ -102,12 +104,12 @@ pub(crate) fn remove_interfaces(
     if unneeded.is_empty() && demoted.is_empty() {
         return changed;
     }
-    let opened =
-        OwnInterfaces::new(changed.clone()).inspect_err(|error| warn!("interfaces may stay behind: {error}"));
+    let opened = OwnInterfaces::new(changed.clone())
+        .inspect_err(|error| warn!("cannot remove the VMAC and ipvlan interfaces; check `ip link`: {error}"));
     let Ok(mut own_interfaces) = opened else { return changed };
     for own in &unneeded {
         if let Err(error) = own_interfaces.remove(own) {
-            error!("interface {} stays behind: {error}", own.name);
+            error!("cannot remove interface {}: {error}", own.name);
         }
     }
     for name in demoted {
@@ -118,7 +120,7 @@ pub(crate) fn remove_interfaces(
 
 fn log_failures(failed: &[(usize, impl Display)]) {
     for (_, error) in failed {
-        error!("cannot remove what is virtual: {error}");
+        error!("cannot remove a VIP, route or rule: {error}");
     }
 }
 

@@ -88,7 +88,7 @@ impl Predecessor {
 fn wait_for_worker(states: &RunFile) {
     let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
     if Records::read_leftover(Some(states)).has_takeovers() {
-        info!("Waiting for the worker of the previous daemon to stop its services");
+        info!("Waiting for the VRRP process of the previous daemon to stop its services");
         let mut heartbeat = Heartbeat::new(kernel::now());
         while !heartbeat.is_hung(kernel::now(), last_heartbeat(&file)) {
             let next_check = heartbeat.next().since(kernel::now());
@@ -97,13 +97,13 @@ fn wait_for_worker(states: &RunFile) {
                 return;
             }
         }
-        error!("The worker of the previous daemon hangs; killing it");
+        error!("The VRRP process of the previous daemon is not responding; killing it");
         kill_worker(&file);
         if states.still_held_after(EXIT_TIMEOUT).is_none() {
             return;
         }
     }
-    warn!("{states} is still in use by the worker of the previous daemon");
+    warn!("{states} is still in use by the VRRP process of the previous daemon");
 }
 
 /// Kills the VRRP process that writes this state file. The process is found by having the file as its

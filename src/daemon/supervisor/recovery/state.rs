@@ -98,7 +98,7 @@ impl Recovery {
         self.settings.clone_from(&handover.settings);
         self.proven.clone_from(&handover.proven);
         if let Err(error) = self.states.fill(records) {
-            warn!("cannot write the file of states: {error}");
+            warn!("cannot write the state file: {error}");
         }
         if is_changed {
             self.remove_difference(&handover.model, model);

@@ -24,7 +24,7 @@ impl ReloadMarker {
         match options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&path) {
             Ok(_) => Some(Self(path)),
             Err(error) => {
-                warn!("reload_file {} cannot be made: {error}", path.display());
+                warn!("cannot create reload_file {}: {error}", path.display());
                 None
             }
         }
@@ -34,7 +34,7 @@ impl ReloadMarker {
 impl Drop for ReloadMarker {
     fn drop(&mut self) {
         if let Err(error) = fs::remove_file(&self.0) {
-            warn!("reload_file {} cannot be removed: {error}", self.0.display());
+            warn!("cannot remove reload_file {}: {error}", self.0.display());
         }
     }
 }

@@ -24,13 +24,13 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(1);
 /// Why the configuration reader process returned no usable configuration. A `&str` field names what it was doing.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
-    #[error("cannot start the process that reads the configuration: {}", shortage::describe(.0))]
+    #[error("cannot start the configuration reader process: {}", shortage::describe(.0))]
     NotStarted(#[from] io::Error),
-    #[error("{0} takes more than {time} s", time = .1.as_secs())]
+    #[error("{0} timed out after {time} s", time = .1.as_secs())]
     TimedOut(&'static str, Duration),
-    #[error("{0} took too long, and the next reload waits")]
+    #[error("{0} took too long, and a newer reload is waiting")]
     Superseded(&'static str),
-    #[error("the process that reads the configuration ended ({0})")]
+    #[error("the configuration reader process exited unexpectedly ({0})")]
     Exited(String),
     #[error(transparent)]
     Rejected(#[from] Rejection),
@@ -108,7 +108,7 @@ impl Reader {
         match timeout(EXIT_TIMEOUT, self.child.wait()).await {
             Ok(Ok(status)) => status.to_string(),
             Ok(Err(error)) => error.to_string(),
-            Err(_) => "without a word".to_owned(),
+            Err(_) => "exit status unknown".to_owned(),
         }
     }
 }

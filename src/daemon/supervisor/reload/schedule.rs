@@ -73,7 +73,7 @@ impl ScheduledReload {
         if self.options.repeat && matches!(parse_time(&self.text, now), Some(ReloadTime::Daily(_))) {
             self.plan(now);
         } else if let Err(error) = fs::remove_file(file) {
-            warn!("{} cannot be removed: {error}", file.display());
+            warn!("cannot remove reload_time_file {}: {error}", file.display());
         } else {
             self.text.clear();
         }

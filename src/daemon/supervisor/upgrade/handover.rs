@@ -189,13 +189,15 @@ pub(crate) struct CheckerState {
 /// Why the new binary cannot use the state that the old binary has passed to it in an upgrade.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum HandoverError {
-    #[error("what the running daemon hands over cannot be read: {0}")]
+    #[error("cannot parse the upgrade state of the running daemon: {0}")]
     Malformed(#[from] serde_json::Error),
-    #[error("{version} hands over in form {format}, and {VERSION} reads form {FORMAT}")]
+    #[error(
+        "{version} uses upgrade format {format}, but {VERSION} needs format {FORMAT}; restart the daemon instead"
+    )]
     UnknownFormat { version: String, format: u32 },
-    #[error("the states of {version} have a form that {VERSION} does not read")]
+    #[error("{VERSION} cannot read the state file format of {version}; restart the daemon instead")]
     UnknownStateFile { version: String },
-    #[error("what was left open is not: {0}")]
+    #[error("a file descriptor from the previous binary is missing: {0}")]
     MissingDescriptor(io::Error),
     #[error(transparent)]
     Close(io::Error),

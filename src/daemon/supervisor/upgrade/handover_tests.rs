@@ -71,7 +71,7 @@ fn every_configuration_can_be_handed_over() {
 fn an_unknown_format_and_malformed_text_are_rejected() {
     let later = br#"{"form":2,"version":"vrrpd v9.0.0","anything":[]}"#;
     let refusal = Handover::read(later).unwrap_err().to_string();
-    assert!(refusal.starts_with("vrrpd v9.0.0 hands over in form 2, and vrrpd v"), "{refusal}");
+    assert!(refusal.starts_with("vrrpd v9.0.0 uses upgrade format 2, but vrrpd v"), "{refusal}");
     for damaged in ["", "{", "[]", r#"{"form":1,"version":"x"}"#] {
         assert!(Handover::read(damaged.as_bytes()).is_err(), "{damaged}");
     }

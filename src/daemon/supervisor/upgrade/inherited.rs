@@ -125,7 +125,7 @@ impl InheritedState {
         let states = match self.duplicate(self.handover.open.states) {
             Ok(states) => File::from(states),
             Err(error) => {
-                error!("cannot read the states of the instances: {error}");
+                error!("cannot read the state file of the previous binary: {error}");
                 self.kill_vrrp_process().await;
                 return Records::default();
             }
@@ -166,7 +166,7 @@ impl InheritedState {
             has_exited
         });
         if tokio::time::timeout(KILL_TIMEOUT, exit).await != Ok(true) {
-            warn!("the worker of {} is still there", self.handover.version);
+            warn!("the VRRP process of {} has not exited after SIGKILL", self.handover.version);
         }
     }
 
@@ -205,16 +205,16 @@ impl InheritedState {
         }
         let reason = self.start_error.take().unwrap_or_else(|| reason.to_owned());
         let previous = &self.handover.version;
-        error!("{VERSION} cannot take over: {reason}; {previous} goes on");
+        error!("{VERSION} failed to start: {reason}; rolling back to {previous}");
         signals::block_all();
         let Err(error) = self.execute_previous(&reason);
         drop(self.descriptors.values().try_for_each(|descriptor| exec::keep_open(descriptor, false)));
-        error!("{previous} does not go on: {error}");
+        error!("cannot roll back to {previous}: {error}");
     }
 
     fn execute_previous(&self, reason: &str) -> io::Result<Infallible> {
         let mut handover: serde_json::Value = serde_json::from_slice(&self.text)?;
-        handover["failed"] = format!("{VERSION} could not take over: {reason}").into();
+        handover["failed"] = format!("{VERSION} failed to start: {reason}").into();
         if self.handover.open.worker.is_none() {
             handover["open"]["worker"] = serde_json::Value::Null;
         }
@@ -228,11 +228,11 @@ impl InheritedState {
     pub(crate) fn complete(mut self) {
         self.dismiss_rollback_process();
         let outcome = if let Some(reason) = &self.handover.failed {
-            let text = format!("{reason}\n{VERSION} goes on");
-            warn!("No upgrade: {}", text.replace('\n', "; "));
+            let text = format!("{reason}\nRolled back to {VERSION}");
+            warn!("Upgrade failed: {}", text.replace('\n', "; "));
             Outcome::Failed(text)
         } else {
-            let text = format!("{VERSION} serves; it was {}", self.handover.version);
+            let text = format!("Now running {VERSION} (previously {})", self.handover.version);
             info!("Upgrade complete: {text}");
             Outcome::Done(text)
         };

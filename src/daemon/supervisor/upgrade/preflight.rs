@@ -85,25 +85,25 @@ pub(crate) struct NewBinary {
 /// Why the installed binary has failed the preflight check. `details` is empty, or has its exit status and error output.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PreflightError {
-    #[error("no program is found: {0}")]
+    #[error("cannot find the installed binary: {0}")]
     NotFound(io::Error),
-    #[error("{} cannot be read: {}", .0.display(), .1)]
+    #[error("cannot read the installed binary {}: {}", .0.display(), .1)]
     Unreadable(PathBuf, io::Error),
-    #[error("{} cannot be started: {}", .0.display(), .1)]
+    #[error("cannot execute the installed binary {}: {}", .0.display(), .1)]
     NotStarted(PathBuf, io::Error),
-    #[error("{} says nothing for {} s", .0.display(), HELLO_TIMEOUT.as_secs())]
+    #[error("the installed binary {} did not respond within {} s", .0.display(), HELLO_TIMEOUT.as_secs())]
     HelloTimeout(PathBuf),
-    #[error("{} is no vrrpd that can take over{details}", .path.display())]
+    #[error("{} is not a vrrpd binary that supports upgrades{details}", .path.display())]
     NoHello { path: PathBuf, details: String },
-    #[error("{version} has not read the configuration after {} s", READ_TIMEOUT.as_secs())]
+    #[error("{version} did not finish reading the configuration within {} s", READ_TIMEOUT.as_secs())]
     ResultTimeout { version: String },
-    #[error("{version} has not read the configuration{details}")]
+    #[error("{version} exited while reading the configuration{details}")]
     NoResult { version: String, details: String },
-    #[error("{version} cannot take over: {reason}")]
+    #[error("cannot upgrade to {version}: {reason}")]
     Refused { version: String, reason: String },
-    #[error("{version} has not said everything")]
+    #[error("{version} exited before completing the preflight check")]
     Truncated { version: String },
-    #[error("there is no room for the configuration: {0}")]
+    #[error("cannot store the configuration for the new binary: {0}")]
     NoMemory(io::Error),
 }
 
@@ -202,15 +202,15 @@ async fn describe_exit(child: &mut Child) -> String {
 /// Why this binary cannot replace the running daemon in an upgrade.
 #[derive(Debug, thiserror::Error)]
 enum Refusal {
-    #[error("nothing is handed over")]
+    #[error("it received no upgrade state from the running daemon")]
     NoHandover,
     #[error(transparent)]
     Handover(#[from] HandoverError),
-    #[error("it does not know this command line: {0}")]
+    #[error("it rejects the daemon's command line: {0}")]
     CommandLine(String),
-    #[error("it would not run as a daemon by this command line")]
+    #[error("the daemon's command line would not start a daemon in that version")]
     NotADaemon,
-    #[error("the configuration is not usable\n{}", .0.join("\n"))]
+    #[error("the configuration is invalid\n{}", .0.join("\n"))]
     Configuration(Vec<String>),
     #[error(
         "the configuration has changed and has new errors: {0}. Correct them, or apply it with `vrrpd reload --force` \
@@ -253,7 +253,7 @@ fn prepare(
 ) -> Result<(PreparedConfig, bool), Refusal> {
     let handover = Handover::read(&exec::read_handover_from_stdin().ok_or(Refusal::NoHandover)?)?;
     let invocation = cli::parse(name, args).map_err(|outcome| {
-        Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it is no start of a daemon").to_owned())
+        Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it does not start a daemon").to_owned())
     })?;
     if invocation.action != Action::Run {
         return Err(Refusal::NotADaemon);

@@ -120,13 +120,16 @@ fn wait(
                 // There may be no worker left to release the VIPs. The signal stays pending for the old version, which does.
                 raise_sigterm();
             }
-            return Ok(Some(format!("{version} ended before it served")));
+            return Ok(Some(format!("{version} exited during its startup")));
         }
         if Instant::now() >= deadline {
             let _ = kill(supervisor, Signal::SIGKILL);
             // The new VRRP process must find this process still waiting, or it would release the VIPs.
             has_hung_up(&socket, EXIT_TIMEOUT);
-            return Ok(Some(format!("{version} did not serve in {} s", UPGRADE_TIMEOUT.as_secs())));
+            return Ok(Some(format!(
+                "{version} did not complete its startup within {} s",
+                UPGRADE_TIMEOUT.as_secs()
+            )));
         }
     }
 }
@@ -135,7 +138,7 @@ fn wait(
 fn take_over(text: &[u8], reason: &str) -> io::Result<()> {
     let Handover { open, .. } = Handover::read(text).map_err(io::Error::other)?;
     let mut handover: serde_json::Value = serde_json::from_slice(text)?;
-    handover["failed"] = format!("{reason}; the daemon is process {} now", std::process::id()).into();
+    handover["failed"] = format!("{reason}; the daemon's PID is now {}", std::process::id()).into();
     handover["open"]["fallback"] = serde_json::Value::Null;
     dup2_stdout(File::open("/dev/null")?)?;
     Err(exec::execute(open.old_binary, &exec::handover_file(&serde_json::to_vec(&handover)?)?))

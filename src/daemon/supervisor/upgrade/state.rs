@@ -54,13 +54,13 @@ pub(crate) enum Step {
 /// Why an upgrade has failed while the old binary was still running.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum UpgradeError {
-    #[error("this daemon cannot be handed over: {0}")]
+    #[error("cannot serialize the daemon's state for the upgrade: {0}")]
     Handover(#[from] serde_json::Error),
     #[error(transparent)]
     Preflight(#[from] PreflightError),
     #[error(transparent)]
     PreflightTask(#[from] JoinError),
-    #[error("{version} cannot be executed: {source}")]
+    #[error("cannot execute {version}: {source}")]
     Execute { version: String, source: io::Error },
 }
 
@@ -121,10 +121,10 @@ impl Upgrade {
 
     /// Logs `error` and aborts the upgrade. Returns the ID of the `vrrpd upgrade` command and the reply to send.
     pub(crate) fn fail(&mut self, error: &UpgradeError) -> Option<(u32, Outcome)> {
-        error!("no upgrade: {error}");
+        error!("Upgrade failed: {error}");
         self.stage = Stage::Idle;
         let (id, _) = self.command.take()?;
-        Some((id, Outcome::Failed(format!("{error}\n{VERSION} goes on"))))
+        Some((id, Outcome::Failed(format!("{error}\nUpgrade failed; {VERSION} is still running"))))
     }
 
     /// Executes the new binary, and returns only if that fails. `running` is the configuration that a rollback resumes.

@@ -163,7 +163,10 @@ fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
     let group = global.control_group.as_mut()?;
     group.gid = Group::from_name(&group.name).ok().flatten().map(|found| found.gid.as_raw());
     let name = &group.name;
-    group.gid.is_none().then(|| format!("control_group: there is no group `{name}`; only root may steer"))
+    group
+        .gid
+        .is_none()
+        .then(|| format!("control_group `{name}` does not exist, so only root can run control commands"))
 }
 
 /// Sets the flag of each entry in `messages` whose problem caused the configuration to be rejected. `messages` has one
@@ -204,7 +207,7 @@ fn save_copy(reading: &Reading<ModelUpdate>, number: u32) -> Option<String> {
 }
 
 fn write_warning(path: &Path, result: io::Result<()>) -> Option<String> {
-    result.err().map(|error| format!("{} cannot be written: {error}", path.display()))
+    result.err().map(|error| format!("cannot write {}: {error}", path.display()))
 }
 
 /// Writes a file that only its owner may read, because the content may include passwords.

@@ -68,13 +68,14 @@ pub(crate) enum Rejection {
     #[error("the configuration is empty")]
     Empty,
     /// The host lacked resources while the configuration was read, so another attempt may succeed.
-    #[error("cannot check it, the host is {0}")]
+    #[error("cannot validate the configuration, because the host is {0}")]
     Shortage(String),
     #[error(
-        "`net_namespace`, `net_namespace_ipvs`, `instance` and `disable_local_igmp` cannot be changed by a reload"
+        "`net_namespace`, `net_namespace_ipvs`, `instance` and `disable_local_igmp` cannot be changed by a reload; \
+         restart vrrpd instead"
     )]
     NeedsRestart,
-    #[error("the authentication of vrrp_instance `{0}` is unusable")]
+    #[error("the authentication settings of vrrp_instance `{0}` are invalid and would put it in FAULT")]
     Authentication(String),
 }
 
@@ -132,7 +133,9 @@ impl ReadResult {
     pub(crate) fn for_start(self) -> Result<LoadedConfig, Exit> {
         self.log();
         if let Some((_, status)) = self.refusal {
-            error!("the configuration cannot be run (exit status {status})");
+            error!(
+                "cannot start because of errors in the configuration (exit status {status}); `vrrpd check` lists them"
+            );
             return Err(status.into());
         }
         Ok(self.complete(&[]))

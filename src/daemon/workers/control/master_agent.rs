@@ -74,7 +74,7 @@ async fn maintain_session(
         let ended = run_session(&mut agent, connection, &mut is_logged).await;
         let Err(error) = ended else { continue };
         if !is_logged {
-            warn!("no connection to the AgentX master agent, trying again: {error}");
+            warn!("cannot connect to the AgentX master agent, retrying: {error}");
             is_logged = true;
         }
         if started.elapsed() > MAX_RETRY_INTERVAL {

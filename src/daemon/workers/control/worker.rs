@@ -55,7 +55,7 @@ async fn work() -> io::Result<()> {
     let heartbeat = os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::InvalidData)?;
     let heartbeat = StateWriter::map(heartbeat).context("share memory with the supervisor")?;
     let (mut receiver, mut sender) = channel::open::<ToControl, FromControl>(role::supervisor()?)?;
-    let Some(ToControl::Start(start)) = receiver.next().await.context("hear the supervisor")? else {
+    let Some(ToControl::Start(start)) = receiver.next().await.context("read from the supervisor")? else {
         return Ok(());
     };
     spawn_local(send_heartbeats(heartbeat));
@@ -120,7 +120,7 @@ pub(super) async fn serve(
         let is_permanent = service.update(|cache| cache.is_always_needed());
         let message = tokio::select! {
             biased;
-            message = receiver.next() => message.context("hear the supervisor")?,
+            message = receiver.next() => message.context("read from the supervisor")?,
             () = service.poll_requested() => {
                 requests = queries.query_all(service.update(|cache| cache.instance_count()));
                 if service.update(|cache| cache.has_virtual_servers()) {
@@ -152,7 +152,7 @@ pub(super) async fn serve(
         set_clock(service);
         let Some(message) = message else { return Ok(()) };
         match message {
-            ToControl::Start(_) => warn!("told to start while running"),
+            ToControl::Start(_) => warn!("ignoring a second start message from the supervisor"),
             ToControl::Configuration(description) => {
                 service.set_description(description);
                 os::trim_heap();
