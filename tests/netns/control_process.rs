@@ -71,6 +71,26 @@ fn a_reload_recreates_removed_control_sockets() {
     });
 }
 
+#[test]
+fn status_reports_a_stopped_vrrp_process() {
+    fails_in_keepalived("status_reports_a_stopped_vrrp_process", || {
+        let lab = Lab::new(1);
+        let node = start_master(&lab);
+        // On a busy host the process may be replaced before a request reaches it, so each attempt stops the current one.
+        lab.wait(6 * LIMIT, "the stopped process is reported", || {
+            let Some(worker) = node.worker().filter(|worker| kill(*worker, Signal::SIGSTOP).is_ok()) else {
+                return false;
+            };
+            let (status, output) = run_command(&node, &["status", "--check"]);
+            let _ = kill(worker, Signal::SIGCONT);
+            status == Some(2) && output.contains("process_unresponsive")
+        });
+        lab.wait(6 * LIMIT, "the node is healthy", || {
+            run_command(&node, &["status", "--check"]).0 == Some(0)
+        });
+    });
+}
+
 fn start_master(lab: &Lab) -> Node {
     let node = lab.host(1).start(Program::Subject, CONFIGURATION);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));

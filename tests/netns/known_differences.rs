@@ -45,6 +45,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("the_unit_reloads_through_the_socket_if_there_is_one", "it accepts commands only as signals"),
     ("only_root_and_the_control_group_may_send_commands", "it accepts commands only as signals"),
     ("a_hung_control_process_is_replaced_and_an_idle_one_is_not", "it has no control process"),
+    ("status_reports_a_stopped_vrrp_process", "it has no status interface"),
     ("a_reload_recreates_removed_control_sockets", "it has no control socket"),
     ("the_status_of_one_instance_among_many_shows_its_checks", "it has no status interface"),
     ("the_event_stream_reports_when_a_problem_begins_and_ends", "it has no status interface"),

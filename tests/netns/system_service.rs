@@ -53,7 +53,7 @@ fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
         let node = lab.host(1).start_wrapped(
             &["env", &variable, "WATCHDOG_USEC=1000000"],
             Program::Subject,
-            &owner(&[]),
+            &owner(&[]).replace("global_defs {", "global_defs {\n@vrrpd control off"),
         );
         next("EXTEND_TIMEOUT_USEC=");
         next("READY=1");
@@ -63,6 +63,9 @@ fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
         node.signal(Signal::SIGHUP);
         assert!(next("RELOADING=1").contains("MONOTONIC_USEC="));
         next("READY=1");
+        node.write_configuration("vrrp_instance web {\n");
+        node.signal(Signal::SIGHUP);
+        next("STATUS=1 MASTER; WARNING reload_rejected /");
         // A hung worker must be replaced, not reported as healthy.
         kill(worker, Signal::SIGSTOP).unwrap();
         lab.wait(LIMIT, "the worker is replaced", || node.worker() != Some(worker));
