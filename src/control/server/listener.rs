@@ -197,7 +197,7 @@ async fn stream_events(
     loop {
         let line = tokio::select! {
             _ = health_poll.tick(), if with_health => {
-                service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+                service.refresh_problems(Instant::now() - MAX_STATUS_AGE).await;
                 let health = service.cache().health();
                 if sent_health.replace(health.clone()).is_some_and(|sent| sent == health) {
                     continue;

@@ -178,11 +178,6 @@ impl ControlProcess {
         self.send(&ToControl::Changes(changes));
     }
 
-    /// Returns the health problem if the history file cannot be written.
-    pub(crate) fn history_problem(&self) -> Option<Problem> {
-        self.history.problem()
-    }
-
     /// Forwards a message from the checker process, and adds any state changes in it to the history.
     pub(super) fn forward(&mut self, message: &ToControl) {
         if let ToControl::ServerChanges(changes) = message {
@@ -206,9 +201,9 @@ impl ControlProcess {
         self.process.condition()
     }
 
-    /// Returns the health problems of the state that is kept here for the control process.
+    /// Returns the health problems of the BFD sessions and of the history file.
     pub(crate) fn problems(&self, now: Instant) -> impl Iterator<Item = Problem> {
-        self.bfd_sessions.iter().filter_map(move |session| session.problem(now))
+        self.bfd_sessions.iter().filter_map(move |session| session.problem(now)).chain(self.history.problem())
     }
 
     /// Answers the request for the health problems that was made at `requested_at`.
