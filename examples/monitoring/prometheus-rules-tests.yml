@@ -277,6 +277,7 @@ tests:
       - {series: 'vrrpd_problem{code="real_server_drained", severity="warning", object="x", instance="real_server_drained"}', values: 1x70}
       - {series: 'vrrpd_problem{code="quorum_lost", severity="critical", object="x", instance="quorum_lost"}', values: 1x70}
       - {series: 'vrrpd_problem{code="ipvs_rejected", severity="warning", object="x", instance="ipvs_rejected"}', values: 1x70}
+      - {series: 'vrrpd_problem{code="sync_daemon_failed", severity="warning", object="x", instance="sync_daemon_failed"}', values: 1x70}
       - {series: 'vrrpd_problem{code="config_error", severity="warning", object="x", instance="config_error"}', values: 1x70}
       - {series: 'vrrpd_problem{code="reload_rejected", severity="warning", object="x", instance="reload_rejected"}', values: 1x70}
       - {series: 'vrrpd_problem{code="process_restarting", severity="warning", object="x", instance="process_restarting"}', values: 1x70}
@@ -313,6 +314,7 @@ tests:
           - {labels: '{alertname="RealServerDown", code="real_server_drained"}', value: 1}
           - {labels: '{alertname="VirtualServerWithoutQuorum", code="quorum_lost"}', value: 1}
           - {labels: '{alertname="VirtualServerRejected", code="ipvs_rejected"}', value: 1}
+          - {labels: '{alertname="IpvsSyncDaemonFailed", code="sync_daemon_failed"}', value: 1}
           - {labels: '{alertname="VrrpConfigurationError", code="config_error"}', value: 1}
           - {labels: '{alertname="VrrpConfigurationRefused", code="reload_rejected"}', value: 1}
           - {labels: '{alertname="VrrpProcessRestarting", code="process_restarting"}', value: 1}

@@ -116,12 +116,12 @@ groups:
 
   - name: vrrpd-network
     rules:
-      # For a peer that Prometheus does not scrape. Otherwise VrrpTwoNodesServe fires.
+      # For a peer that Prometheus does not scrape. Otherwise VrrpTwoNodesServe fires, or an alert below names the cause.
       - alert: VrrpSplitBrain
         expr: |
           vrrpd_problem{code="split_brain"}
           unless on (instance) (vrrpd_address_served == 1 and on (address) sum by (address) (vrrpd_address_served) > 1)
-          unless on (instance) vrrpd_problem{code=~"adverts_blocked|config_mismatch"}
+          unless on (instance) vrrpd_problem{code=~"adverts_blocked|config_mismatch|vrid_mismatch|duplicate_address"}
         for: 1m
         annotations:
           summary: "Split brain: {{ $labels.object }} is MASTER on {{ $labels.instance }} and on another node"
@@ -197,7 +197,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} cannot use etcd for the lease of {{ $labels.object }}"
-          description: "No node can take over without etcd. Run `etcdctl endpoint health`, then check the `lease` block's endpoints and credentials."
+          description: "A failover may be impossible. Run `etcdctl endpoint health`, then check the `lease` block's endpoints and credentials."
 
       - alert: VrrpLeaseMissing
         expr: vrrpd_problem{code="lease_missing"}
@@ -283,6 +283,13 @@ groups:
         annotations:
           summary: "The kernel on {{ $labels.instance }} rejects the IPVS configuration of {{ $labels.object }}"
           description: "Check that the `ip_vs` module and the scheduler's module can be loaded, then run `vrrpd reload`."
+
+      - alert: IpvsSyncDaemonFailed
+        expr: vrrpd_problem{code="sync_daemon_failed"}
+        for: 5m
+        annotations:
+          summary: "The IPVS sync daemon is not running on {{ $labels.instance }}"
+          description: "A failover would drop established connections. Check the interface and the settings in `lvs_sync_daemon`."
 
   - name: vrrpd-daemon
     rules:
