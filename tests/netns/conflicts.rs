@@ -13,7 +13,7 @@ use crate::script::executable;
 use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(10);
-/// How long to wait for vrrpd to report that a conflict has ended, which takes ten seconds without its packets.
+/// How long to wait for vrrpd to report that a conflict has ended, which takes five seconds without its packets.
 const END: Duration = Duration::from_secs(20);
 
 #[test]
@@ -40,8 +40,8 @@ fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
             lines("BEGIN") == 1
         });
         let (status, output) = run_command(&node, &["status", "--check"]);
-        assert_eq!(status, Some(1), "{output}");
-        assert!(output.contains("10.0.0.77 stays MASTER too, with priority 1"), "{output}");
+        assert_eq!(status, Some(2), "{output}");
+        assert!(output.contains("Split brain: 10.0.0.77 is also MASTER"), "{output}");
         assert!(
             run_command(&node, &["metrics"])
                 .1

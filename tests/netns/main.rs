@@ -38,6 +38,7 @@ mod protocol;
 mod routing_table;
 mod script;
 mod seccomp;
+mod split_brain;
 mod stall;
 mod tap;
 mod wire;

@@ -24,6 +24,7 @@ mod rejected;
 mod scaling;
 mod service_commands;
 mod services;
+mod split_brain;
 mod stalled;
 mod store_loss;
 mod timing;

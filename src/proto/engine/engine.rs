@@ -15,6 +15,7 @@ use super::action::{Action, Listen};
 use super::assess::{self, Contribution, HostView, contributions};
 use super::causes::{Causes, Circumstances};
 use super::check_queue::CheckQueue;
+use super::claims;
 use super::commands::{
     AdminOverride, AdminStates, Clock, CommandEffect, CommandView, Commands, OperatorAction, OperatorCommand,
     OperatorReply, ServiceCommands, TargetOutcome, Unmanaged,
@@ -32,11 +33,12 @@ use super::removals::Removals;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::statics::StaticResources;
 use super::takeover_status::TakeoverStatus;
+use super::taps::{self, Tap};
 use super::tracking::Tracking;
 use crate::bfd;
 use crate::health::Problem;
-use crate::packet::vrrp::vrid;
-use crate::packet::{Claim, Datagram};
+use crate::packet::vrrp::{stated_interval, vrid};
+use crate::packet::{ClaimKind, Datagram, ReceivedClaim};
 use crate::takeover::coordinator::{
     Context, Coordinator, InstanceView, MemberCommand, SavedLease, SavedTakeover, TakeoverEffect,
     TakeoverEntry, TakeoverStep,
@@ -227,8 +229,21 @@ impl Engine {
     /// Returns the VIPs to watch for other hosts' ARP and neighbour advertisements, which are reported as
     /// [`Event::Claimed`]. These are the VIPs that this node defends as MASTER, and those that a switchover
     /// is moving to a peer.
-    pub fn defended(&self) -> impl Iterator<Item = &Announcement> {
-        self.instances().flat_map(Instance::defended).chain(self.moving_vips())
+    pub fn watched(&self) -> impl Iterator<Item = (IfIndex, IpAddr)> {
+        let defended = self.instances().flat_map(Instance::defended);
+        let moving = self.moving_vips().map(|vip| (vip.interface, vip.address));
+        defended.flat_map(|vip| claims::watched(vip, &self.interfaces)).chain(moving)
+    }
+
+    /// Returns the adverts to capture ahead of the firewall, which are reported as [`Event::Tapped`]: those for the
+    /// virtual routers of which this node is MASTER.
+    pub fn taps(&self) -> impl Iterator<Item = Tap> {
+        (0..self.instances.len()).filter_map(|slot| taps::of(slot, &self.instances, &self.interfaces))
+    }
+
+    /// Returns whether [`Self::taps`] may have changed since the last call.
+    pub fn take_taps_changed(&mut self) -> bool {
+        self.instances.take_changed()
     }
 
     /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
@@ -483,6 +498,7 @@ impl Engine {
             Event::Start(previous) => self.start(now, previous, out),
             Event::Due => self.run_timers(now, out),
             Event::Packet(listen, datagram) => self.receive(now, listen, &datagram, out),
+            Event::Tapped(interface, datagram) => self.count_tapped(now, interface, &datagram, out),
             Event::Link(link) => self.update_link(now, link, out),
             Event::LinkGone(index) => self.remove_link(now, index, out),
             Event::Address(address) => {
@@ -493,8 +509,10 @@ impl Engine {
             Event::AddressGone(address) => self.on_address_deleted(now, &address, out),
             Event::SecondaryGone(address) => self.on_secondary_deleted(now, &address, out),
             Event::Claimed(interface, received) => {
-                self.defend_vip(now, interface, &received.claim, out);
-                self.commands.record_announcement(interface, &received, &self.instances);
+                self.defend_vip(now, interface, &received, out);
+                if received.kind != ClaimKind::Probe {
+                    self.commands.record_announcement(interface, &received, &self.instances);
+                }
             }
             Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, out),
             Event::ScriptStarted(id) => self.tracking.record_script_start(now, id),
@@ -981,27 +999,46 @@ impl Engine {
                 }
                 let shared = self.foreign_routers.inspect(now, vrid, datagram, &self.index, &self.instances);
                 let Some((slot, vip)) = shared else { return };
-                let conflict = Conflict::ForeignRouter(datagram.source, vrid, vip);
+                let conflict =
+                    Conflict::ForeignRouter(datagram.source, vrid, vip, self.instances[slot].settings().vrid);
                 self.run_instance(now, slot, out, |instance, out| {
-                    instance.record_router_conflict(now, conflict, out);
+                    instance.record_router_conflict(now, conflict, stated_interval(datagram), out);
                 });
             }
         }
     }
 
-    /// Answers another host's ARP or neighbour advertisement for a VIP.
-    fn defend_vip(&mut self, now: Instant, interface: IfIndex, claim: &Claim, out: &mut Vec<Action>) {
-        // The sender may be another interface of this host on the same link.
-        if self.interfaces.has_mac(claim.mac) {
-            return;
-        }
+    /// Passes an advert that was captured ahead of the firewall to its master.
+    fn count_tapped(
+        &mut self,
+        now: Instant,
+        interface: IfIndex,
+        datagram: &Datagram<'_>,
+        out: &mut Vec<Action>,
+    ) {
+        let slot = taps::recipient(interface, datagram, &self.instances, &self.index, &self.interfaces);
+        let Some((slot, link)) = slot.zip(self.interfaces.by_index(interface)) else { return };
+        let name = link.name.clone();
+        self.run_instance(now, slot, out, |instance, out| instance.count_tapped(now, &name, datagram, out));
+    }
+
+    /// Passes an ARP or neighbor discovery message about a VIP to the master that holds the VIP.
+    fn defend_vip(
+        &mut self,
+        now: Instant,
+        interface: IfIndex,
+        received: &ReceivedClaim,
+        out: &mut Vec<Action>,
+    ) {
         let Some(name) = self.interfaces.by_index(interface).map(|link| link.name.clone()) else { return };
-        for slot in self.index.on_interface(&name).to_vec() {
-            if self.instances[slot].is_contradicted_by(interface, claim) {
-                self.run_instance(now, slot, out, |instance, out| {
-                    instance.handle_claim(now, &name, claim, out)
-                });
-            }
+        // The index has only one instance for each VIP, but instances on different links may share one.
+        let others = self.index.on_interface(&name).iter().copied();
+        let found = self.index.with_vip(received.claim.address).into_iter().chain(others).find_map(|slot| {
+            let instance = &self.instances[slot];
+            Some((slot, claims::sighting(instance, interface, received, &self.interfaces, &self.index)?))
+        });
+        if let Some((slot, seen)) = found {
+            self.run_instance(now, slot, out, |instance, out| instance.handle_claim(now, &name, &seen, out));
         }
     }
 }

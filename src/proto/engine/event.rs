@@ -48,6 +48,9 @@ pub enum Event<'a> {
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
     Packet(Listen, Datagram<'a>),
+    /// A packet that matches [`super::Engine::taps`] entered the host on the given interface. It may or may not have
+    /// been delivered as an [`Event::Packet`] too.
+    Tapped(IfIndex, Datagram<'a>),
     /// An interface was discovered or has changed.
     Link(Link),
     /// An interface was deleted, and with it its addresses.
@@ -59,7 +62,7 @@ pub enum Event<'a> {
     /// The kernel deleted a secondary address together with the primary address of its subnet.
     SecondaryGone(LinkAddress),
     /// Another host on the given interface sent ARP or a neighbour advertisement for an address in
-    /// [`super::Engine::defended`].
+    /// [`super::Engine::watched`].
     Claimed(IfIndex, ReceivedClaim),
     /// Another program or the kernel deleted a tracked route or rule that the engine had added.
     RoutingGone(Box<Routing>),

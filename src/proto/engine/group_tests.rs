@@ -150,7 +150,9 @@ impl Host {
             vrrp::Action::UnblockPackets(_) => format!("{} unblocks", name()),
             vrrp::Action::AddAddresses(_) => format!("{} adds", name()),
             vrrp::Action::RemoveAddresses(_) => format!("{} removes", name()),
-            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => return None,
+            vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) | vrrp::Action::Probe(_) => {
+                return None;
+            }
             vrrp::Action::AddRouting(_) => format!("{} routes", name()),
             vrrp::Action::RemoveRouting(_) => format!("{} stops to route", name()),
             vrrp::Action::Announce { .. } => format!("{} announces", name()),

@@ -33,6 +33,8 @@ pub(super) struct Instances {
     /// The number of instances that use each open receive socket.
     listeners: FxHashMap<Listen, usize>,
     next_id: u32,
+    /// Whether a state or a receive socket has changed since [`Self::take_changed`].
+    has_changed: bool,
 }
 
 /// An instance and the engine's bookkeeping for it.
@@ -85,7 +87,11 @@ pub(super) type Removed = (InstanceId, Instance, Option<Listen>);
 impl Entry {
     #[inline]
     fn deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[self.instance.deadline(), self.instance.conflicts_end_at(), self.listen_retry_at])
+        Instant::earliest(&[
+            self.instance.deadline(),
+            self.instance.conflict_deadline(),
+            self.listen_retry_at,
+        ])
     }
 }
 
@@ -123,6 +129,12 @@ impl Instances {
 
     pub(super) fn record_transition(&mut self, slot: usize, now: Instant) {
         self.list[slot].since = now;
+        self.has_changed = true;
+    }
+
+    /// Returns whether an instance has changed its state or its receive socket, or been removed, since the last call.
+    pub(super) fn take_changed(&mut self) -> bool {
+        std::mem::take(&mut self.has_changed)
     }
 
     pub(super) fn pending(&self, slot: usize) -> Option<PendingChange> {
@@ -180,6 +192,7 @@ impl Instances {
         self.list[unmoved..].sort_by_cached_key(|entry| slots.get(&entry.id).copied().unwrap_or(usize::MAX));
         let removed = self.list.split_off(wanted.len());
         self.list.shrink_to_fit();
+        self.has_changed |= !removed.is_empty();
         for (entry, settings) in self.list.iter_mut().zip(wanted) {
             let before = entry.instance.settings();
             if !Arc::ptr_eq(before, settings) && before != settings {
@@ -302,6 +315,7 @@ impl Instances {
         if before == wanted {
             return;
         }
+        self.has_changed = true;
         if let Some(listen) = wanted {
             let users = self.listeners.entry(listen).or_insert_with(|| {
                 out.push(Action::Listen(listen));

@@ -7,6 +7,7 @@ mod action;
 mod assess;
 mod causes;
 mod check_queue;
+mod claims;
 mod commands;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
@@ -24,6 +25,7 @@ mod schedule;
 mod snapshot;
 mod statics;
 mod takeover_status;
+mod taps;
 mod tracking;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
@@ -37,6 +39,7 @@ pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;
+pub use taps::Tap;
 
 pub use crate::takeover::coordinator::{EtcdQuery, FailedService, FailurePenalty, SavedLease, SavedTakeover};
 pub use crate::vrrp::InstanceId;

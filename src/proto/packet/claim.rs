@@ -5,6 +5,12 @@ use std::net::IpAddr;
 use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
 use vrrpd_model::units::MacAddr;
 
+/// The ICMPv6 types of neighbor discovery, and the types of its link-layer address options (RFC 4861 §4).
+const SOLICITATION: u8 = 135;
+const ADVERTISEMENT: u8 = 136;
+const SOURCE_OPTION: u8 = 1;
+const TARGET_OPTION: u8 = 2;
+
 /// The mapping of an IP address to a link-layer address, as another host announced it by ARP or neighbor
 /// advertisement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,6 +31,8 @@ pub enum ClaimKind {
     Ready,
     /// An ordinary, non-gratuitous ARP or neighbor discovery message. It may come from a proxy.
     Other,
+    /// An ARP probe or a neighbor solicitation. The sender asks for the address and does not claim it.
+    Probe,
 }
 
 /// An address that another host announced, and the kind of message that announced it.
@@ -40,6 +48,10 @@ impl ReceivedClaim {
     /// Parses an ARP request or reply. Returns `None` unless it is complete and for IPv4 over Ethernet.
     pub fn from_arp(message: &[u8]) -> Option<Self> {
         let claim = claim_by_arp(message)?;
+        if claim.address.is_unspecified() {
+            let target: [u8; 4] = *message.get(24..)?.first_chunk()?;
+            return Some(Self { claim: Claim { address: target.into(), ..claim }, kind: ClaimKind::Probe });
+        }
         let is_gratuitous = message.get(14..18) == message.get(24..28);
         let kind = match message.get(6..8) {
             Some([0, 1]) if is_gratuitous => ClaimKind::Announcement,
@@ -49,8 +61,11 @@ impl ReceivedClaim {
         Some(Self { claim, kind })
     }
 
-    /// Parses an IPv6 neighbour advertisement. Returns `None` for other messages, or if it has no link-layer address.
+    /// Parses a neighbor advertisement or solicitation. Returns `None` for other messages, or if it has no link-layer address.
     pub fn from_na(message: &[u8]) -> Option<Self> {
+        if let Some(claim) = neighbor_message(message, SOLICITATION, SOURCE_OPTION) {
+            return Some(Self { claim, kind: ClaimKind::Probe });
+        }
         let claim = claim_by_na(message)?;
         let kind = match message.get(4)? & (NeighborAdvertFlags::Solicited | NeighborAdvertFlags::Override) {
             NeighborAdvertFlags::Override => ClaimKind::Announcement,
@@ -79,20 +94,23 @@ pub fn claim_by_arp(message: &[u8]) -> Option<Claim> {
 /// Returns `None` for other messages, and for an advertisement without a link-layer address, which updates no
 /// neighbor cache.
 pub fn claim_by_na(message: &[u8]) -> Option<Claim> {
-    const ADVERTISEMENT: u8 = 136;
-    let (header, rest) = message.split_first_chunk::<8>()?;
-    let (target, options) = rest.split_first_chunk::<16>()?;
-    let mac = target_link_layer_address(options)?;
-    (header[0] == ADVERTISEMENT).then_some(Claim { address: IpAddr::from(*target), mac })
+    neighbor_message(message, ADVERTISEMENT, TARGET_OPTION)
 }
 
-fn target_link_layer_address(mut options: &[u8]) -> Option<MacAddr> {
-    const TARGET_OPTION: u8 = 2;
+/// Returns the target address of an ICMPv6 message of type `kind`, with the link-layer address in its `option`.
+fn neighbor_message(message: &[u8], kind: u8, option: u8) -> Option<Claim> {
+    let (header, rest) = message.split_first_chunk::<8>()?;
+    let (target, options) = rest.split_first_chunk::<16>()?;
+    let mac = link_layer_address(options, option)?;
+    (header[0] == kind).then_some(Claim { address: IpAddr::from(*target), mac })
+}
+
+fn link_layer_address(mut options: &[u8], wanted: u8) -> Option<MacAddr> {
     loop {
         let [kind, units, ..] = *options else { return None };
         // An option length of 0 must not cause an endless loop.
         let (option, rest) = options.split_at_checked(usize::from(units).max(1) * 8)?;
-        if kind == TARGET_OPTION && units == 1 {
+        if kind == wanted && units == 1 {
             return option.last_chunk().copied().map(MacAddr);
         }
         options = rest;
@@ -106,7 +124,9 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
+    use crate::packet::neighbour::{
+        arp_probe, gratuitous_arp, readiness_arp, readiness_na, solicitation, unsolicited_na,
+    };
 
     const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
 
@@ -132,6 +152,17 @@ mod tests {
         let expected = [ClaimKind::Announcement, ClaimKind::Ready, ClaimKind::Other];
         assert_eq!(arp.map(|frame| ReceivedClaim::from_arp(&frame[14..]).unwrap().kind), expected);
         assert_eq!(na.map(|frame| ReceivedClaim::from_na(&frame[54..]).unwrap().kind), expected);
+    }
+
+    #[test]
+    fn a_probe_is_parsed_with_its_target_and_claims_nothing() {
+        let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 100), "2001:db8::100".parse().unwrap());
+        let probe =
+            |address| Some(ReceivedClaim { claim: Claim { address, mac: MAC }, kind: ClaimKind::Probe });
+        assert_eq!(ReceivedClaim::from_arp(&arp_probe(MAC, v4)[14..]), probe(v4.into()));
+        let frame = solicitation(MAC, "fe80::1".parse().unwrap(), v6);
+        assert_eq!(ReceivedClaim::from_na(&frame[54..]), probe(IpAddr::V6(v6)));
+        assert_eq!(claim_by_na(&frame[54..]), None);
     }
 
     #[test]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::DecodeError;
 use super::authentication_header::{self, SealedPacket};
+use super::checksum::{Sum, VRRP};
 
 /// A received VRRP packet whose IP header, and authentication header if any, have been parsed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,6 +77,38 @@ pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
     Ok(Datagram { claimed_len, payload, sealed, ..datagram })
 }
 
+/// Parses an IPv4 or IPv6 packet that was captured before the kernel's IP layer checked it. Returns `None` unless that
+/// layer would deliver the packet, as it is, to a VRRP socket.
+pub fn captured_datagram(bytes: &[u8]) -> Option<Datagram<'_>> {
+    match bytes.first()? >> 4 {
+        4 => captured_ipv4(bytes),
+        6 => captured_ipv6(bytes),
+        _ => None,
+    }
+}
+
+fn captured_ipv4(bytes: &[u8]) -> Option<Datagram<'_>> {
+    /// The More Fragments flag and the fragment offset.
+    const FRAGMENT: u16 = 0x3fff;
+    let [first, _, high, low, _, _, flags, offset, _, protocol] = *bytes.first_chunk()?;
+    // The frame may have link-layer padding.
+    let packet = bytes.get(..u16::from_be_bytes([high, low]).into())?;
+    let header = packet.get(..usize::from(first & 0x0f) * 4)?;
+    let is_deliverable = Sum::default().add(header).is_valid()
+        && u16::from_be_bytes([flags, offset]) & FRAGMENT == 0
+        && [VRRP, authentication_header::PROTOCOL].contains(&protocol);
+    ipv4_datagram(packet).ok().filter(|_| is_deliverable)
+}
+
+fn captured_ipv6(bytes: &[u8]) -> Option<Datagram<'_>> {
+    let (&[_, _, _, _, high, low, next_header, hop_limit], rest) = bytes.split_first_chunk()?;
+    let (source, rest) = rest.split_first_chunk::<16>()?;
+    let (destination, rest) = rest.split_first_chunk::<16>()?;
+    let payload = rest.get(..u16::from_be_bytes([high, low]).into())?;
+    let datagram = Datagram::new((*source).into(), (*destination).into(), payload);
+    (next_header == VRRP).then_some(Datagram { hop_limit: Some(hop_limit), ..datagram })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -93,6 +126,18 @@ mod tests {
         assert_eq!(datagram.destination, IpAddr::from([224, 0, 0, 18]));
         assert_eq!((datagram.hop_limit, datagram.claimed_len), (Some(255), 20));
         assert_eq!(datagram.payload, &CAPTURED[20..]);
+    }
+
+    #[test]
+    fn a_captured_packet_loses_its_padding_and_must_be_intact() {
+        let padded = [&CAPTURED[..], &[0; 6]].concat();
+        assert_eq!(captured_datagram(&padded), ipv4_datagram(&CAPTURED).ok());
+        for len in 0..CAPTURED.len() {
+            assert_eq!(captured_datagram(&CAPTURED[..len]), None, "{len} bytes");
+        }
+        let mut corrupted = CAPTURED;
+        corrupted[15] = 2;
+        assert_eq!(captured_datagram(&corrupted), None);
     }
 
     #[test]

@@ -19,7 +19,7 @@ pub mod vrrp;
 pub use authentication::{Authentication, Freshness, Proof};
 pub use authentication_header::{HeaderError, HeaderSeal, SealedPacket};
 pub use claim::{Claim, ClaimKind, ReceivedClaim, claim_by_arp, claim_by_na};
-pub use datagram::{Datagram, ipv4_datagram};
+pub use datagram::{Datagram, captured_datagram, ipv4_datagram};
 pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerProof};
 pub use listing::{Listing, in_words};
 pub use vrrp::{Addresses, Advert, ChecksumForm, DecodeError, Demands, Heard};

@@ -1,14 +1,15 @@
-//! Builds gratuitous ARP and unsolicited neighbor advertisements (RFC 9568 §8.1.2, §8.2.2) as unpadded
-//! Ethernet frames for a packet socket.
+//! Builds gratuitous ARP and unsolicited neighbor advertisements (RFC 9568 §8.1.2, §8.2.2), and duplicate
+//! address probes, as unpadded Ethernet frames for a packet socket.
 
 use std::net::{Ipv4Addr, Ipv6Addr};
 
 use pnet::packet::arp::{ArpHardwareTypes, ArpOperation, ArpOperations, MutableArpPacket};
 use pnet::packet::ethernet::{EtherType, EtherTypes, MutableEthernetPacket};
 use pnet::packet::icmpv6::ndp::{
-    MutableNdpOptionPacket, MutableNeighborAdvertPacket, NdpOptionTypes, NeighborAdvertFlags,
+    MutableNdpOptionPacket, MutableNeighborAdvertPacket, MutableNeighborSolicitPacket, NdpOptionType,
+    NdpOptionTypes, NeighborAdvertFlags,
 };
-use pnet::packet::icmpv6::{self, Icmpv6Packet, Icmpv6Types};
+use pnet::packet::icmpv6::{self, Icmpv6Types, MutableIcmpv6Packet};
 use pnet::packet::ip::IpNextHeaderProtocols;
 use pnet::packet::ipv6::MutableIpv6Packet;
 use vrrpd_model::units::MacAddr;
@@ -17,6 +18,9 @@ use vrrpd_model::units::MacAddr;
 pub const ARP_FRAME: usize = ETHERNET + 28;
 /// Bytes of an unsolicited NA frame: Ethernet 14, IPv6 40, advertisement 24, one option 8.
 pub const NA_FRAME: usize = ETHERNET + IPV6 + ADVERTISEMENT + OPTION;
+
+/// The IPv6 flow label of a [`solicitation`], by which a socket filter tells it from ordinary address resolution.
+pub const PROBE_FLOW_LABEL: u32 = 112;
 
 const ETHERNET: usize = 14;
 const IPV6: usize = 40;
@@ -37,6 +41,14 @@ pub fn gratuitous_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
 /// have started.
 pub fn readiness_arp(mac: MacAddr, address: Ipv4Addr) -> [u8; ARP_FRAME] {
     arp_frame(mac, address, ArpOperations::Reply, mac)
+}
+
+/// Builds an ARP probe (RFC 5227 §2.1.1), which a host that has `target` answers and from which no host learns.
+pub fn arp_probe(mac: MacAddr, target: Ipv4Addr) -> [u8; ARP_FRAME] {
+    let mut frame = arp_frame(mac, target, ArpOperations::Request, MacAddr([0; 6]));
+    let mut arp = MutableArpPacket::new(&mut frame[ETHERNET..]).expect("28 bytes are left for ARP");
+    arp.set_sender_proto_addr(Ipv4Addr::UNSPECIFIED);
+    frame
 }
 
 fn arp_frame(mac: MacAddr, address: Ipv4Addr, operation: ArpOperation, target: MacAddr) -> [u8; ARP_FRAME] {
@@ -74,9 +86,28 @@ fn na_frame(mac: MacAddr, address: Ipv6Addr, router: bool, flags: u8) -> [u8; NA
     let (ethernet, rest) = frame.split_at_mut(ETHERNET);
     let (header, message) = rest.split_at_mut(IPV6);
     fill_ethernet(ethernet, ALL_NODES_MAC, mac, EtherTypes::Ipv6);
-    fill_ipv6(header, address);
+    fill_ipv6(header, address, ALL_NODES, 0);
     let router = if router { NeighborAdvertFlags::Router } else { 0 };
     fill_advertisement(message, mac, address, flags | router);
+    frame
+}
+
+/// Builds a neighbor solicitation for `target` to its solicited-node multicast address (RFC 4861 §7.2.2).
+pub fn solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr) -> [u8; NA_FRAME] {
+    let [.., a, b, c] = target.octets();
+    let group =
+        Ipv6Addr::new(0xff02, 0, 0, 0, 0, 1, u16::from_be_bytes([0xff, a]), u16::from_be_bytes([b, c]));
+    let mut frame = [0; NA_FRAME];
+    let (ethernet, rest) = frame.split_at_mut(ETHERNET);
+    let (header, message) = rest.split_at_mut(IPV6);
+    fill_ethernet(ethernet, MacAddr([0x33, 0x33, 0xff, a, b, c]), mac, EtherTypes::Ipv6);
+    fill_ipv6(header, source, group, PROBE_FLOW_LABEL);
+    fill_option(message, NdpOptionTypes::SourceLLAddr, mac);
+    let mut packet =
+        MutableNeighborSolicitPacket::new(message).expect("32 bytes are left for the solicitation");
+    packet.set_icmpv6_type(Icmpv6Types::NeighborSolicit);
+    packet.set_target_addr(target);
+    fill_checksum(message, source, group);
     frame
 }
 
@@ -87,33 +118,39 @@ fn fill_ethernet(bytes: &mut [u8], destination: MacAddr, source: MacAddr, ether_
     ethernet.set_ethertype(ether_type);
 }
 
-fn fill_ipv6(bytes: &mut [u8], source: Ipv6Addr) {
+fn fill_ipv6(bytes: &mut [u8], source: Ipv6Addr, destination: Ipv6Addr, flow_label: u32) {
     let mut ipv6 = MutableIpv6Packet::new(bytes).expect("40 bytes are given for IPv6");
     ipv6.set_version(6);
     ipv6.set_payload_length((ADVERTISEMENT + OPTION) as u16);
     ipv6.set_next_header(IpNextHeaderProtocols::Icmpv6);
     ipv6.set_hop_limit(255);
     ipv6.set_source(source);
-    ipv6.set_destination(ALL_NODES);
+    ipv6.set_destination(destination);
+    ipv6.set_flow_label(flow_label);
 }
 
 fn fill_advertisement(message: &mut [u8], mac: MacAddr, address: Ipv6Addr, flags: u8) {
-    let (_, option) = message.split_at_mut(ADVERTISEMENT);
-    let mut link_layer = MutableNdpOptionPacket::new(option).expect("8 bytes are left for the option");
-    link_layer.set_option_type(NdpOptionTypes::TargetLLAddr);
-    link_layer.set_length(1);
-    link_layer.set_data(&mac.0);
-
+    fill_option(message, NdpOptionTypes::TargetLLAddr, mac);
     let mut advertisement =
         MutableNeighborAdvertPacket::new(message).expect("32 bytes are given for the advertisement");
     advertisement.set_icmpv6_type(Icmpv6Types::NeighborAdvert);
     advertisement.set_flags(flags);
     advertisement.set_target_addr(address);
+    fill_checksum(message, address, ALL_NODES);
+}
 
-    let sum = Icmpv6Packet::new(message).map_or(0, |icmp| icmpv6::checksum(&icmp, &address, &ALL_NODES));
-    let mut advertisement =
-        MutableNeighborAdvertPacket::new(message).expect("32 bytes are given for the advertisement");
-    advertisement.set_checksum(sum);
+/// Writes the link-layer address option of a neighbor advertisement or solicitation, which have the same length.
+fn fill_option(message: &mut [u8], kind: NdpOptionType, mac: MacAddr) {
+    let (_, option) = message.split_at_mut(ADVERTISEMENT);
+    let mut link_layer = MutableNdpOptionPacket::new(option).expect("8 bytes are left for the option");
+    link_layer.set_option_type(kind);
+    link_layer.set_length(1);
+    link_layer.set_data(&mac.0);
+}
+
+fn fill_checksum(message: &mut [u8], source: Ipv6Addr, destination: Ipv6Addr) {
+    let mut icmp = MutableIcmpv6Packet::new(message).expect("32 bytes are given for ICMPv6");
+    icmp.set_checksum(icmpv6::checksum(&icmp.to_immutable(), &source, &destination));
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
+use std::time::Duration;
 
 use nom::Parser;
 use nom::bytes::complete::take;
@@ -248,6 +249,18 @@ pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)
     let addresses = rest.get(..usize::from(header.count) * family.address_len())?;
     let listing = Listing::new(family, addresses);
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
+}
+
+/// Returns the advert interval that a packet states, in the unit of its own VRRP version and without validating it.
+/// Returns zero if the packet is truncated.
+pub fn stated_interval(datagram: &Datagram<'_>) -> Duration {
+    match header(datagram.payload) {
+        Ok((_, header)) if header.version == Version::V2.number() => {
+            Duration::from_secs((header.fifth_and_sixth & 0xff).into())
+        }
+        Ok((_, header)) => Duration::from_millis(u64::from(header.fifth_and_sixth & Centiseconds::MAX) * 10),
+        Err(_) => Duration::ZERO,
+    }
 }
 
 /// Whether a VRRP packet has the right length but a checksum that is wrong under every method used for

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::NotifyScripts;
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
-use super::{Conflict, InterfaceAddress, Reason, Rejection, Routing, State, TakeoverAlert};
+use super::{AddressProbe, Conflict, InterfaceAddress, Reason, Rejection, Routing, State, TakeoverAlert};
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
 /// An action of one instance. Actions must be performed in order.
@@ -34,6 +34,8 @@ pub enum Action {
         /// How many times each address is announced; at least 1.
         repeat: u32,
     },
+    /// Ask the link whether another host has a VIP. Replies come back as claims.
+    Probe(AddressProbe),
     /// Run the notify scripts and write to the notify FIFOs.
     Notify(Notice),
     /// Save an instance's replay-protection state for a restarted VRRP process. The fields are the instance's

@@ -1,26 +1,14 @@
-//! Lasting conflicts with other hosts: split brain, duplicate addresses and mismatched configurations.
-//!
-//! Packets that merely cross on the wire are not a conflict. A conflict is reported once when it has lasted
-//! long enough, and once when it ends.
+//! The kinds of lasting conflict with other hosts: split brain, duplicate addresses and mismatched configurations.
 
 use std::fmt;
+use std::mem::discriminant;
 use std::net::IpAddr;
-use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::units::{Instant, MacAddr, Priority, Vrid};
+use vrrpd_model::units::{MacAddr, Priority, Vrid};
 
 use crate::health::Code;
 use crate::packet::DecodeError;
-
-/// Minimum time that a conflict with another host must last to be reported, however short the advert interval.
-pub(super) const MIN_DURATION: Duration = Duration::from_secs(1);
-/// Time without conflicting adverts after which a conflict with another VRRP router ends. It is long enough that a lost
-/// packet raises no alert.
-const ROUTER_TIMEOUT: Duration = Duration::from_secs(10);
-/// Time without conflicting packets after which a duplicate address conflict ends. It is long, because hosts send ARP
-/// only when they need to.
-const HOST_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A lasting conflict between an instance and another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,16 +16,28 @@ pub enum Conflict {
     /// Split brain: another router stays MASTER although it should yield. The fields are its address and
     /// priority.
     SecondMaster(IpAddr, Priority),
-    /// Another host keeps announcing a VIP. The fields are the VIP and the host's MAC address.
-    Claimed(IpAddr, MacAddr),
+    /// ARP or neighbor discovery shows that another host has a VIP too. The fields are the VIP, the host's MAC
+    /// address, and what is known about the host.
+    Claimed(IpAddr, MacAddr, Claimant),
     /// Another router advertises one of our VIPs with a different VRID, or to the wrong socket. The fields
-    /// are its address, its VRID and the VIP.
-    ForeignRouter(IpAddr, Vrid, IpAddr),
+    /// are its address, its VRID, the VIP and our VRID.
+    ForeignRouter(IpAddr, Vrid, IpAddr, Vrid),
     /// The adverts of the given router do not match the instance's configuration.
     Disagreement(IpAddr, Difference),
     /// Split brain: the adverts of another master reach the interface, but this host drops them. The fields are
     /// that master's address and priority.
     AdvertsBlocked(IpAddr, Priority),
+}
+
+/// What is known about another host that has a VIP, in ascending order of how likely it is another master.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Claimant {
+    /// The host uses the VIP but has never announced it.
+    Host,
+    /// The host has announced the VIP, as a master does.
+    Announcer,
+    /// The host has the virtual MAC address, so it is a master of the same virtual router.
+    VirtualRouter,
 }
 
 /// The setting in which two routers with the same VRID differ.
@@ -85,7 +85,13 @@ impl Conflict {
         match self {
             Self::SecondMaster(..) => &[Code::SplitBrain],
             Self::AdvertsBlocked(..) => &[Code::SplitBrain, Code::AdvertsBlocked],
-            Self::Claimed(..) => &[Code::DuplicateAddress],
+            Self::Claimed(.., Claimant::Host) => &[Code::DuplicateAddress],
+            Self::Claimed(.., Claimant::Announcer) => &[Code::SplitBrain, Code::DuplicateAddress],
+            Self::Claimed(.., Claimant::VirtualRouter) => &[Code::SplitBrain],
+            Self::ForeignRouter(_, vrid, _, own) if vrid == own && is_master => {
+                &[Code::SplitBrain, Code::ConfigMismatch]
+            }
+            Self::ForeignRouter(_, vrid, _, own) if vrid == own => &[Code::ConfigMismatch],
             Self::ForeignRouter(..) if is_master => &[Code::SplitBrain, Code::VridMismatch],
             Self::ForeignRouter(..) => &[Code::VridMismatch],
             // Adverts with other addresses are accepted, so the election still works.
@@ -102,7 +108,7 @@ impl Conflict {
             | Self::ForeignRouter(from, ..)
             | Self::Disagreement(from, _)
             | Self::AdvertsBlocked(from, _) => from.to_string(),
-            Self::Claimed(_, mac) => mac.to_string(),
+            Self::Claimed(_, mac, _) => mac.to_string(),
         }
     }
 
@@ -111,8 +117,41 @@ impl Conflict {
         matches!(self, Self::SecondMaster(..) | Self::Claimed(..) | Self::AdvertsBlocked(..))
     }
 
-    fn timeout(self) -> Duration {
-        if matches!(self, Self::Claimed(..)) { HOST_TIMEOUT } else { ROUTER_TIMEOUT }
+    /// Whether this conflict already accounts for another host having the VIPs.
+    pub(super) fn explains_claims(self) -> bool {
+        !matches!(self, Self::Claimed(..) | Self::Disagreement(_, Difference::Addresses))
+    }
+
+    /// Returns the address of the other router, if the conflict was seen in its adverts.
+    pub(super) fn router(self) -> Option<IpAddr> {
+        match self {
+            Self::SecondMaster(from, _)
+            | Self::ForeignRouter(from, ..)
+            | Self::Disagreement(from, _)
+            | Self::AdvertsBlocked(from, _) => Some(from),
+            Self::Claimed(..) => None,
+        }
+    }
+
+    pub(super) fn is_kind_of(self, other: Self) -> bool {
+        discriminant(&self) == discriminant(&other)
+    }
+
+    pub(super) fn has_peer_of(self, other: Self) -> bool {
+        match (self, other) {
+            (Self::Claimed(_, mac, _), Self::Claimed(_, other, _)) => mac == other,
+            _ => self.router() == other.router(),
+        }
+    }
+
+    /// Returns this conflict with the details that a `later` packet from the same peer shows.
+    pub(super) fn updated(self, later: Self) -> Self {
+        match (self, later) {
+            (Self::Claimed(address, mac, before), Self::Claimed(.., claimant)) => {
+                Self::Claimed(address, mac, before.max(claimant))
+            }
+            _ => later,
+        }
     }
 }
 
@@ -120,143 +159,50 @@ impl fmt::Display for Conflict {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::SecondMaster(from, priority) => {
-                write!(f, "{from} stays MASTER too, with priority {priority}")
+                write!(f, "Split brain: {from} is also MASTER, with priority {priority}")
             }
             Self::AdvertsBlocked(from, priority) => write!(
                 f,
-                "Split brain: {from} is also MASTER (priority {priority}), and its adverts are dropped by this host"
+                "Split brain: {from} is also MASTER, with priority {priority}; its adverts reach the interface but \
+                 are dropped by this host (firewall or rp_filter)"
             ),
-            Self::Claimed(address, mac) => write!(f, "{mac} claims {address} too"),
-            Self::ForeignRouter(from, vrid, address) => {
-                write!(f, "{from} serves {address} too, as virtual router {vrid}")
+            Self::Claimed(address, mac, Claimant::Host) => {
+                write!(f, "Duplicate address: {mac} also has VIP {address}")
+            }
+            Self::Claimed(address, mac, Claimant::Announcer) => write!(
+                f,
+                "Split brain or duplicate address: {mac} also has VIP {address}, and no adverts arrive from it"
+            ),
+            Self::Claimed(address, mac, Claimant::VirtualRouter) => write!(
+                f,
+                "Split brain: another router also has VIP {address} and the virtual MAC address {mac}, and no \
+                 adverts arrive from it"
+            ),
+            Self::ForeignRouter(from, vrid, address, own) if vrid == own => write!(
+                f,
+                "Unicast mismatch: {from} advertises our VIP {address}, but not to this instance; compare \
+                 `interface`, `unicast_src_ip` and `unicast_peer`"
+            ),
+            Self::ForeignRouter(from, vrid, address, own) => {
+                write!(
+                    f,
+                    "VRID mismatch: {from} advertises our VIP {address} with VRID {vrid} (ours is {own})"
+                )
             }
             Self::Disagreement(from, difference) => {
-                write!(f, "{from} has ")?;
-                f.write_str(match difference {
-                    Difference::Version => "another version of VRRP",
-                    Difference::Authentication => "another authentication",
-                    Difference::Interval => "another advertisement interval",
-                    Difference::Addresses => "other virtual addresses",
-                })
+                let (setting, consequence) = match difference {
+                    Difference::Version => ("a different VRRP version", REJECTED),
+                    Difference::Authentication => {
+                        ("a different authentication type, password or key", REJECTED)
+                    }
+                    Difference::Interval => ("a different advert interval (`advert_int`)", REJECTED),
+                    Difference::Addresses => ("a different list of VIPs", ""),
+                };
+                write!(f, "Configuration mismatch: {from} has {setting}{consequence}")
             }
         }
     }
 }
 
-/// A confirmed or suspected conflict.
-#[derive(Clone, Copy, Debug)]
-struct Entry {
-    what: Conflict,
-    since: Instant,
-    last: Instant,
-    /// How long a conflict with another host stays open after the last packet that showed it.
-    timeout: Duration,
-    is_confirmed: bool,
-}
-
-/// Whether a conflict has lasted long enough to be reported.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Confirmation {
-    Pending,
-    New,
-    Known,
-}
-
-/// The conflicts of one instance. At most one of each kind is kept, because a sender can forge any number of
-/// addresses.
-#[derive(Debug, Default)]
-pub(super) struct Conflicts {
-    entries: Vec<Entry>,
-}
-
-impl Conflicts {
-    /// Records a conflicting packet. The conflict is confirmed when it has lasted for `threshold` without a
-    /// pause of that length.
-    pub(super) fn record(&mut self, now: Instant, what: Conflict, threshold: Duration) -> Confirmation {
-        let all = &mut self.entries;
-        let matches = |entry: &&mut Entry| entry.what.code() == what.code();
-        let Some(entry) = all.iter_mut().find(matches) else {
-            let is_confirmed = threshold.is_zero();
-            // The timeout must cover the sender's advert interval, which may exceed ten seconds.
-            let timeout = what.timeout().max(threshold);
-            all.push(Entry { what, since: now, last: now, timeout, is_confirmed });
-            return if is_confirmed { Confirmation::New } else { Confirmation::Pending };
-        };
-        let pause = now.since(std::mem::replace(&mut entry.last, now));
-        if entry.is_confirmed {
-            return Confirmation::Known;
-        }
-        if pause > threshold.max(MIN_DURATION) {
-            entry.since = now;
-        }
-        entry.what = what;
-        entry.is_confirmed = now.since(entry.since) >= threshold;
-        if entry.is_confirmed { Confirmation::New } else { Confirmation::Pending }
-    }
-
-    pub(super) fn has(&self, matches: impl Fn(Conflict) -> bool) -> bool {
-        self.confirmed().any(|(_, conflict)| matches(conflict))
-    }
-
-    /// Returns the confirmed conflicts with their start times.
-    pub(super) fn confirmed(&self) -> impl Iterator<Item = (Instant, Conflict)> {
-        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| (entry.since, entry.what))
-    }
-
-    /// Returns when the first confirmed conflict ends if no further packet arrives.
-    #[inline]
-    pub(super) fn ends_at(&self) -> Option<Instant> {
-        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| entry.last + entry.timeout).min()
-    }
-
-    /// Removes and returns one confirmed conflict that has ended. `is_over` decides that from its expiry time.
-    pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
-        let has_ended = |entry: &Entry| entry.is_confirmed && is_over(entry.what, entry.last + entry.timeout);
-        let index = self.entries.iter().position(has_ended)?;
-        Some(self.entries.swap_remove(index).what)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-
-    use super::*;
-
-    const OTHER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(10, 0, 0, 2));
-    const THRESHOLD: Duration = Duration::from_secs(3);
-
-    fn at(milliseconds: u64) -> Instant {
-        Instant::ZERO + Duration::from_millis(milliseconds)
-    }
-
-    fn second_master() -> Conflict {
-        Conflict::SecondMaster(OTHER, Priority::DEFAULT)
-    }
-
-    /// Returns the times at which a conflict is confirmed, given conflicting packets at `times`.
-    fn confirmed_at(times: impl IntoIterator<Item = u64>) -> Vec<u64> {
-        let mut conflicts = Conflicts::default();
-        let mut saw =
-            |time: &u64| conflicts.record(at(*time), second_master(), THRESHOLD) == Confirmation::New;
-        times.into_iter().filter(|time| saw(time)).collect()
-    }
-
-    #[test]
-    fn only_a_lasting_conflict_is_confirmed_and_only_once() {
-        assert_eq!(confirmed_at([0, 10, 20, 500]), [0_u64; 0]);
-        assert_eq!(confirmed_at((0..60_000).step_by(100)), [3_000]);
-        assert_eq!(confirmed_at((0..600_000).step_by(5_000)), [0_u64; 0], "with pauses");
-    }
-
-    #[test]
-    fn timeout_of_a_conflict_exceeds_the_senders_interval() {
-        for (pause, threshold, timeout) in [(1, 3, 10), (60, 120, 120)] {
-            let mut conflicts = Conflicts::default();
-            for second in (0..=threshold).step_by(pause) {
-                assert_eq!(conflicts.ends_at(), None);
-                conflicts.record(at(second * 1_000), second_master(), Duration::from_secs(threshold));
-            }
-            assert_eq!(conflicts.ends_at(), Some(at((threshold + timeout) * 1_000)));
-        }
-    }
-}
+/// The consequence of a configuration mismatch that keeps the election from working.
+const REJECTED: &str = "; its adverts are rejected, which causes split brain";

@@ -17,17 +17,23 @@ use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::{Authenticator, ReplayState};
 use super::conditions::{Fault, InstanceConditions, Path, ReleasePath};
-use super::conflict::{Confirmation, Conflict, Conflicts, Difference, MIN_DURATION};
+use super::conflict::{Claimant, Conflict, Difference};
+use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::counters::{CompactCounters, Counters};
 use super::handover::Handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
+use super::peer_check::{PeerError, peer_error};
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
 use super::rejected::{RejectReason, Rejected, Rejection};
 use super::resources::{HeldResources, InterfaceAddress, Routing, without};
+use super::sighting::{Evidence, Sighting};
 use super::state::{AdminState, ResumeState, State};
-use crate::packet::vrrp::{Heard, decode};
-use crate::packet::{Addresses, Advert, ChecksumForm, Claim, Datagram, Demands, Freshness, in_words};
+use crate::packet::vrrp::{Heard, decode, glance, stated_interval};
+use crate::packet::{
+    Addresses, Advert, ChecksumForm, Claim, Datagram, DecodeError, Demands, Freshness, HeaderError, Proof,
+    in_words,
+};
 
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
 const ANSWER_GAP: Duration = Duration::from_millis(10);
@@ -294,6 +300,7 @@ impl Instance {
     pub fn due(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.give_up_if_stalled(now, out);
         self.end_conflicts(|_, expires_at| now >= expires_at, out);
+        out.extend(self.conflicts.take_due_probe(now).map(Action::Probe));
         match self.phase {
             Phase::Init | Phase::Fault => {}
             Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
@@ -588,14 +595,9 @@ impl Instance {
             return;
         }
         let from = datagram.source;
-        let expected = Demands {
-            family: self.settings.family,
-            interval: self.settings.advert_interval,
-            proof: self.authenticator.proof(now, from, self.source()),
-            multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
-            old_group: old_group(&self.settings),
-        };
-        match decode(datagram, &expected) {
+        // Valid or not, a packet that reaches the instance was not dropped by this host.
+        self.end_conflicts(|what, _| matches!(what, Conflict::AdvertsBlocked(peer, _) if peer == from), out);
+        match decode(datagram, &self.demands(now, from)) {
             Ok(advert) => self.handle_advert(now, datagram, &advert, out),
             Err(error) => {
                 self.counters.rare().count(error);
@@ -610,10 +612,19 @@ impl Instance {
                         }));
                     }
                 }
-                if let Some(difference) = Difference::of(error) {
-                    self.record_router_conflict(now, Conflict::Disagreement(from, difference), out);
-                }
+                self.record_rejected_advert(now, datagram, error, out);
             }
+        }
+    }
+
+    /// Returns the requirements for a packet from `from`.
+    fn demands(&self, now: Instant, from: IpAddr) -> Demands<'_> {
+        Demands {
+            family: self.settings.family,
+            interval: self.settings.advert_interval,
+            proof: self.authenticator.proof(now, from, self.source()),
+            multicast: matches!(self.settings.transport, Transport::Multicast { .. }),
+            old_group: old_group(&self.settings),
         }
     }
 
@@ -627,7 +638,7 @@ impl Instance {
         out: &mut Vec<Action>,
     ) {
         let from = datagram.source;
-        if self.settings.owner_ignore_adverts && self.conditions.priority.is_owner() {
+        if self.ignores_adverts() {
             if self.log_limiter.admit(now, PacketMessage::OwnerIgnores) {
                 info!(instance = %self.name, %from, "ignoring advert: we own the addresses");
             }
@@ -641,6 +652,7 @@ impl Instance {
         let is_consistent = self.check_consistency(now, from, advert, out);
         if advert.priority == WirePriority::Release {
             self.counters.rare().release_received += 1;
+            self.end_split_brain_with(from, out);
         }
         self.give_up_if_stalled(now, out);
         match self.phase {
@@ -677,26 +689,27 @@ impl Instance {
         self.save_replay_state(now, |action| out.push(action));
     }
 
-    /// Checks `check_unicast_src` and the peer's TTL range. The sender of a signed unicast advert must always
-    /// be a peer.
+    fn ignores_adverts(&self) -> bool {
+        self.settings.owner_ignore_adverts && self.conditions.priority.is_owner()
+    }
+
+    /// Returns whether an advert's sender is acceptable. If not, counts and logs the packet.
     fn check_peer(&mut self, now: Instant, datagram: &Datagram<'_>, freshness: Freshness) -> bool {
-        let Transport::Unicast(unicast) = &self.settings.transport else { return true };
-        if !unicast.check_source && !matches!(freshness, Freshness::Stamp(_)) {
-            return true;
-        }
         let from = datagram.source;
-        let Some(peer) = unicast.peers.iter().find(|peer| peer.address == from) else {
-            self.counters.rare().source_errors += 1;
-            if self.log_limiter.admit(now, PacketMessage::UnknownSource) {
-                warn!(instance = %self.name, "unicast source address {from} not a unicast peer");
+        match peer_error(&self.settings, datagram, freshness) {
+            None => return true,
+            Some(PeerError::Unknown) => {
+                self.counters.rare().source_errors += 1;
+                if self.log_limiter.admit(now, PacketMessage::UnknownSource) {
+                    warn!(instance = %self.name, "unicast source address {from} not a unicast peer");
+                }
             }
-            return false;
-        };
-        let (min, max) = (peer.min_ttl, peer.max_ttl);
-        let Some(hops) = datagram.hop_limit.filter(|hops| !(min..=max).contains(hops)) else { return true };
-        self.counters.rare().hop_limit_errors += 1;
-        if self.log_limiter.admit(now, PacketMessage::PeerHops) {
-            warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
+            Some(PeerError::HopLimit { hops, min, max }) => {
+                self.counters.rare().hop_limit_errors += 1;
+                if self.log_limiter.admit(now, PacketMessage::PeerHops) {
+                    warn!(instance = %self.name, "TTL/HL {hops} from {from} not in range [{min}, {max}]");
+                }
+            }
         }
         false
     }
@@ -733,7 +746,8 @@ impl Instance {
             if self.log_limiter.admit(now, PacketMessage::AddressList) {
                 self.warn_of_other_addresses(from, advert);
             }
-            self.record_router_conflict(now, Conflict::Disagreement(from, Difference::Addresses), out);
+            let conflict = Conflict::Disagreement(from, Difference::Addresses);
+            self.record_router_conflict(now, conflict, advert.interval.duration(), out);
         }
         same_interval && same_form && same_addresses
     }
@@ -822,7 +836,7 @@ impl Instance {
         let WirePriority::Is(priority) = advert.priority else { return };
         self.set_lease_doubted(true);
         let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
-        if loses && !self.stays_by_lease(now, (from, priority), out) {
+        if loses && !self.stays_by_lease(now, (from, priority), advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while we were not running");
             self.yield_to(now, (from, priority), advert.interval, out);
         }
@@ -848,7 +862,7 @@ impl Instance {
                     "WARNING - equal priority advert received from remote host with our IP address."
                 );
             }
-            self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+            self.record_second_master(now, (from, priority), advert.interval, out);
             return;
         }
         if priority == ours && ours.is_owner() && self.log_limiter.admit(now, PacketMessage::TwoOwners) {
@@ -866,7 +880,7 @@ impl Instance {
             return;
         }
         let loses = self.peer_wins(priority, from);
-        if loses && self.stays_by_lease(now, (from, priority), out) {
+        if loses && self.stays_by_lease(now, (from, priority), advert.interval, out) {
             // The advert makes the other master check its lease. The rate limit keeps two such masters from
             // answering each other forever.
             if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
@@ -884,7 +898,7 @@ impl Instance {
             }
             self.yield_to(now, (from, priority), advert.interval, out);
         } else {
-            self.answer_lower_priority(now, (from, priority), out);
+            self.answer_lower_priority(now, (from, priority), advert.interval, out);
         }
     }
 
@@ -910,7 +924,13 @@ impl Instance {
 
     /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
     /// node's port.
-    fn answer_lower_priority(&mut self, now: Instant, (from, priority): Peer, out: &mut Vec<Action>) {
+    fn answer_lower_priority(
+        &mut self,
+        now: Instant,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        out: &mut Vec<Action>,
+    ) {
         let ours = self.conditions.priority;
         if self.log_limiter.admit(now, PacketMessage::Discarded) {
             let relation = if priority == ours { "same" } else { "lower" };
@@ -920,13 +940,12 @@ impl Instance {
             );
         }
         // A lower-priority master that receives this node's adverts yields before the conflict is confirmed.
-        let is_split_brain = self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+        let is_split_brain = self.record_second_master(now, (from, priority), interval, out);
         if is_split_brain && self.log_limiter.admit(now, PacketMessage::SecondMaster) {
             warn!(
                 instance = %self.name,
-                "{from} stays MASTER with priority {priority} although ours is {ours}: it does not hear our adverts, or \
-                 rejects them; is the link one-way, does a firewall or a switch drop them, does its authentication \
-                 differ?"
+                "Split brain: {from} stays MASTER with priority {priority} although ours is {ours}, so it does not \
+                 receive or accept our adverts; check its firewall, the switch and its authentication settings"
             );
         }
         let advertises = !self.settings.lower_prio_no_advert;
@@ -991,7 +1010,7 @@ impl Instance {
         let Phase::Master(master) = &self.phase else { return None };
         let interval = self.settings.advert_interval.duration();
         let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
-        let others = Instant::earliest(&[master.bursts.deadline(), self.conflicts_end_at()]);
+        let others = Instant::earliest(&[master.bursts.deadline(), self.conflict_deadline()]);
         // A master that is late by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
         let has_more = self.settings.timer_expired_backup.is_some() || others.is_some_and(|at| at <= now);
@@ -1388,41 +1407,65 @@ impl Instance {
         self.held_path().map_or(&[], |path| &path.defended)
     }
 
-    /// Whether another host's ARP or neighbour advertisement `claim` maps a defended VIP on `interface` to a
-    /// different MAC address.
-    pub fn is_contradicted_by(&self, interface: IfIndex, claim: &Claim) -> bool {
-        let matches = |own: &Announcement| own.interface == interface && own.address == claim.address;
-        self.defended().iter().any(|own| matches(own) && own.mac != claim.mac)
-    }
-
-    /// Answers another host's ARP or neighbour advertisement for a VIP by announcing the defended VIPs, with
-    /// exponential backoff.
-    pub fn handle_claim(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) {
-        if self.is_stalled(now) {
+    /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
+    /// defends its VIPs and probes that one until the other host stops answering.
+    pub fn handle_claim(&mut self, now: Instant, interface: &IfName, seen: &Sighting, out: &mut Vec<Action>) {
+        if self.is_stalled(now) || !self.is_master() {
             return;
         }
-        let Phase::Master(master) = &mut self.phase else { return };
-        let rounds = master.bursts.claims.request(now, 1);
-        let is_persistent = master.bursts.claims.is_persistent();
-        let Claim { address, mac } = claim;
-        if is_persistent && self.log_limiter.admit(now, PacketMessage::Contested) {
+        let Claim { address, mac } = seen.claim;
+        let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
+        let claimant = match seen.evidence {
+            Evidence::ReflectedProbe => return self.end_conflicts(|what, _| has_virtual_mac(what), out),
+            Evidence::VirtualMacReply if !self.conflicts.suspects(now, has_virtual_mac) => return,
+            Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
+            Evidence::Announcement => Claimant::Announcer,
+            Evidence::Use => Claimant::Host,
+        };
+        // Answering a message that may be this node's own would never end.
+        let is_verified = seen.evidence != Evidence::VirtualMacMessage;
+        let is_persistent = is_verified && self.defend(now, interface, &seen.claim, out);
+        if self.conflicts.suspects(now, Conflict::explains_claims) {
+            return;
+        }
+        let what = Conflict::Claimed(address, mac, claimant);
+        // A host that answers probes is seen every second. Without this exception, any other would never be reported.
+        let is_silent = (is_persistent && !self.conflicts.is_continuous(now, what))
+            || (seen.evidence == Evidence::Announcement && self.conflicts.has_silent_host());
+        let timing = if is_silent {
+            Timing::SILENT_HOST
+        } else {
+            Timing::of_claims(self.settings.advert_interval.duration())
+        };
+        if let Some(probe) = seen.probe {
+            self.conflicts.start_probing(now, what, timing, probe);
+        }
+        if is_verified
+            && self.record_conflict(now, what, timing, out)
+            && self.log_limiter.admit(now, PacketMessage::Contested)
+        {
             warn!(
                 instance = %self.name,
-                "{mac} on {interface} goes on to claim {address}, which we serve: another host has that address, or \
-                 another router serves it and does not hear our adverts"
+                "{mac} on {interface} also has VIP {address}: either a duplicate address, or split brain with a master \
+                 whose adverts do not arrive"
             );
-        } else if !is_persistent && self.log_limiter.admit(now, PacketMessage::Claimed) {
-            info!(instance = %self.name, "{mac} on {interface} claims {address} as well; announcing our addresses again");
+        }
+    }
+
+    /// Announces the defended VIPs in response to `claim`, with exponential backoff. Returns whether the backoff has
+    /// reached its maximum.
+    fn defend(&mut self, now: Instant, interface: &IfName, claim: &Claim, out: &mut Vec<Action>) -> bool {
+        let Phase::Master(master) = &mut self.phase else { return false };
+        let rounds = master.bursts.claims.request(now, 1);
+        let is_persistent = master.bursts.claims.is_persistent();
+        if self.log_limiter.admit(now, PacketMessage::Claimed) {
+            let Claim { address, mac } = claim;
+            info!(instance = %self.name, "{mac} on {interface} claims {address}; announcing the VIPs again");
         }
         if let Some(path) = self.held_path() {
             push_announcements(&path.defended, rounds, out);
         }
-        // No new conflict is reported while a split brain is already known.
-        let is_reported = self.conflicts.has(|conflict| matches!(conflict, Conflict::Claimed(..)));
-        let is_split_brain = self.conflicts.has(|conflict| matches!(conflict, Conflict::SecondMaster(..)));
-        if is_reported || (is_persistent && !is_split_brain) {
-            self.record_conflict(now, Conflict::Claimed(*address, *mac), Duration::ZERO, out);
-        }
+        is_persistent
     }
 }
 
@@ -1433,36 +1476,126 @@ impl Instance {
         self.conflicts.confirmed()
     }
 
-    /// Returns when [`Self::due`] must be called to end a conflict with another host, in addition to
+    /// Returns when [`Self::due`] must be called to probe for or end a conflict with another host, in addition to
     /// [`Self::deadline`].
     #[inline]
-    pub fn conflicts_end_at(&self) -> Option<Instant> {
-        self.conflicts.ends_at()
+    pub fn conflict_deadline(&self) -> Option<Instant> {
+        self.conflicts.deadline()
     }
 
-    /// Records a conflicting advert from another router. Returns whether the conflict has lasted long enough
-    /// to be reported.
-    pub fn record_router_conflict(&mut self, now: Instant, what: Conflict, out: &mut Vec<Action>) -> bool {
-        let threshold = self.min_peer_timeout().max(MIN_DURATION);
-        self.record_conflict(now, what, threshold, out)
+    /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer
+    /// and no state: dropping it may be the operator's decision.
+    pub fn count_tapped(
+        &mut self,
+        now: Instant,
+        interface: &IfName,
+        datagram: &Datagram<'_>,
+        out: &mut Vec<Action>,
+    ) {
+        if !self.is_master() || self.is_stalled(now) || self.ignores_adverts() {
+            return;
+        }
+        let from = datagram.source;
+        let mut demands = self.demands(now, from);
+        if let Proof::Header { after, .. } = &mut demands.proof {
+            // In a split brain each master counts by itself, so this node's sequence number says nothing about replays.
+            *after = 0;
+        }
+        let advert = match decode(datagram, &demands) {
+            Ok(advert) if peer_error(&self.settings, datagram, advert.freshness).is_none() => advert,
+            // AH is another IP protocol, so the instance's socket never receives this packet.
+            Err(error @ DecodeError::Header(HeaderError::Presence)) if glance(datagram).is_some() => {
+                return self.record_rejected_advert(now, datagram, error, out);
+            }
+            Ok(_) | Err(_) => return,
+        };
+        let WirePriority::Is(priority) = advert.priority else { return self.end_split_brain_with(from, out) };
+        let what = Conflict::AdvertsBlocked(from, priority);
+        let timing = Timing::of_adverts(self.settings.advert_interval.duration(), advert.interval.duration());
+        let is_fresh = match advert.freshness {
+            Freshness::Sequence(number) => self.conflicts.accept_sequence(now, what, timing, number),
+            Freshness::None | Freshness::Stamp(_) => true,
+        };
+        if is_fresh
+            && self.record_conflict(now, what, timing, out)
+            && self.log_limiter.admit(now, PacketMessage::Blocked)
+        {
+            warn!(
+                instance = %self.name,
+                "Adverts from {from} reach {interface} but are dropped by this host, which causes split brain; allow \
+                 IP protocol {} in the firewall, and check rp_filter",
+                if datagram.sealed.is_some() { "51 (AH)" } else { "112 (VRRP)" }
+            );
+        }
+    }
+
+    /// Records the conflict that a rejected advert reveals, if any.
+    fn record_rejected_advert(
+        &mut self,
+        now: Instant,
+        datagram: &Datagram<'_>,
+        error: DecodeError,
+        out: &mut Vec<Action>,
+    ) {
+        let from = datagram.source;
+        let what = match (error, glance(datagram)) {
+            // The password is right. Two masters count AH sequence numbers by themselves, and one falls behind.
+            (DecodeError::Header(HeaderError::Replayed { .. }), Some((WirePriority::Is(priority), _)))
+                if self.is_master() =>
+            {
+                Some(Conflict::SecondMaster(from, priority))
+            }
+            _ => Difference::of(error).map(|difference| Conflict::Disagreement(from, difference)),
+        };
+        if let Some(what) = what {
+            self.record_router_conflict(now, what, stated_interval(datagram), out);
+        }
+    }
+
+    fn record_second_master(
+        &mut self,
+        now: Instant,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        out: &mut Vec<Action>,
+    ) -> bool {
+        self.record_router_conflict(now, Conflict::SecondMaster(from, priority), interval.duration(), out)
+    }
+
+    /// Records a conflicting advert from a router that advertises every `interval`. Returns whether the conflict has
+    /// lasted long enough to be reported.
+    pub fn record_router_conflict(
+        &mut self,
+        now: Instant,
+        what: Conflict,
+        interval: Duration,
+        out: &mut Vec<Action>,
+    ) -> bool {
+        let timing = Timing::of_adverts(self.settings.advert_interval.duration(), interval);
+        self.record_conflict(now, what, timing, out)
     }
 
     fn record_conflict(
         &mut self,
         now: Instant,
         what: Conflict,
-        threshold: Duration,
+        timing: Timing,
         out: &mut Vec<Action>,
     ) -> bool {
         if matches!(self.state(), State::Init | State::Fault) {
             // In these states another router is expected to be MASTER.
             return false;
         }
-        let confirmation = self.conflicts.record(now, what, threshold);
-        if confirmation == Confirmation::New {
+        let confirmation = self.conflicts.record(now, what, timing);
+        if let Confirmation::New(what) = confirmation {
             self.notify(NoticeKind::Conflict { what, state: self.reported_state(), is_over: false }, out);
         }
         confirmation != Confirmation::Pending
+    }
+
+    /// Ends a split brain with the master at `from`, which has sent priority 0.
+    fn end_split_brain_with(&mut self, from: IpAddr, out: &mut Vec<Action>) {
+        self.end_conflicts(|what, _| what.needs_master() && what.router() == Some(from), out);
     }
 
     fn end_all_conflicts(&mut self, out: &mut Vec<Action>) {
@@ -1855,13 +1988,19 @@ impl Instance {
 
     /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
     /// lease. The sender may have been paused, and may not have checked its own lease yet.
-    fn stays_by_lease(&mut self, now: Instant, (from, priority): Peer, out: &mut Vec<Action>) -> bool {
+    fn stays_by_lease(
+        &mut self,
+        now: Instant,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        out: &mut Vec<Action>,
+    ) -> bool {
         if !matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. })
             || self.conditions.admin_state == AdminState::Yielding
         {
             return false;
         }
-        self.record_router_conflict(now, Conflict::SecondMaster(from, priority), out);
+        self.record_second_master(now, (from, priority), interval, out);
         let is_old = |(since, what)| {
             matches!(what, Conflict::SecondMaster(..)) && now.since(since) >= LEASELESS_MASTER_TIMEOUT
         };

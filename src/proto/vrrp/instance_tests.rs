@@ -161,6 +161,7 @@ fn describe(action: &Action) -> String {
         Action::Notify(Notice { kind: NoticeKind::Entered(state), .. }) => state.to_string(),
         Action::Notify(Notice { kind, .. }) => format!("{kind:?}"),
         Action::SaveReplayState(..) => "Remember".to_owned(),
+        Action::Probe(_) => "probe".to_owned(),
         Action::Reject(rejection) => format!("{:?}", rejection.reason),
     }
 }
@@ -475,6 +476,7 @@ fn instance_in_init_has_no_conflicts() {
             !instance.record_router_conflict(
                 at(time),
                 Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT),
+                Duration::from_secs(1),
                 &mut out
             ),
             "another master is expected in INIT"

@@ -45,6 +45,8 @@ pub(super) enum PacketMessage {
     Contested,
     /// Split brain: another master does not yield to this instance.
     SecondMaster,
+    /// Split brain: this host drops the adverts of another master.
+    Blocked,
 }
 
 /// The kind of a log message about a packet, without the packet's values. Each kind is rate-limited separately.

@@ -67,6 +67,8 @@ pub(super) enum Input {
     RoutingGone(Box<Routing>),
     /// Another host sent a gratuitous ARP or neighbour advertisement, which arrived on this interface.
     Claimed(IfIndex, ReceivedClaim),
+    /// An advert was captured on this interface, ahead of the firewall.
+    Tapped(IfIndex, Rc<Packet>),
     /// A resource agent or fence agent has exited. Holds the generation of the VRRP process that waits for it, the call ID and
     /// the result.
     AgentEnded(u32, CallId, CallResult),

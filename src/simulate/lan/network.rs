@@ -18,6 +18,10 @@ pub struct Network {
     pub jitter: Duration,
     /// Whether gratuitous ARP and neighbour advertisements are dropped, as in a cloud network.
     pub drops_announcements: bool,
+    /// Whether hosts also capture adverts ahead of their firewalls. That never affects the election.
+    pub is_tapped: bool,
+    /// The hosts whose firewalls drop all incoming adverts.
+    pub firewalls: Vec<usize>,
     hosts: usize,
     /// The paths that drop all packets, as (network segment, sending host, receiving host).
     cuts: BTreeSet<(usize, usize, usize)>,
@@ -32,6 +36,8 @@ impl Network {
             delay: Duration::from_micros(100),
             jitter: Duration::ZERO,
             drops_announcements: false,
+            is_tapped: false,
+            firewalls: Vec::new(),
             hosts,
             cuts: BTreeSet::new(),
         }

@@ -51,6 +51,8 @@ pub enum Cause<'a> {
         /// How long the packet was queued while the daemon was paused.
         waited: Duration,
     },
+    /// A packet was captured ahead of the simulated host's firewall.
+    Tapped,
     /// An interface was added or changed.
     Link(&'a Link),
     LinkGone,

@@ -202,6 +202,12 @@ impl<W: Observer> Lan<W> {
         if !self.hosts[host].port(interface).is_some_and(|port| port.link.up) {
             return;
         }
+        if self.network.is_tapped {
+            self.deliver(host, Input::Tapped(interface, packet.clone()));
+        }
+        if self.network.firewalls.contains(&host) {
+            return;
+        }
         let mut index = 0;
         while let Some(&listen) = self.hosts[host].listens.get(index) {
             if self.hosts[host].socket_receives(listen, interface, packet) {
@@ -255,6 +261,9 @@ impl<W: Observer> Lan<W> {
             Input::RoutingGone(gone) => self.dispatch(host, Cause::RoutingGone, Event::RoutingGone(gone)),
             Input::Claimed(interface, claim) => {
                 self.dispatch(host, Cause::Announcement, Event::Claimed(interface, claim))
+            }
+            Input::Tapped(interface, packet) => {
+                self.dispatch(host, Cause::Tapped, Event::Tapped(interface, packet.datagram(Duration::ZERO)))
             }
             Input::File(path, value) => self.dispatch(host, Cause::File, Event::File { path, value }),
             // Results for an earlier VRRP process are discarded.

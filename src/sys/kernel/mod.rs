@@ -5,6 +5,7 @@
 
 mod address;
 mod bfd_socket;
+mod bpf;
 mod clock;
 mod connections;
 mod device;
@@ -51,8 +52,8 @@ pub use network_namespace::{enter_first_network_namespace, enter_network_namespa
 pub use own_interface::{OwnInterfaces, Removal, choose_names};
 pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
-pub use routing::{AddressChange, RoutingError, RoutingTables};
+pub use routing::{AddressChange, RejectedRouting, RoutingError, RoutingTables};
 pub use sysctl::ChangedSetting;
 pub(crate) use timer::or_pending;
 pub use timer::{DeadlineTimer, HangTimer, sleep_until};
-pub use vrrp_socket::{Contents, Received, VrrpSockets};
+pub use vrrp_socket::{AdvertTap, Contents, Received, VrrpSockets};

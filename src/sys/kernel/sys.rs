@@ -110,13 +110,22 @@ pub(super) fn timer_of(descriptor: OwnedFd) -> TimerFd {
 
 /// The `sockaddr_ll` for sending a complete Ethernet frame through `interface`.
 pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: MacAddr) -> SockAddr {
+    link_address(Some(interface), ether_type, destination)
+}
+
+/// The `sockaddr_ll` for receiving frames of all protocols on `interface`, or on all interfaces.
+pub(super) fn capture_address(interface: Option<IfIndex>) -> SockAddr {
+    link_address(interface, libc::ETH_P_ALL as u16, MacAddr([0; 6]))
+}
+
+fn link_address(interface: Option<IfIndex>, ether_type: u16, destination: MacAddr) -> SockAddr {
     let mut storage = SockAddrStorage::zeroed();
     // SAFETY: the storage is large and aligned enough for every socket address, and `sockaddr_ll` is plain integers,
     // for which all zeros are valid.
     let address = unsafe { storage.view_as::<libc::sockaddr_ll>() };
     address.sll_family = libc::AF_PACKET as libc::sa_family_t;
     address.sll_protocol = ether_type.to_be();
-    address.sll_ifindex = i32::try_from(interface.get()).unwrap_or(0);
+    address.sll_ifindex = i32::try_from(interface.map_or(0, IfIndex::get)).unwrap_or(0);
     address.sll_halen = 6;
     address.sll_addr[..6].copy_from_slice(&destination.0);
     // SAFETY: the storage was just filled as an AF_PACKET address of this length.
@@ -129,11 +138,20 @@ pub(super) fn set_multicast_interface(socket: &Socket, interface: Option<IfIndex
     let any = libc::in_addr { s_addr: 0 };
     let index = i32::try_from(interface.map_or(0, IfIndex::get)).unwrap_or(0);
     let request = libc::ip_mreqn { imr_multiaddr: any, imr_address: any, imr_ifindex: index };
-    let length = size_of_val(&request) as libc::socklen_t;
-    let (level, option) = (libc::IPPROTO_IP, libc::IP_MULTICAST_IF);
-    // SAFETY: the kernel reads `length` bytes from `request`, which outlives the call.
-    let set =
-        unsafe { libc::setsockopt(socket.as_raw_fd(), level, option, (&raw const request).cast(), length) };
+    set_option(socket, libc::IPPROTO_IP, libc::IP_MULTICAST_IF, &request)
+}
+
+/// Keeps the kernel from copying outgoing packets to a packet socket (`PACKET_IGNORE_OUTGOING`, Linux 4.20).
+pub(super) fn ignore_outgoing(socket: &Socket) -> io::Result<()> {
+    set_option(socket, libc::SOL_PACKET, libc::PACKET_IGNORE_OUTGOING, &1_i32)
+}
+
+fn set_option<T>(socket: &Socket, level: i32, option: i32, value: &T) -> io::Result<()> {
+    let length = size_of::<T>() as libc::socklen_t;
+    // SAFETY: the kernel reads `length` bytes from `value`, which outlives the call.
+    let set = unsafe {
+        libc::setsockopt(socket.as_raw_fd(), level, option, std::ptr::from_ref(value).cast(), length)
+    };
     if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 

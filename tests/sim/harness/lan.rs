@@ -439,6 +439,7 @@ impl Monitor {
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
+            | lan::Cause::Tapped
             | lan::Cause::Etcd
             | lan::Cause::Command
             | lan::Cause::LinkGone
@@ -517,7 +518,7 @@ fn eth0() -> IfName {
 fn election_deadline(host: &Host) -> Option<Instant> {
     let (due, engine) = (host.deadline()?, host.engine()?);
     let first = engine.deadline()?;
-    let ends = engine.instances().filter_map(vrrp::Instance::conflicts_end_at).min();
+    let ends = engine.instances().filter_map(vrrp::Instance::conflict_deadline).min();
     if ends != Some(first) {
         return Some(due);
     }

@@ -78,6 +78,7 @@ impl ActionKind {
                 vrrp::Action::Announce { repeat, .. } => Self::Announce(*repeat),
                 vrrp::Action::Notify(notice) => Self::Notify(notice.kind),
                 vrrp::Action::SaveReplayState(..) => Self::Remember,
+                vrrp::Action::Probe(_) => unreachable!("masters receive no claims in the simulation"),
                 vrrp::Action::Reject(_) => Self::Reject,
             },
         }

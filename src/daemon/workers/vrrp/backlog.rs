@@ -72,6 +72,7 @@ impl Backlog {
                 Work::RemoveRouting(routing, 0)
             }
             Action::Announce { addresses, repeat } => self.announce(id, addresses, repeat)?,
+            Action::Probe(probe) => Work::Single(Slice::Probe(probe)),
             Action::Notify(notice) => {
                 *self.notices.entry(id).or_default() += 1;
                 Work::Single(Slice::Notify(id, notice))

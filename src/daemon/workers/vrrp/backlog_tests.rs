@@ -31,6 +31,7 @@ fn ranges(backlog: &mut Backlog) -> Vec<(&'static str, Range<usize>)> {
         Some(match backlog.next()? {
             Slice::Block(_, addresses) => ("block", 0..addresses.len()),
             Slice::Unblock(_, addresses) => ("unblock", 0..addresses.len()),
+            Slice::Probe(_) => ("probe", 0..0),
             Slice::SweepFirewall => ("sweep", 0..0),
             Slice::Add(_, _, range) => ("add", range),
             Slice::Remove(_, _, range) => ("remove", range),

@@ -6,10 +6,10 @@
 use std::io;
 use std::time::Duration;
 
-use tracing::warn;
 use vrrpd_control::AdvertDelays;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::{self, Transmission};
 use vrrpd_sys::kernel::{self, DeadlineTimer, VrrpSockets};
 use vrrpd_sys::log::DeferredLog;
@@ -273,11 +273,19 @@ impl Driver {
         if let Some(due) = self.due {
             self.delays.count(now.since(due), 1);
         }
-        if let Err(error) = self.sockets.send(transmission)
-            && let Some(line) = self.send_errors.record(now, id, error)
-        {
-            warn!(vrid = %transmission.advert.vrid, to = %transmission.destination, "{line}");
+        if let Err(error) = self.sockets.send(transmission) {
+            self.send_errors.record(now, id, transmission, error);
         }
+    }
+
+    /// Returns the health problems of masters that cannot send their adverts.
+    pub(super) fn problems(&mut self) -> Vec<Problem> {
+        self.send_errors.problems(&self.engine)
+    }
+
+    /// Forgets the send errors that are over, including those of the instances that a reload has removed.
+    pub(super) fn forget_send_errors(&mut self) {
+        self.send_errors.forget_ended(&self.engine);
     }
 
     /// Writes some of the held-back log messages. Returns whether more are waiting.

@@ -8,6 +8,7 @@ use tracing::{error, info, warn};
 use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen};
+use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::fifo_line;
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{LinkAddress, ScriptAction};
@@ -23,6 +24,7 @@ use super::backlog::Backlog;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
 use super::job::{Slice, address_key};
+use super::rejected;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, select_fifos};
 use crate::daemon::process::context::Context;
@@ -359,8 +361,7 @@ impl Executor {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
             return;
         }
-        let vips = engine.defended().map(|one| (one.interface, one.address)).collect();
-        if let Err(error) = self.claims.listen_for(vips) {
+        if let Err(error) = self.claims.listen_for(engine.watched().collect()) {
             warn!("others that claim our addresses will not be noticed: {error}");
         }
     }
@@ -392,6 +393,7 @@ impl Executor {
                 log_routing_errors(routing, &self.routing.remove_or_replace(owner, routing, pending));
             }
             Slice::Announce(addresses, range) => self.announce(&addresses[range], kernel::now()),
+            Slice::Probe(probe) => self.announcer.probe(&probe),
             Slice::RemoveInterface(own) => self.remove_interface(&own),
             Slice::Notify(id, notice) => self.notify(id, &notice, states),
         }
@@ -495,6 +497,11 @@ impl Executor {
     pub(super) fn take_reports(&mut self) -> impl Iterator<Item = FromVrrp> + use<> {
         let mails = (!self.mails.is_empty()).then(|| FromVrrp::Notices(std::mem::take(&mut self.mails)));
         self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
+    }
+
+    /// Returns the health problems of masters whose VIPs, routes or rules the kernel has rejected.
+    pub(super) fn problems(&self, now: Instant, engine: &Engine) -> Vec<Problem> {
+        rejected::problems(now, engine, &self.addresses, &self.routing)
     }
 
     /// Whether no address or route changes are queued, not even ones that wait for firewall rules.

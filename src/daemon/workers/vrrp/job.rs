@@ -9,7 +9,7 @@ use std::sync::Arc;
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::vrrp::{Announcement, InterfaceAddress, Notice, Routing, Subject};
+use vrrpd_proto::vrrp::{AddressProbe, Announcement, InterfaceAddress, Notice, Routing, Subject};
 use vrrpd_sys::kernel::OwnerId;
 
 /// Number of gratuitous ARP or neighbour advertisement packets sent in one batch. Each takes a few µs.
@@ -108,6 +108,8 @@ pub(super) enum Slice {
     RemoveRouting(OwnerId, Arc<[Routing]>, Range<usize>),
     /// Send a gratuitous ARP or neighbour advertisement for each listed address whose index is in the range.
     Announce(Arc<[Announcement]>, Range<usize>),
+    /// Send a duplicate address probe.
+    Probe(AddressProbe),
     /// Remove a VMAC or ipvlan interface whose addresses have been removed.
     RemoveInterface(Arc<OwnInterface>),
     /// Run the notify scripts of a state change whose address changes are complete.

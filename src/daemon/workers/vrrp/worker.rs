@@ -28,6 +28,7 @@ use super::reload::{self, Reloader, Unpacked};
 use super::reporter::Reporter;
 use super::rollback::Rollback;
 use super::saved_state::SavedState;
+use super::tap::MasterTap;
 use super::watches::Watches;
 use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
@@ -45,6 +46,8 @@ use crate::exit::Exit;
 const BACKLOG_BUDGET: Duration = Duration::from_millis(2);
 /// Time spent on link and address events before packets and timers are handled again.
 const NETLINK_BUDGET: Duration = Duration::from_millis(1);
+/// Time spent on captured adverts before packets and timers are handled again.
+const TAP_BUDGET: Duration = Duration::from_micros(500);
 /// How long a shutdown waits for a dump that is being written.
 const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a shutdown waits for the supervisor to read the last messages.
@@ -91,6 +94,7 @@ struct Worker {
     reloader: Reloader,
     monitor: LinkMonitor,
     watches: Watches,
+    tap: MasterTap,
     /// Receives the states of BFD sessions.
     sessions: Listener,
     signals: Signals,
@@ -111,6 +115,8 @@ enum Wake {
     Turn,
     Event(Event<'static>),
     Link(LinkChange),
+    /// The advert tap has captured a packet.
+    Tapped,
     Sessions(Vec<bfd::SessionUpdate>),
     /// A message from the supervisor; `None` if it has exited.
     Message(Option<ToVrrp>),
@@ -158,6 +164,7 @@ impl Worker {
             reloader: Reloader::new(fingerprints),
             monitor,
             watches,
+            tap: MasterTap::default(),
             sessions,
             signals: Signals::new().context("receive signals")?,
             dumps: DumpWriter::default(),
@@ -238,7 +245,8 @@ impl Worker {
             || self.executor.has_work()
             || self.driver.engine().is_reloading()
             || self.is_reload_complete();
-        let deadline = Instant::earliest(&[self.executor.deadline(), self.reloader.deadline()]);
+        let deadline =
+            Instant::earliest(&[self.executor.deadline(), self.reloader.deadline(), self.tap.deadline()]);
         let event = async {
             // Sources that can produce thousands of events come after those that must not wait for them.
             tokio::select! {
@@ -254,6 +262,7 @@ impl Worker {
                 }),
                 event = self.watches.next() => Ok(Wake::Event(event)),
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
+                () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
             }
         };
@@ -278,6 +287,7 @@ impl Worker {
             Wake::Turn => {}
             Wake::Event(event) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
+            Wake::Tapped => self.handle_tapped(),
             Wake::Sessions(sessions) => {
                 for session in sessions {
                     self.saved.states().record_session(&session.name, session.up);
@@ -324,7 +334,12 @@ impl Worker {
                 self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
             }
             ToVrrp::QueryProblems(first) => {
-                let (problems, next) = self.driver.engine().problems(kernel::now(), first);
+                let now = kernel::now();
+                let (mut problems, next) = self.driver.engine().problems(now, first);
+                if first == 0 {
+                    problems.extend(self.driver.problems());
+                    problems.extend(self.executor.problems(now, self.driver.engine()));
+                }
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
@@ -335,6 +350,17 @@ impl Worker {
                 }
             }
             ToVrrp::Run(..) => warn!("told to run while running"),
+        }
+    }
+
+    /// Passes a batch of the adverts that were captured ahead of the firewall to the engine.
+    fn handle_tapped(&mut self) {
+        let until = kernel::now() + TAP_BUDGET;
+        while self.tap.next_event(|event| self.driver.handle(event)) {
+            self.perform();
+            if kernel::now() >= until {
+                break;
+            }
         }
     }
 
@@ -376,9 +402,11 @@ impl Worker {
         // A timer can change a service or a lease without producing an action.
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
+        self.tap.update(kernel::now(), self.driver.engine_mut());
         // The supervisor may replace this process as soon as the reload is confirmed, and unwritten log messages would be lost.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
+            self.driver.forget_send_errors();
             self.enable_flood_filter();
             self.reporter.queue_reloaded(self.driver.engine());
             os::trim_heap();

@@ -103,7 +103,10 @@ impl<W: Observer> Lan<W> {
                     self.announce(host, vip, ClaimKind::Announcement);
                 }
             }
-            vrrp::Action::Notify(_) | vrrp::Action::SaveReplayState(..) | vrrp::Action::Reject(_) => {}
+            vrrp::Action::Probe(_)
+            | vrrp::Action::Notify(_)
+            | vrrp::Action::SaveReplayState(..)
+            | vrrp::Action::Reject(_) => {}
         }
     }
 

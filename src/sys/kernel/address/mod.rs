@@ -7,7 +7,7 @@ mod own_removals;
 mod pending_removals;
 mod secondaries;
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::io;
 use std::net::{IpAddr, Ipv4Addr};
 use std::ops::Range;
@@ -56,6 +56,8 @@ pub struct Addresses {
     expiries: Expiries,
     /// Addresses that should be assigned, but that the kernel rejected or another process removed.
     missing: HashSet<(IfIndex, IpAddr)>,
+    /// The missing addresses that the kernel rejected, each with the time and the error of the first attempt.
+    rejections: HashMap<(IfIndex, IpAddr), (Instant, AddressError)>,
 }
 
 impl Addresses {
@@ -70,6 +72,7 @@ impl Addresses {
             retries: RetryQueue::default(),
             expiries: Expiries::default(),
             missing: HashSet::new(),
+            rejections: HashMap::new(),
         })
     }
 
@@ -132,8 +135,9 @@ impl Addresses {
         }
         self.expiries.added(owner, addresses);
         let failed = self.add_with_lifetime(addresses, self.expiries.lifetime(now, owner));
-        for (index, _) in &failed {
+        for (index, error) in &failed {
             let placed = &addresses[*index];
+            self.rejections.entry(placed.key()).or_insert_with(|| (now, error.clone()));
             self.mark_missing(placed.interface, placed.address.prefix.address());
             self.retries.push(now, placed.clone());
         }
@@ -154,6 +158,17 @@ impl Addresses {
     /// Records that an address is no longer missing from its interface.
     pub fn clear_missing(&mut self, interface: IfIndex, address: IpAddr) {
         self.missing.remove(&(interface, address));
+        self.rejections.remove(&(interface, address));
+    }
+
+    /// Whether any address is missing because the kernel rejected it.
+    pub fn has_rejections(&self) -> bool {
+        !self.rejections.is_empty()
+    }
+
+    /// Returns since when and why the kernel rejects an address, if it does.
+    pub fn rejection(&self, placed: &InterfaceAddress) -> Option<&(Instant, AddressError)> {
+        self.rejections.get(&placed.key())
     }
 
     /// When addresses that the kernel rejected are next due for [`Self::retry`].
@@ -225,6 +240,7 @@ impl Addresses {
     pub fn forget_interface(&mut self, gone: IfIndex) {
         self.held.forget_interface(gone);
         self.missing.retain(|(interface, _)| *interface != gone);
+        self.rejections.retain(|(interface, _), _| *interface != gone);
     }
 
     /// Removes addresses in order, and preserves other addresses in their subnets. A missing address or

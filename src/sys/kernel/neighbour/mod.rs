@@ -13,8 +13,10 @@ use forwarding::Forwarding;
 use socket2::{Domain, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
-use vrrpd_proto::packet::neighbour::{gratuitous_arp, readiness_arp, readiness_na, unsolicited_na};
-use vrrpd_proto::vrrp::Announcement;
+use vrrpd_proto::packet::neighbour::{
+    arp_probe, gratuitous_arp, readiness_arp, readiness_na, solicitation, unsolicited_na,
+};
+use vrrpd_proto::vrrp::{AddressProbe, Announcement};
 
 use super::sys::packet_address;
 
@@ -61,6 +63,21 @@ impl Announcer {
                 let router = self.forwarding.is_on(interface, now);
                 self.send(&readiness_na(mac, address, router), interface, libc::ETH_P_IPV6)
             }
+        }
+    }
+
+    /// Sends a duplicate address probe. A lost probe is harmless, because probes are repeated.
+    pub fn probe(&self, probe: &AddressProbe) {
+        let AddressProbe { interface, mac, source, target } = *probe;
+        let sent = match (source, target) {
+            (_, IpAddr::V4(target)) => self.send(&arp_probe(mac, target), interface, libc::ETH_P_ARP),
+            (IpAddr::V6(source), IpAddr::V6(target)) => {
+                self.send(&solicitation(mac, source, target), interface, libc::ETH_P_IPV6)
+            }
+            (IpAddr::V4(_), IpAddr::V6(_)) => Err(io::ErrorKind::InvalidInput.into()),
+        };
+        if let Err(error) = sent {
+            debug!(%target, interface = interface.get(), %error, "cannot send a duplicate address probe");
         }
     }
 

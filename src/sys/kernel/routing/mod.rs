@@ -2,9 +2,11 @@
 //! removal by other processes.
 
 mod installed;
+mod rejections;
 mod restoration;
 mod tables;
 mod watch;
 
+pub use rejections::RejectedRouting;
 pub use restoration::AddressChange;
 pub use tables::{RoutingError, RoutingTables};

@@ -19,6 +19,7 @@ use vrrpd_model::units::{Family, IfName, Instant};
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 
 use super::installed::{Installed, Key, Released};
+use super::rejections::{RejectedRouting, Rejections};
 use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::Watch;
 use crate::kernel::netlink::{NetlinkError, Requests, request_links};
@@ -50,6 +51,7 @@ pub struct RoutingTables {
     watch: Watch,
     installed: Installed,
     retries: RetryQueue<(OwnerId, Routing)>,
+    rejections: Rejections,
     restoration: Restoration,
     /// Released routes that stay in the kernel until a new route to the same destination replaces them.
     to_replace: HashMap<Key, Routing>,
@@ -64,6 +66,7 @@ impl RoutingTables {
             requests,
             installed: Installed::default(),
             retries: RetryQueue::default(),
+            rejections: Rejections::default(),
             restoration: Restoration::default(),
             to_replace: HashMap::new(),
         })
@@ -84,7 +87,7 @@ impl RoutingTables {
     /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
     /// until they are removed.
     pub fn add(&mut self, now: Instant, owner: OwnerId, wanted: &[Routing]) -> Failures {
-        let failed = self.try_add(wanted, |_| owner);
+        let failed = self.try_add(now, wanted, |_| owner);
         for (index, _) in &failed {
             self.retries.push(now, (owner, wanted[*index].clone()));
         }
@@ -171,6 +174,11 @@ impl RoutingTables {
         self.restoration.schedule(now + Restoration::CHECK_DELAY, change);
     }
 
+    /// Returns the routes and rules that are missing because the kernel rejected them.
+    pub fn rejected(&self) -> impl Iterator<Item = &RejectedRouting> {
+        self.rejections.iter()
+    }
+
     /// When rejected or missing routes and rules are next due for [`Self::retry`].
     pub fn deadline(&self) -> Option<Instant> {
         [self.retries.deadline(), self.restoration.deadline()].into_iter().flatten().min()
@@ -185,7 +193,7 @@ impl RoutingTables {
         }
         let waiting = self.retries.take(now, |(_, routing)| is_wanted(routing));
         let (owners, waiting): (Vec<OwnerId>, Vec<Routing>) = waiting.into_iter().unzip();
-        let failed = self.try_add(&waiting, |index| owners[index]);
+        let failed = self.try_add(now, &waiting, |index| owners[index]);
         for (index, (owner, routing)) in owners.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
@@ -214,7 +222,7 @@ impl RoutingTables {
         }
     }
 
-    fn try_add(&mut self, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Failures {
+    fn try_add(&mut self, now: Instant, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Failures {
         let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
         let mut messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
         for (message, replaced) in messages.iter_mut().zip(&replaced) {
@@ -237,6 +245,9 @@ impl RoutingTables {
                 _ => self.record_installed(routing, owner(index)),
             }
         }
+        for (index, error) in &failed {
+            self.rejections.record(now, owner(*index), &wanted[*index], error.to_string());
+        }
         // An old route must go even if its replacement was rejected.
         let stale: Vec<_> = failed.iter().filter_map(|(index, _)| replaced[*index].clone()).collect();
         self.remove_stale(&stale);
@@ -252,6 +263,7 @@ impl RoutingTables {
     }
 
     fn record_installed(&mut self, routing: &Routing, owner: OwnerId) {
+        self.rejections.forget(owner, routing);
         if let Some(key) = self.key(routing) {
             self.installed.insert(key, routing, owner);
         }
@@ -375,6 +387,7 @@ impl RoutingTables {
     /// Stops retrying a route or rule that `owner` has released.
     fn forget_missing(&mut self, owner: OwnerId, routing: &Routing) {
         self.restoration.forget(owner, routing);
+        self.rejections.forget(owner, routing);
         if self.retries.deadline().is_some() {
             self.retries.forget(&(owner, routing.clone()));
         }
@@ -388,7 +401,7 @@ impl RoutingTables {
         }
         let batch = self.restoration.next_batch(is_wanted);
         let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
-        let failed = self.try_add(&wanted, |index| batch[index].owner);
+        let failed = self.try_add(now, &wanted, |index| batch[index].owner);
         for (index, Missing { owner, routing, was_installed }) in batch.into_iter().enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {

@@ -9,7 +9,10 @@ mod received;
 mod send_ipv4;
 mod send_ipv6;
 mod sockets;
+mod tap;
+mod tap_filter;
 mod unwanted;
 
 pub use received::{Contents, Received};
 pub use sockets::VrrpSockets;
+pub use tap::AdvertTap;

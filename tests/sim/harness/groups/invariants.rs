@@ -56,6 +56,7 @@ impl Cause {
             | lan::Cause::File
             | lan::Cause::Service
             | lan::Cause::Announcement
+            | lan::Cause::Tapped
             | lan::Cause::Etcd => Self::Script,
             lan::Cause::Reload | lan::Cause::Command => Self::Reload,
             lan::Cause::Stop => Self::Stop,

@@ -281,6 +281,7 @@ fn describe(action: &Action, record: &Record) -> String {
         vrrp::Action::RemoveRouting(_) => format!("{who} stops to route"),
         vrrp::Action::Announce { .. } => format!("{who} announces"),
         vrrp::Action::SaveReplayState(..) => format!("{who} remembers"),
+        vrrp::Action::Probe(_) => format!("{who} probes"),
         vrrp::Action::Reject(_) => format!("{who} rejects"),
         vrrp::Action::Notify(notice) => format!("{} {:?}", notice.name, notice.kind),
     }

@@ -1,0 +1,81 @@
+//! Interprets the ARP and neighbor discovery messages that concern the VIPs of a master.
+//!
+//! All masters of a virtual router share its virtual MAC address. Probes are therefore sent from the VMAC's parent
+//! interface: the replies reach this node wherever the switch has learned the virtual MAC address.
+
+use std::net::IpAddr;
+
+use vrrpd_model::units::{Family, IfIndex};
+
+use super::index::Index;
+use crate::packet::{ClaimKind, ReceivedClaim};
+use crate::track::{Interfaces, StackingKind};
+use crate::vrrp::{AddressProbe, Announcement, Evidence, Instance, Sighting};
+
+/// Returns what a message that arrived on `interface` shows about the VIPs that `instance` defends, if anything.
+pub(super) fn sighting(
+    instance: &Instance,
+    interface: IfIndex,
+    received: &ReceivedClaim,
+    interfaces: &Interfaces,
+    index: &Index,
+) -> Option<Sighting> {
+    let claim = received.claim;
+    instance.defended().iter().filter(|vip| vip.address == claim.address).find_map(|vip| {
+        let evidence = evidence(vip, interface, received, interfaces)?;
+        Some(Sighting { claim, evidence, probe: probe(vip, interfaces, index) })
+    })
+}
+
+/// Returns the interfaces on which messages about `vip` arrive, each with the VIP's address.
+pub(super) fn watched(
+    vip: &Announcement,
+    interfaces: &Interfaces,
+) -> impl Iterator<Item = (IfIndex, IpAddr)> {
+    let links = [Some(vip.interface), vmac_parent(vip, interfaces)];
+    links.into_iter().flatten().map(|link| (link, vip.address))
+}
+
+fn evidence(
+    vip: &Announcement,
+    interface: IfIndex,
+    received: &ReceivedClaim,
+    interfaces: &Interfaces,
+) -> Option<Evidence> {
+    let parent = vmac_parent(vip, interfaces);
+    let is_on_parent = parent == Some(interface);
+    let has_virtual_mac = parent.is_some() && received.claim.mac == vip.mac;
+    // The sender may be another interface of this host on the same link.
+    let is_local = interfaces.has_mac(received.claim.mac);
+    match received.kind {
+        _ if interface != vip.interface && !is_on_parent => None,
+        ClaimKind::Probe => is_local.then_some(Evidence::ReflectedProbe),
+        // The VMAC receives its own copy of an announcement.
+        ClaimKind::Announcement | ClaimKind::Ready if is_on_parent => None,
+        _ if has_virtual_mac && is_on_parent => Some(Evidence::VirtualMacReply),
+        _ if has_virtual_mac => Some(Evidence::VirtualMacMessage),
+        _ if is_local => None,
+        ClaimKind::Announcement | ClaimKind::Ready => Some(Evidence::Announcement),
+        ClaimKind::Other => Some(Evidence::Use),
+    }
+}
+
+fn probe(vip: &Announcement, interfaces: &Interfaces, index: &Index) -> Option<AddressProbe> {
+    let interface = vmac_parent(vip, interfaces).unwrap_or(vip.interface);
+    let source = match Family::of(vip.address) {
+        Family::V4 => Family::V4.unspecified(),
+        // The reply to a solicitation from `::` would go to all nodes and override their entries for the VIP.
+        Family::V6 => interfaces.source(interface, Family::V6, |address| index.is_vip(address))?,
+    };
+    Some(AddressProbe { interface, mac: interfaces.by_index(interface)?.mac?, source, target: vip.address })
+}
+
+/// Returns the parent of the VIP's interface, if that interface is a VMAC.
+fn vmac_parent(vip: &Announcement, interfaces: &Interfaces) -> Option<IfIndex> {
+    let stacking = interfaces.by_index(vip.interface)?.stacking?;
+    stacking.parent.filter(|_| stacking.kind == StackingKind::PrivateMacvlan)
+}
+
+#[cfg(test)]
+#[path = "claims_tests.rs"]
+mod tests;

@@ -1,0 +1,273 @@
+//! Decides when conflicting packets amount to a lasting [`Conflict`], and when that conflict has ended.
+//!
+//! Packets that merely cross on the wire are not a conflict. A conflict is reported once when it has lasted
+//! long enough, and once when it ends.
+
+use std::time::Duration;
+
+use vrrpd_model::units::Instant;
+
+use super::conflict::Conflict;
+use super::sighting::AddressProbe;
+
+/// Minimum time that conflicting adverts must last to be reported, however short the advert interval.
+const MIN_ADVERT_THRESHOLD: Duration = Duration::from_secs(1);
+/// Minimum time for which another host must use a VIP to be reported. It covers the replies to three probes.
+const MIN_CLAIM_THRESHOLD: Duration = Duration::from_secs(2);
+/// Minimum time without conflicting packets after which a conflict ends. With the default advert interval, three
+/// packets in a row may be lost.
+const MIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// How much later than its interval an advert may arrive without ending a conflict.
+const ADVERT_SLACK: Duration = Duration::from_secs(1);
+/// Time after which a conflict with a host that answers no probe ends. Hosts send ARP only when they need to.
+const SILENT_HOST_TIMEOUT: Duration = Duration::from_secs(60);
+/// Delay before the first duplicate address probe. In an ordinary failover, the election is decided by then.
+const PROBE_DELAY: Duration = Duration::from_millis(500);
+/// Time between duplicate address probes: `PROBE_MIN` of RFC 5227 §1.1.
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The times that confirm and end one conflict.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Timing {
+    /// How long conflicting packets must keep arriving to confirm the conflict.
+    threshold: Duration,
+    /// The longest pause between two packets that does not restart the threshold.
+    max_pause: Duration,
+    /// How long a confirmed conflict stays open after its last packet.
+    timeout: Duration,
+}
+
+impl Timing {
+    /// The timing for a host that has used a VIP many times although it answers no probe.
+    pub(super) const SILENT_HOST: Self =
+        Self { threshold: Duration::ZERO, max_pause: MIN_CLAIM_THRESHOLD, timeout: SILENT_HOST_TIMEOUT };
+
+    /// Returns the timing for the adverts of another router, given the instance's advert interval and the sender's.
+    pub(super) fn of_adverts(own: Duration, senders: Duration) -> Self {
+        // Three intervals, less half an interval so that jitter does not make it four.
+        let threshold = (own * 5 / 2).max(MIN_ADVERT_THRESHOLD);
+        Self {
+            threshold,
+            max_pause: threshold.max(senders * 3 / 2),
+            timeout: MIN_TIMEOUT.max(senders + ADVERT_SLACK),
+        }
+    }
+
+    /// Returns the timing for ARP messages and neighbor advertisements. It leaves time for the sender's next advert,
+    /// which would end the conflict or reveal its cause.
+    pub(super) fn of_claims(advert_interval: Duration) -> Self {
+        let threshold = (advert_interval * 3 / 2).max(MIN_CLAIM_THRESHOLD);
+        Self { threshold, max_pause: MIN_CLAIM_THRESHOLD, timeout: MIN_TIMEOUT }
+    }
+}
+
+/// A confirmed or suspected conflict.
+#[derive(Clone, Copy, Debug)]
+struct Entry {
+    what: Conflict,
+    since: Instant,
+    last: Instant,
+    timing: Timing,
+    is_confirmed: bool,
+    /// The probe that makes the other host show whether it still has the VIP, and when to send it next.
+    probe: Option<(Instant, AddressProbe)>,
+    /// The last sequence number of the sender's authentication header.
+    sequence: Option<u32>,
+}
+
+impl Entry {
+    fn expires_at(&self) -> Instant {
+        self.last + if self.is_confirmed { self.timing.timeout } else { self.timing.max_pause }
+    }
+
+    #[inline]
+    fn deadline(&self) -> Option<Instant> {
+        Instant::earliest(&[self.is_confirmed.then(|| self.expires_at()), self.probe.map(|(at, _)| at)])
+    }
+}
+
+/// Whether a conflict has lasted long enough to be reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Confirmation {
+    Pending,
+    /// The last packet has confirmed the given conflict.
+    New(Conflict),
+    Known,
+}
+
+/// The conflicts of one instance. At most one of each kind is kept, because a sender can forge any number of
+/// addresses.
+#[derive(Debug, Default)]
+pub(super) struct Conflicts {
+    entries: Vec<Entry>,
+}
+
+impl Conflicts {
+    /// Records a conflicting packet.
+    pub(super) fn record(&mut self, now: Instant, what: Conflict, timing: Timing) -> Confirmation {
+        let entry = self.entry(now, what, timing);
+        entry.last = now;
+        entry.timing = timing;
+        if entry.what.has_peer_of(what) {
+            entry.what = entry.what.updated(what);
+        } else if !entry.is_confirmed {
+            // A confirmed conflict keeps its peer, so that the alerts for its beginning and its end match.
+            entry.what = what;
+        }
+        if entry.is_confirmed {
+            return Confirmation::Known;
+        }
+        entry.is_confirmed = now.since(entry.since) >= timing.threshold;
+        if entry.is_confirmed { Confirmation::New(entry.what) } else { Confirmation::Pending }
+    }
+
+    /// Returns the entry for the kind of `what`. It is a new one unless a conflict of that kind is open or suspected.
+    fn entry(&mut self, now: Instant, what: Conflict, timing: Timing) -> &mut Entry {
+        self.entries.retain(|entry| entry.is_confirmed || now <= entry.expires_at());
+        let index = self.entries.iter().position(|entry| entry.what.is_kind_of(what)).unwrap_or_else(|| {
+            let (probe, sequence) = (None, None);
+            self.entries.push(Entry {
+                what,
+                since: now,
+                last: now,
+                timing,
+                is_confirmed: false,
+                probe,
+                sequence,
+            });
+            self.entries.len() - 1
+        });
+        &mut self.entries[index]
+    }
+
+    /// Records the sequence number of an advert that shows the conflict `what`. Returns `false` for a replay.
+    pub(super) fn accept_sequence(
+        &mut self,
+        now: Instant,
+        what: Conflict,
+        timing: Timing,
+        number: u32,
+    ) -> bool {
+        let entry = self.entry(now, what, timing);
+        let is_fresh = entry.sequence.is_none_or(|last| number > last);
+        entry.sequence = entry.sequence.max(Some(number));
+        is_fresh
+    }
+
+    /// Sends `probe` periodically for as long as a conflict of the kind of `what` is suspected or open.
+    pub(super) fn start_probing(
+        &mut self,
+        now: Instant,
+        what: Conflict,
+        timing: Timing,
+        probe: AddressProbe,
+    ) {
+        self.entry(now, what, timing).probe.get_or_insert((now + PROBE_DELAY, probe));
+    }
+
+    /// Returns the duplicate address probe that is due, and schedules the next one.
+    pub(super) fn take_due_probe(&mut self, now: Instant) -> Option<AddressProbe> {
+        let entry = self.entries.iter_mut().find(|entry| entry.probe.is_some_and(|(at, _)| at <= now))?;
+        let (_, probe) = entry.probe.take().filter(|_| now < entry.expires_at())?;
+        entry.probe = Some((now + PROBE_INTERVAL, probe));
+        Some(probe)
+    }
+
+    /// Whether a matching conflict is open, or suspected because of a recent packet.
+    pub(super) fn suspects(&self, now: Instant, matches: impl Fn(Conflict) -> bool) -> bool {
+        self.entries.iter().any(|entry| matches(entry.what) && now <= entry.expires_at())
+    }
+
+    /// Whether the packets that show a conflict of the kind of `what` arrive without long pauses.
+    pub(super) fn is_continuous(&self, now: Instant, what: Conflict) -> bool {
+        self.entries
+            .iter()
+            .any(|entry| entry.what.is_kind_of(what) && now.since(entry.last) <= entry.timing.max_pause)
+    }
+
+    /// Whether a conflict is open with [`Timing::SILENT_HOST`].
+    pub(super) fn has_silent_host(&self) -> bool {
+        self.entries.iter().any(|entry| entry.timing == Timing::SILENT_HOST)
+    }
+
+    /// Returns the confirmed conflicts with their start times.
+    pub(super) fn confirmed(&self) -> impl Iterator<Item = (Instant, Conflict)> {
+        self.entries.iter().filter(|entry| entry.is_confirmed).map(|entry| (entry.since, entry.what))
+    }
+
+    /// Returns when a probe is due, or when a confirmed conflict ends if no further packet arrives.
+    #[inline]
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        self.entries.iter().filter_map(Entry::deadline).min()
+    }
+
+    /// Drops the suspected conflicts that have ended, and removes and returns one confirmed conflict that has.
+    /// `is_over` decides that from the conflict and its expiry time.
+    pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
+        let has_ended = |entry: &Entry| is_over(entry.what, entry.expires_at());
+        self.entries.retain(|entry| entry.is_confirmed || !has_ended(entry));
+        let index = self.entries.iter().position(has_ended)?;
+        Some(self.entries.swap_remove(index).what)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::IpAddr;
+
+    use vrrpd_model::units::Priority;
+
+    use super::*;
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    fn at(milliseconds: u64) -> Instant {
+        Instant::ZERO + Duration::from_millis(milliseconds)
+    }
+
+    fn second_master() -> Conflict {
+        Conflict::SecondMaster(IpAddr::from([10, 0, 0, 2]), Priority::DEFAULT)
+    }
+
+    /// Returns the times at which a conflict is confirmed, given adverts at `times` that state the interval `senders`.
+    fn confirmed_at(senders: Duration, times: impl IntoIterator<Item = u64>) -> Vec<u64> {
+        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, senders));
+        let confirms =
+            |time: &u64| matches!(conflicts.record(at(*time), second_master(), timing), Confirmation::New(_));
+        times.into_iter().filter(confirms).collect()
+    }
+
+    #[test]
+    fn only_a_lasting_conflict_is_confirmed_and_only_once() {
+        assert_eq!(confirmed_at(SECOND, [0, 10, 20, 500]), [0_u64; 0]);
+        assert_eq!(confirmed_at(SECOND, (0..60_000).step_by(999)), [2_997]);
+        assert_eq!(confirmed_at(SECOND, (0..600_000).step_by(5_000)), [0_u64; 0], "with pauses");
+    }
+
+    #[test]
+    fn a_sender_with_a_long_interval_is_confirmed_by_its_second_advert() {
+        assert_eq!(confirmed_at(SECOND * 5, (0..600_000).step_by(5_000)), [5_000]);
+    }
+
+    #[test]
+    fn timeout_of_a_conflict_exceeds_the_senders_interval() {
+        for (interval, timeout) in [(1, 5), (60, 61)] {
+            let mut conflicts = Conflicts::default();
+            let timing = Timing::of_adverts(SECOND * interval, SECOND * interval);
+            let advert = |number: u32| Instant::ZERO + SECOND * interval * number;
+            for number in 0..=3 {
+                assert_eq!(conflicts.deadline(), None);
+                conflicts.record(advert(number), second_master(), timing);
+            }
+            assert_eq!(conflicts.deadline(), Some(advert(3) + SECOND * timeout));
+        }
+    }
+
+    #[test]
+    fn a_replayed_sequence_number_is_not_accepted() {
+        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, SECOND));
+        let accepted =
+            [7, 7, 6, 8].map(|number| conflicts.accept_sequence(at(0), second_master(), timing, number));
+        assert_eq!(accepted, [true, false, false, true]);
+    }
+}

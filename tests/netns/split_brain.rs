@@ -1,0 +1,149 @@
+//! Tests that both nodes report a split brain wherever the adverts are dropped, and that they stop after the repair.
+//!
+//! tests/sim/split_brain.rs checks the time limits.
+
+use std::time::Duration;
+
+use serde_json::Value;
+
+use crate::cli::run_command;
+use crate::lab::Lab;
+use crate::node::{Node, Program};
+use crate::protocol::{HIGH, LOW, Protocol};
+
+const LIMIT: Duration = Duration::from_secs(40);
+
+/// Where a node's adverts are dropped.
+#[derive(Clone, Copy)]
+enum Hook {
+    Input,
+    Ingress,
+    /// On the way out, without an error for the sender, as if the network lost them.
+    Wire,
+}
+
+fn drop_adverts(lab: &Lab, number: usize, hook: Hook) {
+    let (family, hook) = match hook {
+        Hook::Input => ("inet", "input"),
+        Hook::Ingress => ("netdev", "ingress device eth0"),
+        Hook::Wire => {
+            let rules = format!(
+                "add table bridge block ; add chain bridge block c{number} {{ type filter hook forward priority 0 ; }} ; \
+                 add rule bridge block c{number} meta l4proto 112 drop"
+            );
+            return nft(lab.bridge.name(), &rules);
+        }
+    };
+    let rules = format!(
+        "add table {family} block ; add chain {family} block all {{ type filter hook {hook} priority 0 ; }} ; \
+         add rule {family} block all meta l4proto 112 drop ; add rule {family} block all ip protocol 51 drop"
+    );
+    nft(lab.host(number).namespace_name(), &rules);
+}
+
+fn allow_adverts(lab: &Lab, numbers: &[usize], hook: Hook) {
+    let family = match hook {
+        Hook::Input => "inet",
+        Hook::Ingress => "netdev",
+        Hook::Wire => return nft(lab.bridge.name(), "delete table bridge block"),
+    };
+    for number in numbers {
+        nft(lab.host(*number).namespace_name(), &format!("delete table {family} block"));
+    }
+}
+
+fn nft(namespace: &str, rules: &str) {
+    let status = std::process::Command::new("ip").args(["netns", "exec", namespace, "nft", rules]).status();
+    assert!(status.unwrap().success(), "{rules}");
+}
+
+/// Returns the codes of a node's health problems; `None` until the daemon answers.
+fn problems(node: &Node) -> Option<Vec<String>> {
+    let status: Value = serde_json::from_str(&run_command(node, &["status", "--json"]).1).ok()?;
+    let problems = status["health"]["problems"].as_array()?;
+    Some(problems.iter().map(|problem| problem["code"].as_str().unwrap().to_owned()).collect())
+}
+
+fn wait_for_problem(lab: &Lab, node: &Node, code: &str) {
+    lab.wait(LIMIT, code, || problems(node).is_some_and(|codes| codes.iter().any(|one| one == code)));
+}
+
+fn start_pair(lab: &Lab, protocol: Protocol, lines: &[&str]) -> [Node; 2] {
+    [(1, HIGH), (2, LOW)].map(|(number, priority)| {
+        lab.host(number).start(Program::Subject, &protocol.configuration(number, priority, lines))
+    })
+}
+
+fn wait_until_healthy(lab: &Lab, nodes: &[Node; 2], protocol: Protocol) {
+    lab.wait(LIMIT, "one node has the VIP, and neither has a problem", || {
+        !nodes[1].has_address(protocol.vip())
+            && nodes.iter().all(|node| problems(node).is_some_and(|codes| codes.is_empty()))
+    });
+}
+
+/// Drops the adverts for the nodes in `dropping`, and expects both nodes to report a split brain until the repair.
+fn assert_reported(protocol: Protocol, lines: &[&str], hook: Hook, dropping: &[usize]) {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let lab = Lab::new(2);
+    for number in dropping {
+        drop_adverts(&lab, *number, hook);
+    }
+    let nodes = start_pair(&lab, protocol, lines);
+    for node in &nodes {
+        wait_for_problem(&lab, node, "split_brain");
+        assert_eq!(run_command(node, &["status", "--check"]).0, Some(2));
+    }
+    for number in dropping.iter().filter(|_| !matches!(hook, Hook::Wire)) {
+        wait_for_problem(&lab, &nodes[number - 1], "adverts_blocked");
+        nodes[number - 1].wait_for_log("reach eth0 but are dropped by this host");
+    }
+    allow_adverts(&lab, dropping, hook);
+    wait_until_healthy(&lab, &nodes, protocol);
+}
+
+#[test]
+fn ipv6_adverts_dropped_at_ingress_with_a_vmac() {
+    assert_reported(Protocol::V3Ipv6, &["use_vmac"], Hook::Ingress, &[1, 2]);
+}
+
+#[test]
+fn adverts_dropped_by_one_node_with_vmac_xmit_base() {
+    assert_reported(Protocol::V3, &["use_vmac", "vmac_xmit_base"], Hook::Input, &[2]);
+}
+
+#[test]
+fn ipv4_unicast_adverts_dropped_on_input() {
+    assert_reported(Protocol::V3Unicast, &[], Hook::Input, &[1, 2]);
+}
+
+#[test]
+fn ipv6_unicast_adverts_dropped_on_input() {
+    assert_reported(Protocol::V3Ipv6Unicast, &[], Hook::Input, &[1, 2]);
+}
+
+#[test]
+fn adverts_with_an_authentication_header_dropped_on_input() {
+    assert_reported(Protocol::V2Ah, &["use_vmac"], Hook::Input, &[1, 2]);
+}
+
+#[test]
+fn ipv4_adverts_lost_on_the_way() {
+    assert_reported(Protocol::V3, &[], Hook::Wire, &[1]);
+}
+
+#[test]
+fn ipv6_adverts_lost_on_the_way() {
+    assert_reported(Protocol::V3Ipv6, &[], Hook::Wire, &[1]);
+}
+
+#[test]
+fn ipv4_adverts_lost_on_the_way_with_a_vmac() {
+    assert_reported(Protocol::V3, &["use_vmac"], Hook::Wire, &[1]);
+}
+
+#[test]
+fn ipv6_adverts_lost_on_the_way_with_a_vmac() {
+    assert_reported(Protocol::V3Ipv6, &["use_vmac"], Hook::Wire, &[1]);
+}
