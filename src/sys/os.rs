@@ -73,7 +73,7 @@ pub fn prepare_supervisor(options: &ProcessOptions, umask: Option<u16>) {
 pub fn raise_priority(priority: u8) {
     match real_time(priority) {
         Ok(()) => info!("Set realtime priority {priority}"),
-        Err(error) => warn!("max_auto_priority: {error}"),
+        Err(error) => warn!("cannot raise the realtime priority (`max_auto_priority`): {error}"),
     }
 }
 
@@ -273,7 +273,7 @@ pub fn trim_heap() {
 
 fn warn_on_error(keyword: &str, result: io::Result<()>) {
     if let Err(error) = result {
-        warn!("{keyword}: {error}");
+        warn!("cannot apply {keyword}: {error}");
     }
 }
 
@@ -344,7 +344,10 @@ fn lock_memory(prefix: &str) -> io::Result<()> {
         return Ok(mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_fault)?);
     }
     // With MCL_FUTURE, any later allocation beyond the limit would fail and abort the process.
-    warn!("{prefix}_no_swap: only the memory of this moment is locked; see LimitMEMLOCK= and CAP_IPC_LOCK");
+    warn!(
+        "{prefix}_no_swap: memory that is allocated later is not locked; set LimitMEMLOCK=infinity or grant \
+         CAP_IPC_LOCK"
+    );
     Ok(mlockall(MlockAllFlags::MCL_CURRENT | on_fault)?)
 }
 

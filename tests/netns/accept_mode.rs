@@ -204,7 +204,7 @@ fn a_flushed_ruleset_is_restored_and_logged_once() {
             lab.wait(Duration::from_secs(5), "the rules are back", back);
             assert!(!is_answered(&lab, "10.0.0.100"));
         }
-        node.assert_logged("`keepalived`; it is put back", 1);
+        node.assert_logged("`keepalived`; restoring them", 1);
         node.assert_logged("Entering MASTER STATE", 1);
     });
 }

@@ -138,9 +138,10 @@ fn a_process_that_keeps_removing_the_vip_is_logged_once() {
     }
     wait_for_vip(&lab, &node, protocol);
     if !Program::is_keepalived_under_test() {
-        let named = format!("again and again: on eth0 the last time ip, process {}", batch.process());
+        let named =
+            format!("keeps removing VIPs: the last removal from eth0 was by ip (PID {})", batch.process());
         node.assert_logged(&named, 1);
-        node.assert_logged("again and again", 1);
+        node.assert_logged("keeps removing VIPs", 1);
     }
     batch.end();
 }
@@ -195,7 +196,7 @@ fn a_rejected_address_is_retried_while_it_is_configured() {
         switch_off("0");
         lab.wait(LIMIT, "the address comes", || node.has_address("2001:db8::100/64"));
         lab.wait(LIMIT, "the added address is logged", || {
-            node.count_log("2001:db8::100/64 on interface 2 is in place now") == 1
+            node.count_log("added address 2001:db8::100/64 on interface 2 after a retry") == 1
         });
         let announced =
             capture.frames().announcements.into_iter().filter(|one| one.address == "2001:db8::100").count();
@@ -273,7 +274,7 @@ mod exclusive {
             node.signal(Signal::SIGCONT);
             kill(worker, Signal::SIGCONT).unwrap();
             lab.wait(Duration::from_secs(5), "the address is back", || node.has_address(protocol.vip()));
-            let words = "notices were lost, reading all links and addresses again";
+            let words = "notifications were lost; reading all interfaces and addresses again";
             lab.wait(SLACK, "the overflow is logged", || node.count_log(words) == 1);
         });
     }

@@ -130,11 +130,11 @@ fn a_virtual_router_with_our_vrid_or_our_vips_is_logged() {
             wire.send(&foreign_advert(1, 51, [10, 0, 0, 200]));
         }
         for text in [
-            "10.0.0.77 serves 10.0.0.100, which is ours, as virtual router 52, which is not",
+            "VRID mismatch: 10.0.0.77 advertises our VIP 10.0.0.100 with VRID 52 (ours is 51)",
             "not present in advert from 10.0.0.77: 10.0.0.100; it has priority 1 and lists 10.0.0.200",
         ] {
             lab.wait(LIMIT, text, || node.count_log(text) == 1);
         }
-        assert_eq!(node.count_log("virtual router 53"), 0);
+        assert_eq!(node.count_log("VRID 53"), 0);
     });
 }

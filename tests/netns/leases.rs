@@ -177,7 +177,7 @@ mod exclusive {
         cluster.assert_holder_stays(Duration::from_millis(100), 0);
         let started_at = Instant::now();
         cluster.nodes[0].signal(Signal::SIGTERM);
-        let reported = || cluster.nodes[0].count_log("an address is still here") > 0;
+        let reported = || cluster.nodes[0].count_log("a VIP could not be removed") > 0;
         cluster.lab.wait(LIMIT, "the event is logged", reported);
         adder.kill().unwrap();
         adder.wait().unwrap();

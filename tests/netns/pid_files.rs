@@ -84,7 +84,7 @@ fn a_vrrp_daemon_and_a_checker_daemon_share_a_configuration_and_default_paths() 
 
     assert!(checker.stop(LIMIT).success());
     assert_eq!(run_command(&vrrp, &["-C", "status"]).0, Some(3), "-C does not reach the VRRP daemon");
-    assert_eq!(checker.count_log("firewall of a predecessor"), 0);
+    assert_eq!(checker.count_log("nftables table of a previous"), 0);
     assert_eq!((vrrp.worker(), host.output("nft list tables")), (worker, firewall));
     assert!(run_command(&vrrp, &["status"]).1.contains("VI_1"));
     assert!(["vrrp.pid.state", "vrrp.pid.inventory"].iter().all(|name| vrrp.directory().join(name).exists()));

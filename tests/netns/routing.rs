@@ -88,7 +88,7 @@ fn every_route_and_rule_is_installed_as_by_keepalived() {
     host.ip("address add 203.0.113.1/32 dev lo");
     host.ip("address del 203.0.113.1/32 dev lo");
     lab.assert_holds(Duration::from_millis(200), "none is taken for missing", || {
-        node.count_log("went with an address") == 0
+        node.count_log("disappeared when an address was removed") == 0
     });
 }
 

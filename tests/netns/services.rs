@@ -136,7 +136,7 @@ fn a_removed_vip_is_restored_while_the_services_keep_running() {
     agents.calls(1);
     first.host().ip(&format!("address del {ADDRESS} dev eth0"));
     lab.wait(LIMIT, "the VIP is back", || {
-        first.count_log("removed by another program") == 1 && first.has_address(ADDRESS)
+        first.count_log("removed by another process") == 1 && first.has_address(ADDRESS)
     });
     lab.assert_holds(Duration::from_secs(1), "node 2 stays BACKUP", || {
         !agents.runs(2, "fs") && !second.has_address(ADDRESS)

@@ -62,7 +62,7 @@ fn adverts_to_another_local_address_are_logged_with_the_remedy() {
         let lab = Lab::new(2);
         (1..=2).for_each(|node| lab.host(node).ip(&format!("address add 10.0.0.1{node}/24 dev eth0")));
         let [_first, second] = pair(&lab, ["10.0.0.11", "10.0.0.12"], "10.0.0.100/24", "check_unicast_src");
-        let text = "its adverts go to 10.0.0.12, ours leave from 10.0.0.2; `unicast_src_ip`";
+        let text = "does not accept adverts to 10.0.0.12 (its source address is 10.0.0.2)";
         lab.wait(LIMIT, "node 2 logs the cause", || second.count_log(text) > 0);
         lab.assert_holds(LONG, "the cause is logged once", || second.count_log(text) == 1);
     });

@@ -64,6 +64,6 @@ fn an_instance_waits_for_its_ipvs_table_and_logs_why() {
     });
     assert_eq!(node.count_log("(BALANCES) Entering"), 0);
     kill(node.checker().unwrap(), Signal::SIGKILL).unwrap();
-    let why = "virtual servers cannot be served: the checker process is not running";
+    let why = "IPVS cannot provide the virtual servers: the checker process is not running";
     lab.wait(LIMIT, "the instance logs why it is not MASTER", || node.count_log(why) > 0);
 }

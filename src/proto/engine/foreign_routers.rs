@@ -76,14 +76,16 @@ impl ForeignRouters {
         let (from, to) = (datagram.source, datagram.destination);
         match misaddressed {
             Some((settings, source)) => warn!(
-                "{from} serves {vip} as virtual router {vrid}, but `{}` here must not hear it: its adverts go to {to}, \
-                 ours leave from {source}; `unicast_src_ip` of each has to be a `unicast_peer` of the other, or both use \
-                 multicast{suppressed}",
+                "Unicast mismatch: {from} advertises our VIP {vip} with VRID {vrid}, but instance `{}` does not \
+                 accept adverts to {to} (its source address is {source}); make each node's `unicast_src_ip` a \
+                 `unicast_peer` of the other, or use multicast on both{suppressed}",
                 settings.name
             ),
             None => warn!(
-                "{from} serves {vip}, which is ours, as virtual router {vrid}, which is not: priority {priority}, \
-                 addresses {}; routers that share addresses need the same virtual_router_id{suppressed}",
+                "VRID mismatch: {from} advertises our VIP {vip} with VRID {vrid} (ours is {}), priority \
+                 {priority} and addresses {}; nodes that share a VIP need the same \
+                 `virtual_router_id`{suppressed}",
+                instances[slot].settings().vrid,
                 in_words(listing.iter())
             ),
         }

@@ -77,20 +77,20 @@ pub struct SealedPacket<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderError {
     /// The authentication header is missing, or is present although `auth_type AH` is not configured.
-    #[error("is missing or not wanted")]
+    #[error("is used by only one of the two routers")]
     Presence,
     /// The authentication header's Next Header is not VRRP, or its length does not fit a 96-bit integrity
     /// check value.
     #[error("is malformed")]
     Malformed,
     /// The integrity check value in the IP authentication header is wrong.
-    #[error("has a wrong check value")]
+    #[error("has a wrong integrity check value")]
     CheckValue,
     /// The authentication header's Security Parameters Index differs from the packet's source address.
-    #[error("has a foreign security parameters index")]
+    #[error("has a security parameters index that differs from the source address")]
     Index,
     /// The packet may be a replay: its sequence number is not above the highest accepted so far.
-    #[error("repeats sequence number {got}, last was {last}")]
+    #[error("may be a replay: sequence number {got}, last was {last}")]
     Replayed {
         /// The sequence number in the rejected packet's authentication header.
         got: u32,

@@ -18,7 +18,7 @@ pub enum DecodeError {
     #[error("malformed IP header")]
     IpHeader,
     /// The VRID is 0 or belongs to no local instance.
-    #[error("virtual router {0} is not ours")]
+    #[error("VRID {0} is not configured")]
     Vrid(u8),
     /// The message length does not match its address count.
     #[error("length {got}, expected {want}")]
@@ -72,7 +72,7 @@ pub enum DecodeError {
     #[error("type {0} is not ADVERTISEMENT")]
     Type(u8),
     /// The packet is shorter than its IP header states.
-    #[error("IP header claims {claimed} bytes, {got} came")]
+    #[error("packet truncated: {got} bytes, but the IP header states {claimed}")]
     Claimed {
         /// The payload length according to the IP header.
         claimed: usize,
@@ -88,6 +88,6 @@ pub enum DecodeError {
         want: u16,
     },
     /// A unicast instance received a multicast packet, or the reverse.
-    #[error("destination is not of this instance's kind")]
+    #[error("multicast packet for a unicast instance, or the reverse")]
     Destination,
 }

@@ -157,13 +157,13 @@ pub enum TrailerError {
     Malformed,
     /// The `auth_hmac` timestamp is this many seconds behind the local clock, which is more than the allowed
     /// difference.
-    #[error("is {0} s away from our time")]
+    #[error("has a timestamp that differs from this host's clock by {0} s")]
     Stale(i64),
     /// No configured `auth_hmac` key has this ID.
-    #[error("names unknown key {0}")]
+    #[error("uses key ID {0}, which is not configured")]
     UnknownKey(u8),
     /// The HMAC in the packet's `auth_hmac` trailer does not match the computed one.
-    #[error("has a wrong hash")]
+    #[error("has a wrong signature")]
     Hash,
     /// The packet may be a replay: its timestamp is not later than the last accepted from this sender.
     #[error("is a replay")]

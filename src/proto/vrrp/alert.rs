@@ -39,11 +39,11 @@ impl TakeoverAlert {
 impl fmt::Display for TakeoverAlert {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Etcd => "the store of its lease does not answer",
-            Self::Path => "another node has the lease, and its adverts are not heard here",
-            Self::Unguarded => "another node serves without the lease",
+            Self::Etcd => "etcd is unreachable or rejects the lease",
+            Self::Path => "another node holds the lease, but its adverts do not reach this node",
+            Self::Unguarded => "another node is MASTER without the lease",
             Self::Fence => "a node cannot be fenced",
-            Self::Unclean => "a service could not be stopped here",
+            Self::Unclean => "a service failed to stop on this node",
         })
     }
 }

@@ -120,16 +120,20 @@ impl fmt::Display for Fault {
         match self {
             Self::InterfaceMissing(name) => write!(f, "interface {name} does not exist"),
             Self::InterfaceDown(name) => write!(f, "interface {name} is down"),
-            Self::NoMulticast(name) => write!(f, "interface {name} cannot multicast"),
-            Self::NoSource => f.write_str("no source address"),
-            Self::NoPeers => f.write_str("no unicast peer"),
+            Self::NoMulticast(name) => write!(f, "interface {name} does not support multicast"),
+            Self::NoSource => f.write_str("no source address for adverts"),
+            Self::NoPeers => f.write_str("no unicast peer is configured"),
             Self::AuthenticationUnusable => f.write_str("the configured authentication is unusable"),
-            Self::SocketFailed => f.write_str("cannot receive"),
+            Self::SocketFailed => {
+                f.write_str("cannot receive adverts, because the socket could not be opened")
+            }
             Self::Script(name) => write!(f, "script {name} failed"),
-            Self::File(name) => write!(f, "tracked file {name}"),
-            Self::Process(name) => write!(f, "process {name} has no quorum"),
+            Self::File(name) => write!(f, "tracked file {name} reports a failure"),
+            Self::Process(name) => {
+                write!(f, "tracked process {name} has too few or too many running processes")
+            }
             Self::Bfd { name, up } => write!(f, "BFD session {name} is {}", if *up { "up" } else { "down" }),
-            Self::CannotBalance(reason) => write!(f, "virtual servers cannot be served: {reason}"),
+            Self::CannotBalance(reason) => write!(f, "IPVS cannot provide the virtual servers: {reason}"),
             Self::SyncGroup(name) => write!(f, "a member of sync group {name} is in FAULT"),
         }
     }

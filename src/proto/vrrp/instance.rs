@@ -288,7 +288,7 @@ impl Instance {
             Phase::Master(_) => self.follow_path(now, &before, out),
             Phase::Backup(_) if !before.may_be_master() && self.may_be_master() => {
                 if before.admin_state == AdminState::Maintenance {
-                    info!(instance = %self.name, "the maintenance is over");
+                    info!(instance = %self.name, "maintenance mode has ended");
                 }
                 self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), Wait::MasterDown));
             }
@@ -317,7 +317,7 @@ impl Instance {
     /// Resigns as MASTER and rejoins the election, because another program removed a VIP.
     pub fn address_lost(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.is_master() {
-            warn!(instance = %self.name, "a virtual address was removed by someone else; returning to BACKUP");
+            warn!(instance = %self.name, "a VIP was removed by another process; returning to BACKUP");
             self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
         }
     }
@@ -325,7 +325,7 @@ impl Instance {
     /// Resigns as MASTER and rejoins the election, because another program removed a virtual route or rule.
     pub fn routing_lost(&mut self, now: Instant, lost: &Routing, out: &mut Vec<Action>) {
         if self.is_master() {
-            warn!(instance = %self.name, "virtual {lost} was removed by someone else; returning to BACKUP");
+            warn!(instance = %self.name, "virtual {lost} was removed by another process; returning to BACKUP");
             self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
         }
     }
@@ -437,7 +437,7 @@ impl Instance {
         self.counters.became_master += 1;
         self.send(now, WirePriority::Is(self.conditions.priority), out);
         if self.is_withheld {
-            info!(instance = %self.name, reason = %why, "taking over; its services come first");
+            info!(instance = %self.name, reason = %why, "taking over; starting the services before adding the VIPs");
         } else {
             info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
         }
@@ -450,9 +450,11 @@ impl Instance {
         let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
         match (backup.wait, self.master) {
             (Wait::Skew, Some((from, _))) => format!("{from} stepped down"),
-            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "nobody else took over".to_owned(),
-            (_, Some((from, _))) => format!("no higher-priority master is heard; the last was {from}"),
-            (_, None) => "no higher-priority master is heard".to_owned(),
+            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "no other node took over".to_owned(),
+            (_, Some((from, _))) => {
+                format!("no advert from a higher-priority master; the last master was {from}")
+            }
+            (_, None) => "no advert from a higher-priority master".to_owned(),
         }
     }
 
@@ -570,9 +572,13 @@ impl Instance {
     /// Continues as MASTER after a restart of the VRRP process.
     fn resume(&mut self, now: Instant, last_advert: Instant, out: &mut Vec<Action>) {
         if self.is_withheld {
-            info!(instance = %self.name, "Resuming the adverts of a predecessor; the VIPs wait for services");
+            info!(
+                instance = %self.name,
+                "Resuming the adverts of the previous VRRP process; the VIPs are withheld until the services \
+                 run"
+            );
         } else {
-            info!(instance = %self.name, "Resuming MASTER STATE of a predecessor");
+            info!(instance = %self.name, "Resuming MASTER STATE of the previous VRRP process");
         }
         self.enter_master_phase(now, last_advert);
         if self.detect_stall(now) {
@@ -640,7 +646,10 @@ impl Instance {
         let from = datagram.source;
         if self.ignores_adverts() {
             if self.log_limiter.admit(now, PacketMessage::OwnerIgnores) {
-                info!(instance = %self.name, %from, "ignoring advert: we own the addresses");
+                info!(
+                    instance = %self.name, %from,
+                    "ignoring an advert, because this node is the address owner (`owner_ignore_adverts`)"
+                );
             }
             return;
         }
@@ -683,7 +692,11 @@ impl Instance {
         }
         if self.authenticator.is_skewed(now, freshness) && self.log_limiter.admit(now, PacketMessage::Skewed)
         {
-            warn!(instance = %self.name, %from, "the sender's clock is more than half of time_window away from ours");
+            warn!(
+                instance = %self.name, %from,
+                "the sender's clock differs from this host's by more than half of `time_window`; check time \
+                 synchronization"
+            );
         }
         self.authenticator.record_received(from, freshness);
         self.save_replay_state(now, |action| out.push(action));
@@ -735,7 +748,10 @@ impl Instance {
         let form_matters = own.version() == Version::V3 && from.is_ipv4();
         let same_form = !form_matters || advert.form == checksum_form(&self.settings);
         if !same_form && self.log_limiter.admit(now, PacketMessage::ChecksumForm) {
-            info!(instance = %self.name, %from, theirs = ?advert.form, "accepting the other VRRPv3 checksum form");
+            info!(
+                instance = %self.name, %from, theirs = ?advert.form,
+                "accepting adverts with a different VRRPv3 checksum method; see `v3_checksum_as_v2`"
+            );
         }
         let is_from_master =
             matches!(self.phase, Phase::Backup(_)) && self.master.is_some_and(|(master, _)| master == from);
@@ -837,7 +853,7 @@ impl Instance {
         self.set_lease_doubted(true);
         let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
         if loses && !self.stays_by_lease(now, (from, priority), advert.interval, out) {
-            info!(instance = %self.name, %from, %priority, "another master took over while we were not running");
+            info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
             self.yield_to(now, (from, priority), advert.interval, out);
         }
     }
@@ -1028,7 +1044,10 @@ impl Instance {
         }
         if master.listening {
             master.listening = false;
-            info!(instance = %self.name, "no higher-priority master was heard; staying in MASTER STATE");
+            info!(
+                instance = %self.name,
+                "no advert from a higher-priority master after the stall; staying in MASTER STATE"
+            );
             self.enter_master_phase(now, now);
             self.send(now, WirePriority::Is(self.conditions.priority), out);
             self.add_resources(out);
@@ -1320,7 +1339,7 @@ impl Instance {
             if matches!(self.handover, Handover::Leaving { .. }) {
                 self.reason = self.handover.reason(None);
             }
-            info!(instance = %self.name, "its addresses wait for services");
+            info!(instance = %self.name, "withholding the VIPs until the services run");
             self.notify(NoticeKind::Entered(State::Backup), out);
         }
         self.is_withheld = true;
@@ -1343,7 +1362,11 @@ impl Instance {
     /// Assigns the VIPs, routes and rules again after another program removed `lost`, without leaving MASTER.
     pub fn reassign(&mut self, now: Instant, lost: &dyn Display, out: &mut Vec<Action>) {
         if !self.is_withheld && self.restart_bursts(now) {
-            warn!(instance = %self.name, "{lost} was removed by another program; restoring it, because services run here");
+            warn!(
+                instance = %self.name,
+                "{lost} was removed by another process; restoring it, because the services are running on this \
+                 node"
+            );
             self.add_resources(out);
         }
     }
@@ -1681,7 +1704,7 @@ impl Instance {
             warn!(
                 instance = %self.name,
                 silent_ms = master.since_last_advert(now).as_millis(),
-                "was stalled; listening for another master before advertising again"
+                "this node was stalled; listening for another master before advertising again"
             );
             master.listening = true;
             master.next_advert = now + interval;
@@ -1721,7 +1744,7 @@ impl Instance {
             warn!(
                 instance = %self.name,
                 silent_ms = silent.as_millis(),
-                "was stalled; another router serves by now, returning to BACKUP"
+                "this node was stalled for so long that a peer has taken over; returning to BACKUP"
             );
             self.withdraw(out);
             self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
@@ -1944,9 +1967,12 @@ impl Instance {
         if let Phase::Backup(backup) = &mut self.phase {
             match backup.lower_master.filter(|_| backup.lower_master_until.is_some()) {
                 Some((from, priority)) => {
-                    info!(instance = %self.name, "{from} serves with the lower priority {priority}; asking for its lease");
+                    info!(
+                        instance = %self.name,
+                        "{from} is MASTER with the lower priority {priority}; requesting its lease"
+                    );
                 }
-                None => info!(instance = %self.name, "no master is heard; asking for the lease"),
+                None => info!(instance = %self.name, "no advert from a master; requesting the lease"),
             }
             backup.is_ready = true;
         }
@@ -2005,11 +2031,18 @@ impl Instance {
             matches!(what, Conflict::SecondMaster(..)) && now.since(since) >= LEASELESS_MASTER_TIMEOUT
         };
         if self.conflicts().any(is_old) {
-            warn!(instance = %self.name, "{from} goes on to advertise without a lease");
+            warn!(
+                instance = %self.name,
+                "{from} keeps advertising without the lease; falling back to the VRRP election"
+            );
             return false;
         }
         if self.log_limiter.admit(now, PacketMessage::SecondMaster) {
-            info!(instance = %self.name, "{from} advertises with priority {priority}, and we have the lease");
+            info!(
+                instance = %self.name,
+                "{from} advertises with priority {priority}; staying MASTER, because this node holds the \
+                 lease"
+            );
         }
         true
     }

@@ -180,7 +180,9 @@ impl FileWatch {
         let responsive: Vec<usize> = std::iter::from_fn(next).collect();
         for directory in (0..self.directories.len()).filter(|directory| !responsive.contains(directory)) {
             let path = self.directories[directory].path.display();
-            warn!("{path} gives no answer; its files count as soon as they can be read");
+            warn!(
+                "directory {path} does not respond; its tracked files take effect as soon as they can be read"
+            );
         }
         responsive
     }
@@ -238,7 +240,7 @@ impl FileWatch {
                 Err(Errno::EINTR) => {}
                 Err(Errno::EAGAIN) => return inotify.drained(),
                 Err(error) => {
-                    warn!("tracked files are read each second from now on: {error}");
+                    warn!("inotify failed, so tracked files are now polled every second: {error}");
                     self.inotify = None;
                     for directory in &mut self.directories {
                         directory.watch = None;
@@ -259,7 +261,10 @@ impl FileWatch {
         };
         let gone = AddWatchFlags::IN_IGNORED | AddWatchFlags::IN_DELETE_SELF | AddWatchFlags::IN_MOVE_SELF;
         if mask.intersects(gone) {
-            warn!("{} is gone; looking for it each second", self.directories[directory].path.display());
+            warn!(
+                "directory {} of a tracked file has disappeared; checking for it every second",
+                self.directories[directory].path.display()
+            );
             self.directories[directory].watch = None;
             if let Some(inotify) = &self.inotify {
                 // A directory that was only renamed would keep producing events.
@@ -328,7 +333,7 @@ pub fn write_initial_contents(files: &[TrackFile]) {
     }
     drop(sender);
     if finished.recv_timeout(RESPONSE_TIMEOUT) == Err(mpsc::RecvTimeoutError::Timeout) {
-        warn!("a tracked file cannot be initialised now; continuing without waiting");
+        warn!("timed out writing the initial value of a tracked file; continuing without it");
     }
 }
 
@@ -343,9 +348,9 @@ fn write_initial_content(file: &TrackFile) {
     }
     let written = options.open(path_of(&file.path)).and_then(|mut open| writeln!(open, "{}", initial.value));
     match written {
-        Ok(()) => info!("initialised {} with {}", file.path, initial.value),
+        Ok(()) => info!("initialized tracked file {} with {}", file.path, initial.value),
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
-        Err(error) => warn!("cannot initialise {}: {error}", file.path),
+        Err(error) => warn!("cannot initialize tracked file {}: {error}", file.path),
     }
 }
 
@@ -400,7 +405,7 @@ fn directory_of(path: &Path) -> &Path {
 
 fn open() -> Option<Watched<Inotify>> {
     let opened = Inotify::init(InitFlags::IN_CLOEXEC | InitFlags::IN_NONBLOCK).map_err(io::Error::from);
-    let warn = |error: &_| warn!("tracked files are read each second, as they cannot be watched: {error}");
+    let warn = |error: &_| warn!("inotify is unavailable, so tracked files are polled every second: {error}");
     opened.and_then(Watched::new).inspect_err(warn).ok()
 }
 

@@ -22,7 +22,7 @@ impl LocalIgmp {
         };
         match fs::read_to_string(SETTING).and_then(disable) {
             Ok(changed) => self.changed |= changed,
-            Err(error) => warn!("disable_local_igmp: {error}"),
+            Err(error) => warn!("cannot apply `disable_local_igmp`: {error}"),
         }
     }
 
@@ -31,7 +31,7 @@ impl LocalIgmp {
         if std::mem::take(&mut self.changed)
             && let Err(error) = fs::write(SETTING, "1")
         {
-            debug!("local IGMP stays off: {error}");
+            debug!("cannot enable link-local IGMP reports again: {error}");
         }
     }
 }

@@ -98,7 +98,7 @@ impl Marks {
     pub async fn removed(&mut self) -> io::Result<()> {
         let Some((name, _)) = &self.installed else { return std::future::pending().await };
         self.removals.removal(name, Some(self.kernel.port())).await?;
-        info!("another process removed firewall marks from the nftables table `{name}`; they are put back");
+        info!("another process removed firewall marks from the nftables table `{name}`; restoring them");
         self.installed = None;
         Ok(())
     }
@@ -115,7 +115,7 @@ impl Marks {
             if self.kernel.query(&table.get()).is_ok()
                 && let Err(error) = self.kernel.commit(&[table.delete()])
             {
-                warn!("the nftables table `{name}` stays behind: {error}");
+                warn!("cannot remove the nftables table `{name}`: {error}");
             }
         }
     }

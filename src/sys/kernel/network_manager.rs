@@ -38,23 +38,25 @@ impl fmt::Display for Remover {
         match &self.culprit {
             Culprit::Networkd => write!(
                 f,
-                "systemd-networkd looks after {interface}; KeepConfiguration=yes in [Network] of its .network file lets \
-                 addresses be, ManageForeignRoutes=no and ManageForeignRoutingPolicyRules=no in networkd.conf routes \
-                 and rules",
+                "systemd-networkd manages {interface}; set KeepConfiguration=yes in the [Network] section of its \
+                 .network file to keep addresses, and ManageForeignRoutes=no and \
+                 ManageForeignRoutingPolicyRules=no in networkd.conf to keep routes and rules",
             ),
             Culprit::NetworkManager => write!(
                 f,
-                "NetworkManager looks after {interface}; `nmcli device set {interface} managed no` ends that, and for \
-                 good unmanaged-devices in [keyfile] of NetworkManager.conf",
+                "NetworkManager manages {interface}; run `nmcli device set {interface} managed no`, and make \
+                 that permanent with unmanaged-devices in the [keyfile] section of NetworkManager.conf",
             ),
-            Culprit::Dhcpcd => write!(
-                f,
-                "dhcpcd looks after {interface}; `denyinterfaces {interface}` in dhcpcd.conf ends that"
-            ),
-            Culprit::Process(name, pid) => write!(f, "on {interface} the last time {name}, process {pid}"),
+            Culprit::Dhcpcd => {
+                write!(f, "dhcpcd manages {interface}; add `denyinterfaces {interface}` to dhcpcd.conf")
+            }
+            Culprit::Process(name, pid) => {
+                write!(f, "the last removal from {interface} was by {name} (PID {pid})")
+            }
             Culprit::Unknown => write!(
                 f,
-                "on {interface} a process that has ended since, perhaps a script with `ip address flush`"
+                "the last removal from {interface} was by a process that has exited, such as a script that runs \
+                 `ip address flush`"
             ),
         }
     }

@@ -13,7 +13,7 @@ use super::sysctl::{self, SettingError, Settings};
 pub(super) fn promote(of: &IfName, settings: &mut Settings) {
     match settings.require(&path(of.as_str()), "1", &user(of)) {
         Err(SettingError::Io { source, .. }) if source.kind() == std::io::ErrorKind::NotFound => {}
-        Err(error) => warn!("promote_secondaries: {error}"),
+        Err(error) => warn!("cannot enable promote_secondaries: {error}"),
         Ok(()) => {}
     }
 }
@@ -56,7 +56,8 @@ impl Promotion {
 impl Drop for Promotion {
     fn drop(&mut self) {
         for path in &self.changed {
-            sysctl::write(path, "0").unwrap_or_else(|error| debug!(%error, "promote_secondaries stays"));
+            sysctl::write(path, "0")
+                .unwrap_or_else(|error| debug!(%error, "cannot restore promote_secondaries"));
         }
     }
 }

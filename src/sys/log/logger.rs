@@ -295,7 +295,7 @@ impl LogHandle {
         let frames = if is_captured { backtrace.to_string() } else { String::new() };
         // A panic that occurred while logging would deadlock on the lock.
         if !matches!(self.0.try_lock(), Err(TryLockError::WouldBlock)) {
-            error!("this is a fault of vrrpd, please report it: {panic}");
+            error!("internal error in vrrpd; please report this bug: {panic}");
             for line in frames.lines() {
                 error!("{line}");
             }

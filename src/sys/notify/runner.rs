@@ -183,7 +183,10 @@ impl NotifyRunner {
     pub fn kill_all(&self) {
         for (group, call) in self.groups.values() {
             let script = call.command.argv.join(" ");
-            warn!(instance = &*call.instance, "Script {script} still runs after child_wait_time; killing it");
+            warn!(
+                instance = &*call.instance,
+                "Script {script} is still running after child_wait_time; killing it"
+            );
             group.end(Signal::SIGKILL);
         }
         for (.., call) in &self.ready {

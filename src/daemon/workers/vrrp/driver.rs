@@ -79,7 +79,7 @@ impl Driver {
             actions: Vec::new(),
             sockets,
             send_errors: SendErrors::new(),
-            timer: DeadlineTimer::new().context("make a timer")?,
+            timer: DeadlineTimer::new().context("create a timer")?,
             wall_clock: WallClock::default(),
             due: None,
             planned_wakeup: None,

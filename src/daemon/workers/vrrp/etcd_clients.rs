@@ -188,7 +188,8 @@ impl EtcdClients {
         let request = self.cache.request(query);
         match self.client(now, &request.query) {
             Ok(client) => client.send(request),
-            Err(error) => self.fail(vec![(request.query, now)], &format!("no process can ask it: {error}")),
+            Err(error) => self
+                .fail(vec![(request.query, now)], &format!("no etcd client process is available: {error}")),
         }
     }
 
@@ -205,14 +206,14 @@ impl EtcdClients {
             if !hangs(&self.clients[index]) {
                 return Ok(&mut self.clients[index]);
             }
-            warn!("({takeover}) the etcd client process hangs; killing it");
+            warn!("({takeover}) the etcd client process is not responding; killing it");
             // If the kill is not permitted, the process exits when it finds its socket closed.
             if let Some(mut process) = self.clients.remove(index).process {
                 process.kill();
             }
         }
         if now < self.start_at {
-            return Err(io::Error::other("the last one has just died"));
+            return Err(io::Error::other("the previous one has just exited"));
         }
         self.clients.push(Client::start(query));
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())
@@ -306,11 +307,14 @@ impl EtcdClients {
             }
         };
         if timeout(limit, all).await.is_err() {
-            warn!("the store does not answer: others can take over when the lease has ended by itself");
+            warn!(
+                "cannot revoke the lease, because etcd does not respond; another node can take over when the \
+                 lease expires"
+            );
         }
         for EtcdQuery { takeover, fencing_name: mark, .. } in &self.record_deletions {
             error!(
-                "({takeover}) the store does not hear that nothing runs here any more: {} will be switched off when another \
+                "({takeover}) cannot delete the fencing record in etcd, so node {} will be fenced when another \
                  node takes over",
                 mark.as_deref().unwrap_or_default()
             );

@@ -87,8 +87,8 @@ impl Executor {
         let mut executor = Self {
             backlog: Backlog::default(),
             addresses,
-            own_interfaces: OwnInterfaces::new(changed).context("ask the kernel for interfaces")?,
-            routing: RoutingTables::new().context("ask the kernel for routes")?,
+            own_interfaces: OwnInterfaces::new(changed).context("open a netlink socket for interfaces")?,
+            routing: RoutingTables::new().context("open a netlink socket for routes")?,
             firewall: Firewall::new(model.global.firewall.clone()),
             announcer: Announcer::new().context("open a socket for gratuitous ARP")?,
             claims: Claims::default(),
@@ -139,7 +139,10 @@ impl Executor {
         let mut rules = model.instances.iter().flat_map(|instance| &instance.rules).chain(&statics.rules);
         let is_tracked = routes.any(|route| !route.no_track) || rules.any(|rule| !rule.no_track);
         if let Err(error) = self.routing.watch(is_tracked) {
-            error!("routes and rules that others remove will not be noticed: {error}");
+            error!(
+                "cannot monitor routes and rules, so their removal by another process will not be detected: \
+                 {error}"
+            );
         }
     }
 
@@ -205,10 +208,10 @@ impl Executor {
         Ok(tokio::select! {
             biased;
             gone = self.routing.next() => {
-                Outcome::Event(Event::RoutingGone(Box::new(gone.context("follow routes and rules")?)))
+                Outcome::Event(Event::RoutingGone(Box::new(gone.context("monitor routes and rules")?)))
             }
             progress = self.firewall.progress() => {
-                progress.context("change the firewall")?;
+                progress.context("update the firewall rules")?;
                 self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
                 Outcome::Handled
             }
@@ -249,7 +252,7 @@ impl Executor {
             Action::Listen(listen) => return Some(self.listen(listen, driver.sockets())),
             Action::Unlisten(listen) => driver.sockets().unlisten(&listen),
             Action::ReportRemover(interface) => {
-                warn!("others remove our addresses again and again: {}", self.addresses.remover(interface));
+                warn!("another process keeps removing VIPs: {}", self.addresses.remover(interface));
             }
             // Not queued, because the instance cannot start without its interface.
             Action::CreateInterface(make) => self.create_interface(&make),
@@ -287,7 +290,11 @@ impl Executor {
                 Some(libc::EMFILE) => "; see `LimitNOFILE=` of the service, or `ulimit -Hn`",
                 _ => "",
             };
-            error!(?listen, "cannot receive, trying again each second: {error}{hint}{suppressed}");
+            error!(
+                ?listen,
+                "cannot open the socket for receiving adverts, retrying every second: \
+                 {error}{hint}{suppressed}"
+            );
         }
         Event::ListenFailed(listen)
     }
@@ -326,7 +333,7 @@ impl Executor {
                 None => break,
             }
             for error in self.addresses.renew_lifetimes(kernel::now()) {
-                error!("the time of an address: {error}");
+                error!("cannot renew the lifetime of a VIP: {error}");
             }
         }
         self.begin_firewall();
@@ -362,7 +369,9 @@ impl Executor {
             return;
         }
         if let Err(error) = self.claims.listen_for(engine.watched().collect()) {
-            warn!("others that claim our addresses will not be noticed: {error}");
+            warn!(
+                "cannot monitor ARP and neighbor discovery, so duplicate addresses will not be detected: {error}"
+            );
         }
     }
 
@@ -428,7 +437,7 @@ impl Executor {
             && !error.is_parent_missing()
             && let Some(suppressed) = self.interface_errors.admit(kernel::now(), name)
         {
-            error!("interface {name} over {parent}: {error}{suppressed}");
+            error!("cannot set up interface {name} on {parent}: {error}{suppressed}");
         }
         self.firewall.guard(&make.interface, make.link_local);
     }
@@ -438,7 +447,7 @@ impl Executor {
             Ok(Removal::Done) => {}
             // The firewall rules go by name, so they now belong to the interface that replaced this one.
             Ok(Removal::Replaced) => return,
-            Err(error) => error!("interface {} stays behind: {error}", own.name),
+            Err(error) => error!("cannot delete interface {}: {error}", own.name),
         }
         self.firewall.unguard(own);
     }
@@ -537,7 +546,7 @@ impl Executor {
             self.own_interfaces.enforce_settings(now);
         }
         if self.backlog.firewall_timeout().is_some_and(|ends| ends <= now) {
-            error!("nftables does not answer: addresses are taken before packets to them are dropped");
+            error!("nftables does not respond; adding the VIPs before their `no_accept` rules are installed");
             self.backlog.resume_timed_out(now);
         }
         if !self.may_retry() {
@@ -555,7 +564,7 @@ impl Executor {
     fn retry_addresses(&mut self, now: Instant, engine: &Engine) {
         let added = self.addresses.retry(now, |placed| engine.holds(placed));
         for InterfaceAddress { interface, address } in &added {
-            info!("address {} on interface {} is in place now", address.prefix, interface.get());
+            info!("added address {} on interface {} after a retry", address.prefix, interface.get());
         }
         let is_added = |one: &&Announcement| {
             added.iter().any(|placed| address_key(placed) == (one.interface, one.address))

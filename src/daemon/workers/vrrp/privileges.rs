@@ -20,7 +20,7 @@ pub(crate) fn drop_unneeded<S>(config: &WorkerConfig<S>) {
         return;
     }
     if let Err(error) = keep(&config.capabilities()) {
-        debug!("all privileges stay: {error}");
+        debug!("cannot drop capabilities: {error}");
     }
 }
 

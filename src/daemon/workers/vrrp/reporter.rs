@@ -161,7 +161,7 @@ impl Reporter {
         {
             // If the supervisor has exited, the receiving half of the channel reports that.
             if let Err(error) = self.sender.send(&message) {
-                debug!("the supervisor does not hear us: {error}");
+                debug!("cannot send a message to the supervisor: {error}");
             }
         }
     }

@@ -68,7 +68,8 @@ async fn work(log: Option<DeferredLog>) -> io::Result<()> {
     let socket = role::supervisor()?;
     let mut error_socket = socket.try_clone()?;
     let (mut receiver, sender) = channel::open::<ToVrrp, FromVrrp>(socket)?;
-    let Some(ToVrrp::Run(start)) = receiver.next().await.context("hear the supervisor")? else {
+    let Some(ToVrrp::Run(start)) = receiver.next().await.context("receive a message from the supervisor")?
+    else {
         return Err(supervisor_exited());
     };
     let mut worker = Worker::start(start, sender, log, sessions, hang_timer).await.inspect_err(|error| {
@@ -82,7 +83,7 @@ async fn work(log: Option<DeferredLog>) -> io::Result<()> {
 }
 
 fn supervisor_exited() -> io::Error {
-    io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor is gone")
+    io::Error::new(io::ErrorKind::UnexpectedEof, "the supervisor has exited")
 }
 
 /// Connects the engine to its event sources and to the executor of its actions.
@@ -145,13 +146,13 @@ impl Worker {
         let model = model.into_without_servers();
         let own_removals = OwnRemovals::default();
         let (monitor, links) =
-            LinkMonitor::start(own_removals.clone()).await.context("read the links of this host")?;
+            LinkMonitor::start(own_removals.clone()).await.context("read this host's interfaces")?;
         monitor.set_receive_buffer(&model.global.netlink);
         let states = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
         let saved = SavedState::new(states.with_hang_timer(hang_timer), start.takeover_file);
-        let mut addresses = Addresses::new(own_removals).context("ask the kernel for addresses")?;
-        addresses.check_permission().context("change addresses, which takes CAP_NET_ADMIN")?;
-        let sockets = VrrpSockets::new().context("open a socket for adverts, which takes CAP_NET_RAW")?;
+        let mut addresses = Addresses::new(own_removals).context("open a netlink socket for addresses")?;
+        addresses.check_permission().context("change addresses, which requires CAP_NET_ADMIN")?;
+        let sockets = VrrpSockets::new().context("open a socket for adverts, which requires CAP_NET_RAW")?;
         let executor = Executor::new(addresses, start.settings, &model, permissions, &fifos)?;
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
@@ -166,7 +167,7 @@ impl Worker {
             watches,
             tap: MasterTap::default(),
             sessions,
-            signals: Signals::new().context("receive signals")?,
+            signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
             is_orphaned: false,
@@ -251,10 +252,12 @@ impl Worker {
             // Sources that can produce thousands of events come after those that must not wait for them.
             tokio::select! {
                 biased;
-                message = receiver.next(), if !self.is_orphaned => message.context("hear the supervisor").map(Wake::Message),
+                message = receiver.next(), if !self.is_orphaned => {
+                    message.context("receive a message from the supervisor").map(Wake::Message)
+                }
                 states = self.sessions.next() => Ok(Wake::Sessions(states)),
                 config = self.reloader.unpacked() => Ok(Wake::Unpacked(config.map(Box::new))),
-                change = self.monitor.next() => change.context("follow links and addresses").map(Wake::Link),
+                change = self.monitor.next() => change.context("monitor interfaces and addresses").map(Wake::Link),
                 outcome = self.executor.next() => Ok(match outcome? {
                     Outcome::Event(event) => Wake::Event(event),
                     Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
@@ -300,7 +303,7 @@ impl Worker {
             }
             Wake::Message(None) => {
                 self.is_orphaned = true;
-                self.stop("the supervisor is gone");
+                self.stop("the supervisor has exited");
             }
             Wake::Unpacked(Some(unpacked)) => {
                 let firewall = self.executor.firewall();
@@ -309,7 +312,7 @@ impl Worker {
                 self.reloader.stage(*unpacked, rules);
             }
             Wake::Unpacked(None) => {
-                let reason = "a file that it tracks cannot be read: its file server does not answer";
+                let reason = "a tracked file cannot be read, because its file system does not respond";
                 self.reporter.queue(FromVrrp::ReloadFailed(reason.to_owned()));
             }
             Wake::Signal(Signalled::Terminate) => self.stop("SIGTERM"),
@@ -343,13 +346,13 @@ impl Worker {
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
-            ToVrrp::Stop => self.stop("ordered by the supervisor"),
+            ToVrrp::Stop => self.stop("requested by the supervisor"),
             ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {
                     rollback.dismiss();
                 }
             }
-            ToVrrp::Run(..) => warn!("told to run while running"),
+            ToVrrp::Run(..) => warn!("ignoring a second start message from the supervisor"),
         }
     }
 
@@ -517,7 +520,7 @@ impl Worker {
     }
 
     fn stop(&mut self, reason: &str) {
-        debug!(reason, "giving everything up");
+        debug!(reason, "stopping the VRRP instances");
         if self.driver.engine().model().global.process.keep_at_stop {
             self.executor.leave_everything();
         }
@@ -539,12 +542,15 @@ impl Worker {
         if let Err(error) =
             self.executor.release(keeps_firewall, &mut self.monitor, self.saved.states()).await
         {
-            error!("something may stay behind: {error}");
+            error!("cannot complete the cleanup, so addresses or firewall rules may remain: {error}");
         }
         if self.executor.are_removals_verified() {
             self.executor.etcd().finish().await;
         } else if engine.leases().next().is_some() {
-            error!("an address is still here: others can take over when the lease has ended by itself");
+            error!(
+                "not revoking the lease, because a VIP could not be removed; another node can take over when \
+                 the lease expires"
+            );
         }
         while self.driver.write_log() {}
         self.executor.promote_secondaries(engine.model(), None);

@@ -37,9 +37,9 @@ use super::retry_queue::RetryQueue;
 /// Why an address could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
-    #[error("adding: {0}")]
+    #[error("cannot add it: {0}")]
     Add(#[source] NetlinkError),
-    #[error("removing: {0}")]
+    #[error("cannot remove it: {0}")]
     Remove(#[source] NetlinkError),
 }
 
@@ -185,7 +185,8 @@ impl Addresses {
         let mut waiting = self.retries.take(now, is_wanted);
         for (index, error) in self.add(&waiting).into_iter().rev() {
             let placed = waiting.remove(index);
-            debug!(address = %placed.address.prefix, interface = placed.interface.get(), %error, "still refused");
+            let (address, interface) = (placed.address.prefix, placed.interface.get());
+            debug!(%address, interface, %error, "the kernel still rejects the address");
             self.retries.requeue(placed);
         }
         self.expiries.mark_all_pending();
@@ -293,7 +294,8 @@ impl Addresses {
                 // host off.
                 let (address, length) = (found.address, found.prefix_len);
                 warn!(
-                    "{address}/{length} stays on interface {}; it is not ours, but two nodes may hold it",
+                    "not removing {address}/{length} from interface {}, because its prefix length differs from \
+                     the VIP's; two nodes may now have this address",
                     found.interface.get()
                 );
             }
@@ -308,7 +310,7 @@ impl Addresses {
                 error!("{prefix} was still on interface {interface} after it was removed; removing it again");
             }
         }
-        debug!(left = left.len(), refused = refused.len(), "addresses stay");
+        debug!(left = left.len(), refused = refused.len(), "removed addresses are still present");
     }
 
     /// Identifies, as far as possible, the other process that last removed an address from `interface`.
@@ -332,7 +334,11 @@ impl Addresses {
         let is_present = |placed: &InterfaceAddress| present.contains(&configured_key(placed));
         let (indices, found): (Vec<usize>, Vec<InterfaceAddress>) =
             configured.iter().cloned().enumerate().filter(|(_, placed)| is_present(placed)).unzip();
-        debug!(found = found.len(), configured = configured.len(), "addresses of a predecessor");
+        debug!(
+            found = found.len(),
+            configured = configured.len(),
+            "removing addresses left by a previous process"
+        );
         let failed = self.remove(&found);
         Ok(failed.into_iter().map(|(index, error)| (indices[index], error)).collect())
     }

@@ -34,7 +34,12 @@ pub(super) fn remove_preserving_secondaries(
     }
     let entries = match requests.dump(&request_addresses()) {
         Ok(entries) => entries,
-        Err(error) => return warn!("other addresses of the same subnets may go as well: {error}"),
+        Err(error) => {
+            return warn!(
+                "cannot read the addresses, so removing a VIP may also remove the secondary addresses of its \
+             subnet: {error}"
+            );
+        }
     };
     let is_affected = |entry: &Dumped| interfaces.contains(&entry.0.interface);
     let dumped: Vec<Dumped> = entries.into_iter().filter_map(dumped).filter(is_affected).collect();
@@ -45,7 +50,7 @@ pub(super) fn remove_preserving_secondaries(
         let (going, staying): (Vec<&Dumped>, Vec<&Dumped>) =
             secondaries.partition(|entry| gone.contains(&key(entry)));
         if !staying.is_empty() {
-            debug!(first = %first.0.address, others = staying.len(), "others of its subnet are added again");
+            debug!(first = %first.0.address, others = staying.len(), "restoring secondary addresses");
             replace_primary(requests, own, first, &going, &staying, &present);
         }
     }
@@ -80,7 +85,7 @@ fn replace_primary(
         own.record_removal(entry.0.interface, Prefix::host(entry.0.address));
     }
     for error in results.into_iter().filter_map(Result::err) {
-        warn!("an address may have gone with {}: {error}", first.0.address);
+        warn!("a secondary address may have been removed together with {}: {error}", first.0.address);
     }
 }
 

@@ -75,7 +75,7 @@ impl Tables {
             return Ok(());
         }
         self.commit(&messages).or_else(|error| {
-            debug!(%error, "the firewall table is not what it was");
+            debug!(%error, "cannot update the nftables table; replacing it");
             self.replace(family, needed)
         })
     }
@@ -116,9 +116,12 @@ impl Tables {
             }
             match self.commit(&[self.table(family).delete()]) {
                 Ok(()) => {
-                    info!(table = %self.settings.name, "removed the {family} firewall of a predecessor")
+                    info!(
+                        table = %self.settings.name,
+                        "removed the {family} nftables table of a previous vrrpd process"
+                    )
                 }
-                Err(error) => warn!("the firewall of a predecessor stays: {error}"),
+                Err(error) => warn!("cannot remove the nftables table of a previous vrrpd process: {error}"),
             }
         }
     }
@@ -149,7 +152,8 @@ impl Tables {
         match self.commit(&self.all(family, &parts)) {
             Err(error) if error.is_unsupported() && parts.remove(&Part::Vmacs) => {
                 warn!(
-                    "this kernel does not duplicate packets for nftables; IGMP and MLD reports leave by VMACs"
+                    "this kernel lacks the nftables `dup` statement, so IGMP and MLD reports are sent from the \
+                     VMAC interfaces"
                 );
                 self.cannot_duplicate = true;
                 return if parts.is_empty() { Ok(()) } else { self.replace(family, parts) };
@@ -157,7 +161,7 @@ impl Tables {
             done => done?,
         }
         if is_new && parts.contains(&Part::Addresses) {
-            info!(table = %self.settings.name, "{family} packets to addresses that are not accepted are dropped by nftables");
+            info!(table = %self.settings.name, "nftables drops {family} packets to VIPs with `no_accept`");
         }
         self.installed.insert(family, parts);
         Ok(())
@@ -187,7 +191,7 @@ impl Tables {
 /// Why a firewall table could not be changed.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum FirewallError {
-    #[error("no netlink socket for nftables: {0}")]
+    #[error("cannot open a netlink socket for nftables: {0}")]
     Socket(#[source] io::Error),
     #[error("nftables table `{table}`: {source}")]
     Refused { table: String, source: NetlinkError },

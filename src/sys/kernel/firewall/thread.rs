@@ -65,7 +65,7 @@ impl FirewallThread {
     /// Sends a batch of changes to the firewall thread. The previous batch must have completed.
     pub(super) fn submit(&self, batch: Vec<Change>) {
         if self.batches.try_send(batch).is_err() {
-            error!("the firewall is not kept any more");
+            error!("cannot update the firewall rules, because the firewall thread has exited");
         }
     }
 
@@ -74,7 +74,7 @@ impl FirewallThread {
     /// # Errors
     /// The thread has ended, which is a bug.
     pub(super) async fn progress(&mut self) -> io::Result<u64> {
-        let gone = |_| io::Error::other("the thread of the firewall has ended");
+        let gone = |_| io::Error::other("the firewall thread has exited");
         self.done.changed().await.map_err(gone)?;
         Ok(*self.done.borrow_and_update())
     }
@@ -94,7 +94,7 @@ impl Thread {
         let watch = RemovalWatch::new().inspect_err(|error| {
             // A kernel without this subscription has no nftables either, which is logged when a table is
             // needed.
-            trace!(%error, "what others remove from nftables will not be noticed");
+            trace!(%error, "cannot monitor nftables for removed rules");
         });
         let tables = Tables::new(settings);
         Self { tables, removals: watch.ok(), retry: Retry::default(), failed: false, progress }
@@ -159,7 +159,7 @@ impl Thread {
             Change::Remove => {
                 self.failed = false;
                 if let Err(error) = self.tables.remove() {
-                    error!("the firewall stays behind: {error}");
+                    error!("cannot remove the nftables table: {error}");
                 }
             }
         }
@@ -175,9 +175,12 @@ impl Thread {
     fn record_result(&mut self, done: Result<(), FirewallError>) {
         let had_failed = std::mem::replace(&mut self.failed, done.is_err());
         match &done {
-            Ok(()) if had_failed => info!("the firewall stands now"),
+            Ok(()) if had_failed => info!("installed the firewall rules after a retry"),
             Err(error) if !had_failed => {
-                error!("packets to addresses that are not accepted are not dropped: {error}")
+                error!(
+                    "cannot install the firewall rules, so packets to VIPs with `no_accept` are not dropped: \
+                     {error}"
+                )
             }
             Ok(()) | Err(_) => {}
         }
@@ -196,12 +199,13 @@ impl Thread {
                 {
                     let (table, by) = (self.tables.name(), name.as_deref().unwrap_or("another process"));
                     warn!(
-                        "{by} removed rules from nftables table `{table}`; it is put back, after a while if that goes on"
+                        "{by} removed rules from nftables table `{table}`; restoring them, with a delay if this \
+                         recurs"
                     );
                 }
             }
             Err(error) => {
-                warn!("what others remove from nftables is not noticed any more: {error}");
+                warn!("cannot monitor nftables any longer, so removed rules will not be restored: {error}");
                 self.removals = None;
             }
         }

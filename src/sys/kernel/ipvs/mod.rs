@@ -243,7 +243,7 @@ const MODULE: &str = "ip_vs";
 /// Runs `modprobe ip_vs` and waits for it.
 fn load_module() -> Result<(), IpvsError> {
     let run = Command::new(MODPROBE).arg(MODULE).stdin(Stdio::null()).output();
-    let output = run.map_err(|error| IpvsError::Unavailable(format!("{MODPROBE} cannot be run: {error}")))?;
+    let output = run.map_err(|error| IpvsError::Unavailable(format!("cannot run {MODPROBE}: {error}")))?;
     if output.status.success() {
         return Ok(());
     }

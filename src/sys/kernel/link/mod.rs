@@ -47,7 +47,7 @@ impl LinkMonitor {
             own,
             removed: RecentRemovals::default(),
             changes: VecDeque::new(),
-            resync: Resync::of("all links and addresses"),
+            resync: Resync::of("all interfaces and addresses"),
         };
         monitor.resynchronise()?;
         let initial = monitor.changes.drain(..).collect();

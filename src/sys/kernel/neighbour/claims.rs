@@ -152,7 +152,7 @@ fn read(
             Ok((None, _)) | Err(Errno::EINTR) => {}
             Err(Errno::EAGAIN) => return socket.drained(),
             // For example, a link went down; the error is reported only once.
-            Err(error) => debug!(%error, "cannot hear who claims addresses"),
+            Err(error) => debug!(%error, "cannot receive ARP or neighbor advertisements"),
         }
     }
 }

@@ -42,7 +42,7 @@ impl Announcer {
             for announcement in addresses {
                 if let Err(error) = self.announce_once(announcement, now) {
                     debug!(address = %announcement.address, interface = announcement.interface.get(), %error,
-                        "announcement not sent");
+                        "cannot send a gratuitous ARP or neighbor advertisement");
                     failed += 1;
                 }
             }

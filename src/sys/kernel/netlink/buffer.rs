@@ -19,10 +19,13 @@ pub(crate) fn set_receive_buffer(socket: &impl AsFd, wanted: ReceiveBuffer) {
     let bytes = wanted.bytes.min(MAX_SIZE) as usize;
     let forced = wanted.force && setsockopt(socket, sockopt::RcvBufForce, &bytes).is_ok();
     if !forced && let Err(error) = setsockopt(socket, sockopt::RcvBuf, &bytes) {
-        warn!("a netlink socket keeps its receive buffer: {error}");
+        warn!("cannot set the receive buffer size of a netlink socket: {error}");
     }
     if getsockopt(socket, sockopt::RcvBuf).is_ok_and(|given| given / 2 < bytes) {
-        warn!("a netlink socket gets less than the {bytes} bytes asked for; see net.core.rmem_max");
+        warn!(
+            "the receive buffer of a netlink socket is smaller than the configured {bytes} bytes; raise \
+             net.core.rmem_max"
+        );
     }
 }
 

@@ -28,7 +28,7 @@ pub enum NetlinkError {
     #[error("{}{}", io::Error::from_raw_os_error(*errno), text.as_ref().map(|text| format!(": {text}")).unwrap_or_default())]
     Errno { errno: i32, text: Option<String> },
     /// The kernel's reply was lost, so the outcome of the netlink request is unknown.
-    #[error("the kernel gave no answer")]
+    #[error("no reply from the kernel")]
     NoAnswer,
 }
 
@@ -201,7 +201,7 @@ mod tests {
                 "Invalid argument (os error 22): ipv4: Invalid scope value",
             ),
             (NetlinkError::Errno { errno: 1, text: None }, "Operation not permitted (os error 1)"),
-            (NetlinkError::NoAnswer, "the kernel gave no answer"),
+            (NetlinkError::NoAnswer, "no reply from the kernel"),
         ];
         for (refusal, want) in cases {
             assert_eq!(refusal.to_string(), want);

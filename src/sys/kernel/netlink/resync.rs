@@ -31,7 +31,7 @@ impl Resync {
         let (now, what) = (now(), self.what);
         self.at = Some(self.at.unwrap_or(now));
         if let Some(left_out) = self.log_limit.admit(now, &()) {
-            warn!("netlink notices were lost, reading {what} again{left_out}");
+            warn!("netlink notifications were lost; reading {what} again{left_out}");
         }
     }
 
@@ -40,12 +40,12 @@ impl Resync {
         let Err(error) = outcome else {
             self.at = None;
             if !self.backoff.is_fresh() {
-                info!("{} have been read again", self.what);
+                info!("read {} from the kernel after a retry", self.what);
             }
             return self.backoff.reset();
         };
         if self.backoff.is_fresh() {
-            warn!("cannot read {}, trying again: {error}", self.what);
+            warn!("cannot read {} from the kernel, retrying: {error}", self.what);
         }
         self.at = Some(now() + self.backoff.next_pause());
     }

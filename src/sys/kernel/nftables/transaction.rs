@@ -38,10 +38,10 @@ impl Transactions {
         let mut socket = Socket::new(NETLINK_NETFILTER)?;
         let port = socket.bind_auto()?.port_number();
         if let Err(error) = socket.set_cap_ack(true).and_then(|()| socket.set_ext_ack(true)) {
-            debug!(%error, "no error texts from netlink");
+            debug!(%error, "cannot enable extended netlink error messages");
         }
         if let Err(error) = setsockopt(&socket, SndBufForce, &SEND_BUFFER) {
-            debug!(%error, "transactions must be small");
+            debug!(%error, "cannot enlarge the send buffer, so large nftables transactions will fail");
         }
         Ok(Self { socket, port, sequence: 0, outgoing: Vec::new(), incoming: vec![0; BUFFER].into() })
     }

@@ -30,20 +30,20 @@ use super::sysctl::{ChangedSetting, RpFilterWatch, Settings};
 /// Why a VMAC or ipvlan could not be set up or deleted.
 #[derive(Debug, thiserror::Error)]
 pub enum OwnInterfaceError {
-    #[error("making it: {0}")]
+    #[error("cannot create it: {0}")]
     Make(#[source] NetlinkError),
-    #[error("changing it: {0}")]
+    #[error("cannot change it: {0}")]
     Change(#[source] NetlinkError),
     /// The name of the VMAC or ipvlan is already used by an interface of another type.
-    #[error("its name is that of another interface")]
+    #[error("another interface already has this name")]
     NameTaken,
-    #[error("asking the kernel: {0}")]
+    #[error("cannot query the kernel: {0}")]
     Ask(#[from] io::Error),
     /// An IP address that the VMAC or ipvlan interface needs could not be added.
-    #[error("its address: {0}")]
+    #[error("source address: {0}")]
     Address(#[source] AddressError),
     /// The VMAC or ipvlan interface disappeared while it was being set up.
-    #[error("it is gone again")]
+    #[error("it disappeared during the setup")]
     Gone,
 }
 
@@ -191,7 +191,7 @@ impl OwnInterfaces {
             && over == (Stacking { parent: Some(make.parent), kind: StackingKind::PrivateMacvlan })
             && self.settings.has_user(own.name.as_str())
         {
-            info!("Interface {} was given another MAC address; giving it its own back", own.name);
+            info!("The MAC address of interface {} was changed; restoring the virtual MAC address", own.name);
             self.change(message::set_mac(link.index, mac))?;
             return Ok(Some(link));
         }
@@ -204,7 +204,7 @@ impl OwnInterfaces {
         let group = self.group(make)?;
         let message = message::create(make, group);
         self.requests.perform_one(message, NLM_F_CREATE | NLM_F_EXCL).map_err(OwnInterfaceError::Make)?;
-        info!("Created interface {} over {}", make.interface.name, make.interface.parent);
+        info!("Created interface {} on {}", make.interface.name, make.interface.parent);
         self.named(&make.interface)?.ok_or(OwnInterfaceError::Gone)
     }
 
@@ -230,7 +230,7 @@ impl OwnInterfaces {
         let Some(link) = links.find(|link| link.stacking == Some(over) && is_kind(own, link)) else {
             return Ok(None);
         };
-        info!("Interface {} was renamed to {}; giving it its name back", own.name, link.name);
+        info!("Interface {} was renamed to {}; restoring its name", own.name, link.name);
         // Older kernels can rename only an interface that is down.
         self.change(message::set_up(link.index, false))?;
         self.change(message::rename(link.index, &own.name))?;

@@ -60,7 +60,10 @@ fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance
     };
     let name = own.candidates().find(is_free);
     if let Some(given) = given.filter(|given| name.as_ref() != Some(given)) {
-        warn!("({instance}) interface {given} exists already and is something else; its name is not used");
+        warn!(
+            "({instance}) interface {given} already exists and is not this instance's VMAC or ipvlan; using \
+             another name"
+        );
     }
     name
 }

@@ -70,7 +70,10 @@ fn loosen_reverse_path_filter(user: &str, settings: &mut Settings) {
     // A read error is logged below, when the sysctl is changed.
     if let Some(all) = sysctl::read(FILTER_OF_ALL).ok().filter(|all| all != "0") {
         spread_reverse_path_filter(&all, user, settings);
-        info!("moving net.ipv4.conf.all.rp_filter = {all} to each interface");
+        info!(
+            "copying net.ipv4.conf.all.rp_filter = {all} to each interface, because a VMAC requires the global \
+             value 0"
+        );
     }
     log_failure(settings.require(FILTER_OF_ALL, "0", user));
 }
@@ -121,6 +124,6 @@ fn log_failure(outcome: Result<(), SettingError>) {
         // A kernel without IPv6 lacks these sysctls and does not need them.
         Err(SettingError::Io { path, source })
             if path.starts_with("net/ipv6") && source.kind() == std::io::ErrorKind::NotFound => {}
-        Err(error) => warn!("a setting of the kernel could not be made: {error}"),
+        Err(error) => warn!("cannot set a sysctl for a VMAC or ipvlan: {error}"),
     }
 }

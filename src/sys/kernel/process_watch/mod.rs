@@ -86,7 +86,7 @@ impl ProcessWatch {
 
 /// Logs the fallback to polling, which explains why an exit is detected up to a second late.
 fn log_fallback(error: &io::Error) {
-    info!("track_process: the kernel does not tell of processes here ({error}); counting them each second");
+    info!("track_process: process events are unavailable ({error}); polling /proc every second");
 }
 
 fn follow(connector: Option<Connector>, mut table: Table, sender: &mpsc::Sender<ProcessCount>) {
@@ -104,7 +104,7 @@ fn follow(connector: Option<Connector>, mut table: Table, sender: &mpsc::Sender<
             Some(Ok(())) if table.is_stale() => table.scan(),
             Some(Ok(())) => {}
             Some(Err(error)) => {
-                warn!("track_process: counting processes each second from now on: {error}");
+                warn!("track_process: process events failed, so /proc is now polled every second: {error}");
                 connector = None;
             }
         }

@@ -87,7 +87,10 @@ impl Restoration {
         {
             let others =
                 if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
-            info!("{first}{others} went with an address; putting back what can be reached{left_out}");
+            info!(
+                "{first}{others} disappeared when an address was removed; restoring the routes that are still \
+                 reachable{left_out}"
+            );
         }
         self.enqueue(missing, true);
     }
@@ -95,7 +98,7 @@ impl Restoration {
     /// Schedules another check after the kernel's routes could not be read.
     pub(super) fn record_failed_check(&mut self, now: Instant, error: &io::Error) {
         if self.backoff.is_fresh() {
-            warn!("cannot look for routes that went with an address, trying again: {error}");
+            warn!("cannot check for routes that disappeared with an address, retrying: {error}");
         }
         let later = now + self.backoff.next_pause();
         self.schedule(later, AddressChange::Removed);

@@ -36,12 +36,12 @@ type Request = (RouteNetlinkMessage, u16);
 /// Why a route or rule could not be added or removed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RoutingError {
-    #[error("adding: {0}")]
+    #[error("cannot add it: {0}")]
     Add(#[source] NetlinkError),
-    #[error("removing: {0}")]
+    #[error("cannot remove it: {0}")]
     Remove(#[source] NetlinkError),
     /// The interface named by `vrf` is not a VRF.
-    #[error("{0} is no VRF")]
+    #[error("{0} is not a VRF")]
     NoVrf(IfName),
 }
 
@@ -122,7 +122,10 @@ impl RoutingTables {
                 Err(error) if was_there && !is_absence(&error) => {
                     failed.push((index, RoutingError::Remove(error)));
                 }
-                Err(error) => trace!(routing = %unwanted[index], refusal = %error, "nothing to remove"),
+                Err(error) => trace!(
+                    routing = %unwanted[index], refusal = %error,
+                    "the route or rule does not exist"
+                ),
                 Ok(()) => {}
             }
         }
@@ -197,10 +200,10 @@ impl RoutingTables {
         for (index, (owner, routing)) in owners.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
-                    debug!(%routing, %error, "still refused");
+                    debug!(%routing, %error, "the kernel still rejects the route or rule");
                     self.retries.requeue((owner, routing));
                 }
-                None => info!("{routing} is in place now"),
+                None => info!("added {routing} after a retry"),
             }
         }
     }
@@ -329,7 +332,7 @@ impl RoutingTables {
             requests.extend(self.key(routing).map(|key| self.removal(key, routing)).unwrap_or_default());
         }
         for error in self.requests.perform_each(requests.into_iter()).into_iter().filter_map(Result::err) {
-            debug!(refusal = %error, "a route stays behind");
+            debug!(refusal = %error, "cannot remove a replaced route");
         }
     }
 
@@ -405,11 +408,11 @@ impl RoutingTables {
         for (index, Missing { owner, routing, was_installed }) in batch.into_iter().enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
-                    debug!(%routing, %error, "not yet");
+                    debug!(%routing, %error, "cannot restore the route yet");
                     self.retries.push(now, (owner, routing));
                 }
-                None if was_installed => debug!(%routing, "put back"),
-                None => info!("{routing} is in place now"),
+                None if was_installed => debug!(%routing, "restored the route"),
+                None => info!("added {routing} after a retry"),
             }
         }
     }
@@ -466,7 +469,7 @@ impl RoutingTables {
         }
         let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
         if let Err(error) = self.requests.perform_one(message, NLM_F_CREATE | NLM_F_REPLACE) {
-            warn!("{}: without its source address: {error}", placed.route);
+            warn!("{}: cannot restore the source address: {error}", placed.route);
         }
     }
 

@@ -121,7 +121,7 @@ impl Settings {
                 Ok(is) if is != setting.ours => {
                     match change(&setting.path, &setting.ours) {
                         Ok(_) => found.push((setting.path.clone(), is.clone())),
-                        Err(error) => debug!(%error, "others changed a setting that is needed"),
+                        Err(error) => debug!(%error, "another process changed a required sysctl"),
                     }
                     // Restore the other process's value once the sysctl is no longer required.
                     setting.before = is;
@@ -136,10 +136,8 @@ impl Settings {
             && let Some(left_out) = self.log_limit.admit(now, &())
         {
             let ours = self.changed.iter().find(|setting| setting.path == *path);
-            let is = ours.map_or("as it was", |setting| &setting.ours);
-            warn!(
-                "another process set {path} to {wanted}; it is {is} again, without which virtual addresses fail{left_out}"
-            );
+            let is = ours.map_or("its previous value", |setting| &setting.ours);
+            warn!("another process set {path} to {wanted}; restored {is}, which the VIPs require{left_out}");
         }
         found
     }
@@ -161,7 +159,7 @@ impl Settings {
             if setting.users.is_empty()
                 && let Err(error) = restore(&self.changed.remove(index))
             {
-                warn!("a setting stays changed: {error}");
+                warn!("cannot restore a sysctl: {error}");
             }
         }
     }

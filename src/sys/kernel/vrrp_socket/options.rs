@@ -25,7 +25,7 @@ pub(super) fn receive_nothing(socket: &Socket) -> io::Result<()> {
 pub(super) fn ignore_unsupported(option: &str, set: io::Result<()>) -> io::Result<()> {
     match set {
         Err(error) if matches!(error.raw_os_error(), Some(libc::ENOPROTOOPT | libc::EOPNOTSUPP)) => {
-            debug!("this kernel has no {option}");
+            debug!("this kernel does not support {option}");
             Ok(())
         }
         other => other,

@@ -135,7 +135,8 @@ impl ReceiveSocket {
 
     fn set_filter(&self, only: Option<&Wanted>) -> bool {
         let set = self.socket.attach_filter(&filter(self.listen, only));
-        set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot change what is heard")).is_ok()
+        set.inspect_err(|error| debug!(listen = ?self.listen, %error, "cannot replace the socket filter"))
+            .is_ok()
     }
 
     /// Sets `SO_RCVBUF`. The kernel enforces a minimum and doubles the value for its bookkeeping.

@@ -204,7 +204,7 @@ impl VrrpSockets {
     /// Fills `events` with the ready sockets without blocking, and returns their number.
     fn poll(&mut self) -> usize {
         let count = self.epoll.get().wait(&mut self.events, EpollTimeout::ZERO);
-        count.inspect_err(|error| debug!(%error, "cannot ask which sockets are ready")).unwrap_or(0)
+        count.inspect_err(|error| debug!(%error, "cannot poll the advert sockets")).unwrap_or(0)
     }
 
     /// Reads one packet from a socket. Returns `None` if it is empty or on an error, after which the next read may succeed.
@@ -222,7 +222,7 @@ impl VrrpSockets {
             }
             Err(Errno::EAGAIN | Errno::EINTR) => None,
             Err(error) => {
-                debug!(listen = ?socket.listen, %error, "packet lost");
+                debug!(listen = ?socket.listen, %error, "cannot receive an advert");
                 socket.errors += 1;
                 if socket.errors >= MAX_ERRORS {
                     self.close_broken(token);
@@ -234,7 +234,7 @@ impl VrrpSockets {
 
     fn close_broken(&mut self, token: u64) {
         if let Some(socket) = self.close(token) {
-            warn!(listen = ?socket.listen, "receive socket given up after errors in a row");
+            warn!(listen = ?socket.listen, "closing an advert socket after repeated receive errors");
             self.tokens.remove(&socket.listen);
             self.broken.push(socket.listen);
         }
@@ -243,7 +243,7 @@ impl VrrpSockets {
     fn close(&mut self, token: u64) -> Option<ReceiveSocket> {
         let socket = self.sockets.remove(&token)?;
         if let Err(error) = self.epoll.get().delete(&socket) {
-            debug!(listen = ?socket.listen, %error, "socket was not waited for");
+            debug!(listen = ?socket.listen, %error, "cannot remove an advert socket from epoll");
         }
         Some(socket)
     }
