@@ -26,7 +26,7 @@ fn cache_of(configuration: &str, problems: Vec<Problem>) -> StateCache {
     cache.set_statuses(states.map(|(name, state)| (name.into(), instance_status(state), Vec::new())).into());
     for (name, state) in states {
         let (name, at, reason) = (name.into(), at(0), Reason::Start);
-        cache.record_change(&InstanceTransition { name, identity: None, at, state, reason });
+        cache.record_change(&InstanceTransition::new(name, at, state, reason));
     }
     cache.set_problems(problems);
     cache

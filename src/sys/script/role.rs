@@ -67,6 +67,8 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     if error.raw_os_error() == Some(libc::ENOEXEC) {
         error = exec(Command::new(SHELL).arg(program));
     }
+    // Status output shows this as the script's own output. Nothing can be done if the write fails.
+    let _ = writeln!(io::stderr(), "cannot execute {}: {error}", program.display());
     failed(&error, report)
 }
 
