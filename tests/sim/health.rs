@@ -60,7 +60,7 @@ fn started(models: impl IntoIterator<Item = Model>, seed: u64) -> Lan {
 }
 
 fn plain(priority: u8, blocks: &str, lines: &str) -> Model {
-    model(&(instance("VI", 51, "eth0", priority, lines) + blocks))
+    model(&(blocks.to_owned() + &instance("VI", 51, "eth0", priority, lines)))
 }
 
 fn pair(blocks: &str, lines: &str) -> Lan {
@@ -198,7 +198,8 @@ fn many_failed_instances_are_paged_and_healthy_ones_are_not() {
             .replace("192.0.2.", &format!("10.0.{}.", number / 200))
     };
     let text: String = (0..600).map(block).collect();
-    let mut lan = Lan::new(wire([model(&(text + CHECK))]).unwrap(), 1, History::default()).unwrap();
+    let mut lan =
+        Lan::new(wire([model(&(CHECK.to_owned() + &text))]).unwrap(), 1, History::default()).unwrap();
     lan.start(0).unwrap();
     lan.run_for(secs(1));
     assert_eq!(pages(lan.hosts()[0].engine().unwrap(), lan.now()), [Vec::new()]);

@@ -174,7 +174,7 @@ fn services_do_not_start_while_records_cannot_be_read() {
         .fencing
         .handle_reply(at(fixture.now), &QueryReply { query_id: to, sent: at(fixture.now), response });
     let detail = fixture.fencing.blocker().map(|problem| problem.detail.clone()).unwrap();
-    assert_eq!(detail, "it does not say whose services may still run: no leader");
+    assert_eq!(detail, "the fencing records cannot be read: no leader");
 }
 
 #[test]
