@@ -45,7 +45,12 @@ fn wait_for_state(lab: &Lab, node: &Node, state: &str) {
 }
 
 fn with_reason(node: &Node, reason: &str) -> Vec<Value> {
-    changes(node).into_iter().filter(|change| change["reason"] == reason).collect()
+    let mut all = Vec::new();
+    node.host().wait(LIMIT, || {
+        all = changes(node);
+        !all.is_empty()
+    });
+    all.into_iter().filter(|change| change["reason"] == reason).collect()
 }
 
 /// Waits until the history file contains `text`, and returns its path.
@@ -85,7 +90,6 @@ fn the_cause_of_a_fault_survives_recovery_upgrades_and_restarts() {
         wait_for_file(&lab, &node, "passes again");
         node.kill();
         node.restart();
-        lab.wait(LIMIT, "the daemon responds", || !changes(&node).is_empty());
         assert_explained("after kill -9");
         assert_eq!(with_reason(&node, "stop").len(), 0);
 

@@ -474,6 +474,7 @@ mod tracked;
 fn every_member_names_the_fault_that_began_and_the_one_that_ended_last() {
     let mut host = Host::started(with_script(grouped(members(&[150, 150]))));
     host.run_until(5_000);
+    host.causes.clear();
     host.script = BAD;
     host.run_until(7_000);
     host.handle(7_000, Event::Link(link(1, false)));
