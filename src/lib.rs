@@ -71,7 +71,10 @@ pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
 fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>) -> ExitCode {
     let invocation = match cli::parse(name, args) {
         Ok(invocation) => invocation,
-        Err(outcome) => return outcome.print().into(),
+        Err(outcome) => {
+            daemon::unblock_all_signals();
+            return outcome.print().into();
+        }
     };
     let cli::Invocation { action, options, warnings, options_status } = &invocation;
     if *action != Action::Run {
@@ -92,13 +95,12 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
         Action::CheckConfig { files } => cli::check_config(options, files),
         Action::CheckCluster { nodes } => cli::check_cluster(options, nodes),
         Action::Alive => daemon::alive(options).print(),
-        Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)).print_utf8(),
+        Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)),
         Action::Command { command, json } => {
-            cli::run_command(command, *json, &daemon::control_socket(options)).print_utf8()
+            cli::run_command(command, *json, &daemon::control_socket(options))
         }
-        Action::ReloadMainProcess { pid, command, json } => {
-            daemon::reload_main_process(*pid, command, *json).print_utf8()
-        }
+        Action::ReloadMainProcess { pid, command, json } => daemon::reload_main_process(*pid, command, *json),
+        Action::Complete(completion) => completion.run(&daemon::control_socket(options)).print(),
         Action::Simulate(arguments) => cli::simulate(arguments).print(),
         Action::Format(arguments) => cli::format_config(arguments).print(),
         Action::Genhash(arguments) => arguments.run().print(),

@@ -3,7 +3,7 @@
 
 use std::collections::HashSet;
 use std::fs::OpenOptions;
-use std::io::{self, IsTerminal, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
@@ -11,10 +11,11 @@ use vrrpd_config::lint::{Member, lint_cluster};
 use vrrpd_config::{Level, Problem, Request, Severity, read};
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible;
+use vrrpd_model::units::any_bytes::bytes_of;
 
 use super::lint_policy::{invalid_patterns, locate};
 use super::message::{MessageFormat, render_problems};
-use super::outcome::print;
+use super::stream::Stream;
 use super::{Options, Outcome};
 use crate::exit::Exit;
 
@@ -24,9 +25,9 @@ use crate::exit::Exit;
 /// Problems go to stderr or are appended to `log`, which is created with mode 0600 and must not be a symlink.
 /// The default format is keepalived's, because tools parse it.
 pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) -> Exit {
-    let mut to: Box<dyn Write> = match log.map(|path| (path.display(), open_log(path))) {
-        None => Box::new(io::stderr()),
-        Some((_, Ok(file))) => Box::new(file),
+    let log = match log.map(|path| (path.display(), open_log(path))) {
+        None => None,
+        Some((path, Ok(file))) => Some((path, file)),
         Some((path, Err(error))) => {
             return Outcome::failure(format!("Unable to open config-test log file {path}: {error}")).print();
         }
@@ -36,11 +37,16 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
     let mut problems = reading.problems.clone();
     let patterns = reading.model.as_ref().map(invalid_patterns).unwrap_or_default();
     problems.extend(locate(&request, patterns.iter()));
-    let terminal = log.is_none() && io::stderr().is_terminal();
-    print_problems(&mut to, terminal, options.message_format.unwrap_or(MessageFormat::Log), &problems);
-    match Exit::from(reading.exit_status()) {
+    let status = match Exit::from(reading.exit_status()) {
         Exit::Success | Exit::Permission if options_status == Exit::Reported => Exit::Reported,
         status => status,
+    };
+    let color = log.is_none() && Stream::Stderr.terminal().color;
+    let text = render_problems(&problems, options.message_format.unwrap_or(MessageFormat::Log), color);
+    let Some((path, mut file)) = log else { return Stream::Stderr.print(&text, status) };
+    match file.write_all(&bytes_of(&text)) {
+        Ok(()) => status,
+        Err(error) => Outcome::failure(format!("cannot write to {path}: {error}")).print().max(status),
     }
 }
 
@@ -48,8 +54,7 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
 /// exit status.
 pub fn check_config(options: &Options, files: &[PathBuf]) -> Exit {
     let (status, found) = check_files(options, files);
-    report(options, &found);
-    status
+    report(options, &found, status)
 }
 
 /// Checks each configuration file separately. Returns the exit status and the problems found.
@@ -75,9 +80,9 @@ fn check_file(options: &Options, request: &Request<'_>) -> (Exit, Vec<Problem>, 
 /// prints the expected master of each instance, unless the output format is machine-readable.
 pub fn check_cluster(options: &Options, nodes: &[(String, PathBuf)]) -> Exit {
     let (status, problems, roles) = check_nodes(options, nodes);
-    report(options, &problems);
+    let status = report(options, &problems, status);
     if !options.message_format.is_some_and(|format| format.is_for_ci() || format == MessageFormat::Json) {
-        print(&mut io::stdout(), &roles);
+        return Stream::Stdout.print(&roles, status);
     }
     status
 }
@@ -112,17 +117,19 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Ex
     (options.lint_policy.status(status, &problems), problems, roles)
 }
 
-fn report(options: &Options, found: &[Problem]) {
-    let terminal = io::stderr().is_terminal();
+/// Prints the problems, and returns `status` unless that fails.
+fn report(options: &Options, found: &[Problem], status: Exit) -> Exit {
+    let terminal = Stream::Stderr.is_terminal();
     let format =
         options.message_format.unwrap_or(if terminal { MessageFormat::Human } else { MessageFormat::Short });
     // CI formats go to stdout, so that they can be redirected to a file. Diagnostics for people and editors
     // go to stderr.
-    let to: &mut dyn Write = if format.is_for_ci() { &mut io::stdout() } else { &mut io::stderr() };
-    print_problems(to, terminal, format, found);
+    let stream = if format.is_for_ci() { Stream::Stdout } else { Stream::Stderr };
+    let mut text = render_problems(found, format, stream.terminal().color);
     if matches!(format, MessageFormat::Human | MessageFormat::Short) {
-        print(to, &summary(found));
+        text += &summary(found);
     }
+    stream.print(&text, status)
 }
 
 /// Returns a line that counts the errors and warnings in a configuration, or an empty string if there are at most 20.
@@ -147,12 +154,6 @@ fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a
         vrrp_only: options.vrrp_only,
         namespace: options.namespace.as_deref(),
     }
-}
-
-fn print_problems(to: &mut dyn Write, is_terminal: bool, format: MessageFormat, problems: &[Problem]) {
-    // An empty NO_COLOR counts as unset, see no-color.org.
-    let colours = is_terminal && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    print(to, &render_problems(problems, format, colours));
 }
 
 fn open_log(path: &Path) -> io::Result<std::fs::File> {

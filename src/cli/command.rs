@@ -1,59 +1,74 @@
-//! Sends an operator command to the running daemon and formats the result.
+//! Sends an operator command to the running daemon and prints the result.
 
 use std::fs;
-use std::io::{self, IsTerminal};
+use std::io::ErrorKind;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use nix::unistd::{Gid, Group};
 use vrrpd_control::client::{self, ClientError};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
-use vrrpd_model::text::visible;
 
-use super::Outcome;
-use super::outcome::print;
+use super::outcome::visible_lines;
+use super::query::describe_unreachable;
+use super::{Outcome, progress};
 use crate::exit::Exit;
 
-/// Sends `command` to the daemon whose read-only socket is `read_socket`, and returns the text to print.
-pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Outcome {
+/// Sends `command` to the daemon whose read-only socket is `read_socket`, and prints the reply.
+pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> Exit {
     let socket = read_socket.with_file_name(COMMAND_SOCKET);
-    if command.waits_for_peer() && !json && io::stderr().is_terminal() {
-        // Show an interactive user that the command has not hung.
-        print(&mut io::stderr(), "another node is to take over, which takes a few seconds ...\n");
-    }
-    let (message, exit) = match client::send(&socket, command) {
-        Ok(reply) => {
-            let exit = if reply.value.done { Exit::Success } else { Exit::Failure };
-            if json {
-                return Outcome { status: exit, ..Outcome::output(reply.json) };
-            }
-            (reply.value.message, exit)
-        }
-        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
-            let message = "the daemon that runs is older than `vrrpd upgrade`: start it again, this once";
-            (message.to_owned(), Exit::Usage)
-        }
-        Err(error) => describe(&error, &socket),
+    let send = || client::send(&socket, command);
+    let reply = match command.progress().filter(|_| !json) {
+        Some(message) => progress::show_while(&message, read_socket, instances_of(command), send),
+        None => send(),
     };
-    let text: String = message.lines().map(|line| format!("{}\n", visible(line))).collect();
-    match exit {
-        Exit::Success => Outcome::output(text),
-        status => Outcome { err: text, status, ..Outcome::default() },
+    let outcome = match reply {
+        Ok(reply) if json => {
+            let status = if reply.value.done { Exit::Success } else { Exit::Failure };
+            Outcome { status, ..Outcome::output(reply.json) }
+        }
+        Ok(reply) if reply.value.done => Outcome::output(visible_lines(&reply.value.message)),
+        Ok(reply) => Outcome::failure(reply.value.message),
+        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
+            Outcome::error(
+                Exit::Usage,
+                "the running daemon is too old to support `vrrpd upgrade`; restart it to run the installed binary",
+            )
+        }
+        Err(error) => outcome_of(&error, &socket),
+    };
+    outcome.print_reply()
+}
+
+/// Returns the instances and sync groups that `command` moves between nodes.
+fn instances_of(command: &ControlCommand) -> &[String] {
+    match command {
+        ControlCommand::Switchover { names, .. } | ControlCommand::Maintenance { names, .. } => names,
+        _ => &[],
     }
 }
 
-fn describe(error: &ClientError, socket: &Path) -> (String, Exit) {
+fn outcome_of(error: &ClientError, socket: &Path) -> Outcome {
     match error {
-        ClientError::Io(cause) if cause.kind() == io::ErrorKind::PermissionDenied => {
-            (format!("only {} may steer this daemon", permitted_users(socket)), Exit::Permission)
+        ClientError::Io(cause) if cause.kind() == ErrorKind::PermissionDenied => Outcome::error(
+            Exit::Permission,
+            format!("permission denied: only {} may send commands to this daemon", permitted_users(socket)),
+        ),
+        ClientError::Io(cause)
+            if matches!(cause.kind(), ErrorKind::InvalidData | ErrorKind::ConnectionReset) =>
+        {
+            let message = format!(
+                "vrrpd closed the connection at {} without a valid reply; run `vrrpd status` to see whether the command took \
+                 effect",
+                socket.display()
+            );
+            Outcome::error(Exit::Unreachable, message)
         }
-        ClientError::Io(cause) => {
-            (format!("no daemon takes orders at {}: {cause}", socket.display()), Exit::Unreachable)
-        }
-        ClientError::Rejected(403, cause) => (cause.to_string(), Exit::Permission),
-        ClientError::Rejected(409, cause) => (cause.to_string(), Exit::Failure),
-        ClientError::Rejected(503, cause) => (cause.to_string(), Exit::Unreachable),
-        ClientError::Rejected(_, cause) => (cause.to_string(), Exit::Usage),
+        ClientError::Io(cause) => Outcome::error(Exit::Unreachable, describe_unreachable(cause, socket)),
+        ClientError::Rejected(403, cause) => Outcome::error(Exit::Permission, cause),
+        ClientError::Rejected(409, cause) => Outcome::error(Exit::Failure, cause),
+        ClientError::Rejected(503, cause) => Outcome::error(Exit::Unreachable, cause),
+        ClientError::Rejected(_, cause) => Outcome::error(Exit::Usage, cause),
     }
 }
 

@@ -1,36 +1,25 @@
-//! Parses the durations that subcommands accept.
+//! The limits on durations in command line options. [`parse_duration`] defines their syntax.
 
 use std::time::Duration;
 
 use vrrpd_control::api::{MAX_COMMAND_SECONDS, MAX_WAIT_SECONDS};
+use vrrpd_model::units::parse_duration;
 
-/// Parses the argument of `--for`, such as `90s`, `30m`, `2h` or `1d12h`, into seconds.
+/// Parses the argument of `--for`. It is rounded up to whole seconds, the unit of the daemon's API.
 pub(super) fn parse_seconds(text: &str) -> Result<u32, &'static str> {
-    let seconds = sum_of_parts(text).filter(|seconds| (1..=MAX_COMMAND_SECONDS).contains(seconds));
-    seconds.ok_or("expected a time such as 90s, 30m, 2h or 1d, from one second to 366 days")
+    let seconds = parse_duration(text).and_then(|time| u32::try_from(time.as_millis().div_ceil(1000)).ok());
+    seconds
+        .filter(|seconds| (1..=MAX_COMMAND_SECONDS).contains(seconds))
+        .ok_or("expected a duration such as 90s, 1.5h, 1h30m or 2d, above 0 and at most 366d")
 }
 
-fn sum_of_parts(mut text: &str) -> Option<u32> {
-    let mut sum: u32 = 0;
-    while !text.is_empty() {
-        let (digits, rest) = text.split_at(text.find(|character: char| !character.is_ascii_digit())?);
-        let unit = match rest.chars().next()? {
-            's' => 1,
-            'm' => 60,
-            'h' => 3600,
-            'd' => 86_400,
-            _ => return None,
-        };
-        sum = sum.checked_add(digits.parse::<u32>().ok()?.checked_mul(unit)?)?;
-        text = &rest[1..];
-    }
-    Some(sum)
-}
-
-/// Parses the argument of `--timeout`: a number of seconds, which may have a fraction.
+/// Parses the argument of `vrrpd wait --timeout`.
 pub(super) fn parse_timeout(text: &str) -> Result<Duration, &'static str> {
-    let seconds = text.parse().ok().filter(|seconds| (0.0..=MAX_WAIT_SECONDS).contains(seconds));
-    seconds.map(Duration::from_secs_f64).ok_or("expected a number of seconds, at most 86400")
+    // Earlier releases accepted any floating-point number of seconds, such as `1e3`.
+    let timeout = parse_duration(text).or_else(|| Duration::try_from_secs_f64(text.parse().ok()?).ok());
+    timeout
+        .filter(|timeout| timeout.as_secs_f64() <= MAX_WAIT_SECONDS)
+        .ok_or("expected a duration such as 10s, 500ms or 1m30s, at most 1d")
 }
 
 #[cfg(test)]
@@ -38,15 +27,24 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_need_a_unit() {
+    fn the_duration_of_a_command_is_rounded_up_to_seconds() {
         for (text, seconds) in
-            [("90s", 90), ("30m", 1800), ("2h", 7200), ("1d12h", 129_600), ("366d", 31_622_400)]
+            [("90", 90), ("500ms", 1), ("1.5s", 2), ("1.1h", 3960), ("1d12h", 129_600), ("366d", 31_622_400)]
         {
             assert_eq!(parse_seconds(text), Ok(seconds), "{text}");
         }
-        for text in ["", "2", "h", "0s", "2 h", "-2h", "2hours", "2ü", "367d", "99999999999h", "4294967295d"]
-        {
+        for text in ["", "h", "0", "0s", "-2h", "2hours", "367d", "99999999999h", "4294967295d"] {
             assert!(parse_seconds(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_timeout_may_have_a_unit() {
+        for (text, millis) in [("0", 0), ("0.5", 500), ("1e1", 10_000), ("10s", 10_000), ("1d", 86_400_000)] {
+            assert_eq!(parse_timeout(text), Ok(Duration::from_millis(millis)), "{text}");
+        }
+        for text in ["", "-1", "inf", "NaN", "86401", "25h"] {
+            assert!(parse_timeout(text).is_err(), "{text}");
         }
     }
 }

@@ -8,10 +8,16 @@ use std::time::Duration;
 
 use clap::{CommandFactory, Parser};
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
+use vrrpd_model::text::visible;
+use vrrpd_model::units::parse_duration;
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
-use super::{Outcome, getopt};
+use super::outcome::visible_lines;
+use super::stream::Stream;
+use super::{Outcome, getopt, help};
 use crate::exit::Exit;
+
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The parsed arguments of `--genhash`: the page whose digest is to be printed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -26,36 +32,43 @@ impl Genhash {
     /// Fetches the web page and returns its MD5 digest as the text to print.
     pub fn run(&self) -> Outcome {
         let (out, err) = vrrpd_sys::checker::genhash(&self.target, &self.probe, self.verbose);
-        Outcome { out, err, status: Exit::Success }
+        // The header comes from the server. Its line endings stay, because keepalived prints them too.
+        let escape = |line: &str| match line.strip_suffix('\r') {
+            Some(line) => format!("{}\r", visible(line)),
+            None => visible(line).into_owned(),
+        };
+        let out = out.split('\n').map(escape).collect::<Vec<_>>().join("\n");
+        Outcome { out, err: visible_lines(&err), status: Exit::Success }
     }
 }
 
 // A doc comment here would become the first line of the help.
 #[derive(Debug, Parser)]
-#[command(about = "Print the MD5 of a page, as HTTP_GET compares it with `digest`")]
+#[command(about = "Print the MD5 digest of a web page, for the `digest` keyword of HTTP_GET and SSL_GET")]
 #[command(name = "genhash", no_binary_name = true, args_override_self = true)]
 #[command(disable_help_flag = true, disable_version_flag = true)]
 #[command(override_usage = "vrrpd --genhash [-S] -s ADDRESS -p PORT -u URL [OPTION...]")]
+#[command(after_help = "Example:\n  vrrpd --genhash -s 10.0.1.5 -p 80 -u /health")]
 struct Flags {
-    /// Ask by TLS
+    /// Connect with TLS
     #[arg(short = 'S', long)]
     use_ssl: bool,
-    /// Say the virtual host when TLS begins
+    /// Send the virtual host as the TLS server name (SNI)
     #[arg(short = 'I', long)]
     use_sni: bool,
-    /// Address of the server
+    /// IP address of the server
     #[arg(short = 's', long, value_name = "ADDRESS")]
     server: Option<OsString>,
-    /// Its port
+    /// TCP port of the server
     #[arg(short = 'p', long, value_name = "PORT")]
     port: Option<OsString>,
     /// Path of the page
     #[arg(short = 'u', long, value_name = "URL")]
     url: Option<OsString>,
-    /// Virtual host of the request [default: address and port]
+    /// Host header of the request [default: address and port]
     #[arg(short = 'V', long, value_name = "NAME")]
     use_virtualhost: Option<OsString>,
-    /// Show what the server answers
+    /// Also print the server's response
     #[arg(short = 'v', long)]
     verbose: bool,
     /// Print this help
@@ -64,11 +77,11 @@ struct Flags {
     /// Firewall mark of the packets
     #[arg(short = 'm', long, value_name = "MARK")]
     fwmark: Option<OsString>,
-    /// 1.0, 1.0c (with `Connection: close`) or 1.1 [default: 1.0]
+    /// HTTP version: 1.0, 1.0c (with `Connection: close`) or 1.1 [default: 1.0]
     #[arg(short = 'P', long, value_name = "VERSION")]
     protocol: Option<OsString>,
-    /// Seconds that it may take [default: 60]
-    #[arg(short = 't', long, value_name = "SECONDS")]
+    /// Give up after this time, such as 10s or 500ms [default: 60s]
+    #[arg(short = 't', long, value_name = "DURATION")]
     timeout: Option<OsString>,
     #[arg(hide = true)]
     operands: Vec<OsString>,
@@ -80,8 +93,9 @@ struct Flags {
 /// The error message followed by the help, with status 1. `-h` exits with status 1 too, as in keepalived.
 pub(super) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, Outcome> {
     read(args).map_err(|message| {
-        let usage = Flags::command().render_help();
-        let err = if message.is_empty() { usage.to_string() } else { format!("{message}\n{usage}") };
+        let terminal = Stream::Stderr.terminal();
+        let usage = Flags::command().term_width(terminal.text_width()).render_help();
+        let err = visible_lines(&message) + &help::render(&usage, terminal);
         Outcome { err, status: Exit::Failure, ..Outcome::default() }
     })
 }
@@ -101,7 +115,7 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
         return Err("invalid port number '0'".to_owned());
     }
     let mark = flags.fwmark.map(|mark| value(&mark, |arg| format!("invalid fwmark '{arg}'")));
-    let timeout = flags.timeout.map(|time| value(&time, |arg| format!("invalid timeout '{arg}'")));
+    let timeout = flags.timeout.map(|arg| timeout(&arg));
     let protocol = match flags.protocol.as_ref().map(|arg| arg.to_string_lossy()).as_deref() {
         None | Some("1.0") => HttpProtocol::V1_0,
         Some("1.0c" | "1.0C") => HttpProtocol::V1_0Close,
@@ -115,7 +129,7 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
         source_port: 0,
         interface: None,
         fwmark: mark.transpose()?.unwrap_or(0),
-        timeout: Duration::from_secs(timeout.transpose()?.unwrap_or(60u32).into()),
+        timeout: timeout.transpose()?.unwrap_or(DEFAULT_TIMEOUT),
     };
     let virtualhost = flags.use_virtualhost.map(|name| name.to_string_lossy().into_owned());
     let probe = HttpProbe {
@@ -127,6 +141,13 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
         url: Url { path: url.to_string_lossy().into_owned(), ..Url::default() },
     };
     Ok(Genhash { target, probe, verbose: flags.verbose })
+}
+
+fn timeout(arg: &OsStr) -> Result<Duration, String> {
+    // keepalived accepts a plus sign, and at most `u32::MAX` seconds.
+    let timeout = arg.to_str().and_then(|arg| parse_duration(arg.strip_prefix('+').unwrap_or(arg)));
+    let timeout = timeout.filter(|timeout| u32::try_from(timeout.as_secs()).is_ok());
+    timeout.ok_or_else(|| format!("invalid timeout '{}'", arg.display()))
 }
 
 fn value<T: FromStr>(arg: &OsString, message: impl Fn(&dyn Display) -> String) -> Result<T, String> {

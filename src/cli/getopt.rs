@@ -7,7 +7,7 @@
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 
-use clap::{Arg, Command, Parser};
+use clap::{Arg, Args, Command, Parser};
 use vrrpd_model::text::nearest;
 
 /// Long names of the options that have options of their own: `--genhash`, `--simulate` and `--format-config`.
@@ -79,6 +79,16 @@ pub(super) fn parse<F: Parser>(args: impl IntoIterator<Item = OsString>) -> Resu
         return Err(ParseError::Option(error.clone()));
     }
     Ok(F::try_parse_from(canonical(&items))?)
+}
+
+// The options of a subcommand, when they follow an option such as `--simulate` instead.
+#[derive(Debug, Parser)]
+#[command(name = "vrrpd", no_binary_name = true, disable_help_flag = true)]
+pub(super) struct ModeFlags<A: Args> {
+    #[command(flatten)]
+    pub(super) args: A,
+    #[arg(short = 'h', long)]
+    pub(super) help: bool,
 }
 
 /// Splits `args`, which exclude the program name, according to the options of `command`.

@@ -5,21 +5,26 @@ use std::fmt::Write;
 
 use nix::sys::signal::Signal;
 use nix::sys::utsname::uname;
-use vrrpd_config::{keywords, lint};
+use vrrpd_config::keywords;
 
 use super::getopt::Item;
-use super::{Outcome, ProgramName, definition};
+use super::stream::Terminal;
+use super::{Outcome, ProgramName, explain, subcommand};
 use crate::dump::Dump;
+
+/// The arguments that `--signum` accepts.
+pub(super) const SIGNAL_NAMES: [&str; 6] = ["STOP", "RELOAD", "DATA", "STATS", "STATS_CLEAR", "JSON"];
 
 /// Returns the output of the first option such as `-v` or `-h`, preceded by the errors about earlier options. Later arguments
 /// are ignored, as in keepalived.
-pub(super) fn first_output(name: ProgramName, items: &[Item]) -> Option<Outcome> {
+pub(super) fn first_output(name: ProgramName, items: &[Item], terminal: Terminal) -> Option<Outcome> {
     let mut errors = String::new();
     for item in items {
         match item {
-            Item::Error(error) => errors.extend([error.to_string().as_str(), "\n"]),
+            Item::Error(error) => errors += &Outcome::failure(error).err,
             Item::Option(option, value) => {
-                if let Some(output) = output_for(name, option, value.as_deref().unwrap_or_default()) {
+                if let Some(output) = output_for(name, option, value.as_deref().unwrap_or_default(), terminal)
+                {
                     return Some(Outcome { err: errors + &output.err, ..output });
                 }
             }
@@ -29,13 +34,20 @@ pub(super) fn first_output(name: ProgramName, items: &[Item]) -> Option<Outcome>
     None
 }
 
-fn output_for(name: ProgramName, option: &str, value: &OsStr) -> Option<Outcome> {
+fn output_for(name: ProgramName, option: &str, value: &OsStr, terminal: Terminal) -> Option<Outcome> {
     let on_stderr = |err| Outcome { err, ..Outcome::default() };
     match option {
         "version" => Some(on_stderr(version(name))),
-        "help" => Some(on_stderr(definition(name).render_help().to_string())),
+        // keepalived prints its help to stderr.
+        "help" if name == ProgramName::Keepalived => {
+            Some(on_stderr(subcommand::help_of(name, None, Terminal::default()).out))
+        }
+        "help" => Some(subcommand::help_of(name, None, terminal)),
         "signum" => Some(signum(value)),
-        "explain" => Some(explain(value)),
+        "explain" => Some(
+            explain::explain(&value.to_string_lossy(), terminal)
+                .map_or_else(Outcome::failure, Outcome::output),
+        ),
         "list-keywords" => Some(list_keywords(value)),
         _ => None,
     }
@@ -62,21 +74,13 @@ pub(super) fn version(name: ProgramName) -> String {
     text
 }
 
-/// Prints the explanation of a lint or diagnostic code.
-fn explain(code: &OsStr) -> Outcome {
-    let text = code.to_string_lossy();
-    let Some(lint) = lint::find(&text) else {
-        let codes: Vec<&str> = lint::ALL.iter().chain(lint::READING).map(|lint| lint.code).collect();
-        return Outcome::failure(format!("--explain: no code `{text}`; there are {}", codes.join(", ")));
-    };
-    let lint::Lint { code, title, why, example, remedy } = lint;
-    Outcome::output(format!("{code}: {title}\n\n{why}\n\n{example}\n\n{remedy}\n"))
-}
-
 /// Lists the configuration keywords as a JSON array with one keyword on each line, which suits both `jq` and `grep`.
 fn list_keywords(format: &OsStr) -> Outcome {
     if format != "json" {
-        return Outcome::failure(format!("--list-keywords: no format `{}`; there is json", format.display()));
+        return Outcome::failure(format!(
+            "--list-keywords: unknown format `{}`; the only format is json",
+            format.display()
+        ));
     }
     let rows: Vec<String> = keywords().iter().filter_map(|row| serde_json::to_string(row).ok()).collect();
     Outcome::output(format!("[\n{}\n]\n", rows.join(",\n")))

@@ -3,16 +3,33 @@
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::{Args, CommandFactory, FromArgMatches};
 use vrrpd_control::ControlCommand;
-use vrrpd_model::text::visible;
 
+use super::completion::{COMPLETE, Completion};
 use super::flags::{Flags, IGNORED_OPTIONS};
-use super::getopt::{self, Item, operands};
-use super::subcommand::{self, Query, Subcommand};
+use super::format::FormatFlags;
+use super::getopt::{self, Item, ModeFlags, operands};
+use super::scenario::ScenarioFlags;
+use super::stream::{Stream, Terminal};
+use super::subcommand::{self, Query, Subcommand, unknown};
 use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
-use super::{format, genhash, info, nodes, simulate};
+use super::{explain, genhash, info, nodes};
 use crate::exit::Exit;
+
+/// The options that only `--check-config` uses.
+const CHECK_OPTIONS: [&str; 3] = ["cluster", "deny", "allow"];
+/// The other options that select or configure a mode other than the daemon.
+const MODE_OPTIONS: [&str; 4] = ["check-config", "config-test", "alive", "message-format"];
+
+/// The circumstances of the process that affect parsing.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Environment {
+    /// The destination of help texts.
+    pub(super) stdout: Terminal,
+    /// Whether systemd has started the program as a service.
+    pub(super) is_service: bool,
+}
 
 /// A parsed command line.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,9 +49,9 @@ pub enum Action {
     Run,
     /// `-t`: check the configuration against this host. Problems are written to `log` if given, else to stderr.
     ConfigTest { log: Option<PathBuf> },
-    /// `--check-config`: check each file separately, without inspecting this host. `files` is never empty.
+    /// `check`, `--check-config`: check each file separately, without inspecting this host. `files` is never empty.
     CheckConfig { files: Vec<PathBuf> },
-    /// `--check-config --cluster`: check the nodes' files against each other. Each node has a name and a file.
+    /// `check --cluster`: check the nodes' files against each other. Each node has a name and a file.
     CheckCluster { nodes: Vec<(String, PathBuf)> },
     /// `--alive`: exit with status 0 if the daemon is running.
     Alive,
@@ -46,10 +63,12 @@ pub enum Action {
     ReloadMainProcess { pid: i32, command: ControlCommand, json: bool },
     /// `--genhash`: print the digest of a web page.
     Genhash(Box<Genhash>),
-    /// `--simulate`: simulate a failure scenario.
+    /// `simulate`, `--simulate`: simulate a failure scenario.
     Simulate(Box<Simulation>),
-    /// `--format-config`: normalize the indentation of configuration files.
+    /// `fmt`, `--format-config`: normalize the indentation of configuration files.
     Format(FormatArgs),
+    /// `--complete`: print the candidates for a shell's completion.
+    Complete(Completion),
 }
 
 /// Returns the argument `--genhash` if the program was started under the name `genhash`, according to
@@ -64,14 +83,34 @@ pub fn implied_option(argv0: Option<&OsStr>) -> Option<OsString> {
 /// # Errors
 /// The [`Outcome`] to print if there is nothing to run: a usage error, or the output of `-v`, `help` and similar.
 pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Invocation, Outcome> {
+    let is_service = std::env::var_os("NOTIFY_SOCKET").is_some();
+    parse_in(Environment { stdout: Stream::Stdout.terminal(), is_service }, name, args)
+}
+
+/// Like [`parse`], but independent of the process's environment.
+pub(super) fn parse_in(
+    environment: Environment,
+    name: ProgramName,
+    args: impl IntoIterator<Item = OsString>,
+) -> Result<Invocation, Outcome> {
+    let args: Vec<OsString> = args.into_iter().collect();
+    if let [first, separator, words @ ..] = &args[..]
+        && first == COMPLETE
+        && separator == "--"
+    {
+        let completion = Completion::new(words);
+        let flags = getopt::parse(completion.selection().to_vec()).unwrap_or_default();
+        let options = Options::new(name, &flags, &mut Vec::new());
+        return Ok(Invocation { options, ..without_options(name, Action::Complete(completion)) });
+    }
     let mut command = Flags::command();
     let is_subcommand = |arg: &OsStr, before: &[Item]| {
-        // After `--check-config`, `help` and `version` are file names.
-        let has_builtins = name == ProgramName::Vrrpd && position_of("check-config", before).is_none();
-        arg.to_str().is_some_and(|arg| subcommand::exists(arg, has_builtins))
+        // After `--check-config`, words such as `check` and `help` are file names.
+        let has_all = name == ProgramName::Vrrpd && position_of("check-config", before).is_none();
+        arg.to_str().is_some_and(if has_all { subcommand::exists } else { subcommand::needs_daemon })
     };
     let (items, mut subcommand_args) = getopt::read_to_subcommand(&mut command, args, is_subcommand);
-    if let Some(output) = info::first_output(name, &items) {
+    if let Some(output) = info::first_output(name, &items, environment.stdout) {
         return Err(output);
     }
     if let Some(position) = position_of(getopt::GENHASH, &items) {
@@ -85,7 +124,8 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
         return Err(Outcome::failure(errors.join("\n")));
     }
     if let Some(position) = position_of(getopt::SIMULATE, &items) {
-        let simulation = simulate::parse(operands(&items[position..]))?;
+        let simulation =
+            mode_flags::<ScenarioFlags>("simulate", &items[position..], environment)?.into_simulation()?;
         return Ok(without_options(name, Action::Simulate(Box::new(simulation))));
     }
     if let Some(position) = position_of(getopt::FORMAT, &items) {
@@ -93,7 +133,8 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
             Item::Option(name, file) if name == "use-file" => file.clone(),
             _ => None,
         });
-        let formatting = format::parse(operands(&items[position..]), default_file)?;
+        let formatting =
+            mode_flags::<FormatFlags>("fmt", &items[position..], environment)?.into_args(default_file)?;
         return Ok(without_options(name, Action::Format(formatting)));
     }
     let flags = command
@@ -106,30 +147,93 @@ pub fn parse(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Res
             // If an argument were dropped silently, the cluster would keep waiting for that node to be
             // fenced.
             return Err(Outcome::usage(
-                "--fenced takes one node and nothing else; `vrrpd fenced NODE...` takes several",
+                "--fenced takes exactly one node and no other arguments; for several nodes use `vrrpd fenced NODE...`",
             ));
         }
         subcommand_args = vec!["fenced".into(), node.clone()];
     }
-    let action =
-        (!subcommand_args.is_empty()).then(|| subcommand_action(name, &subcommand_args)).transpose()?;
+    if let Some(word) = subcommand_args.first() {
+        let (subcommand, selection) = subcommand::parse(name, &subcommand_args, environment.stdout)?;
+        if name == ProgramName::Vrrpd {
+            reject_options_before(&word.to_string_lossy(), &items)?;
+        }
+        return from_subcommand(name, subcommand, selection.apply(flags), environment.stdout);
+    }
+    if name == ProgramName::Vrrpd {
+        unknown::reject_operands(&flags, environment.is_service)?;
+    }
     let invocation = from_flags(name, &flags, &items)?;
-    Ok(Invocation { action: action.unwrap_or(invocation.action), ..invocation })
+    match CHECK_OPTIONS.iter().find(|option| position_of(option, &items).is_some()) {
+        Some(option) if invocation.action == Action::Run => Err(Outcome::usage(format!(
+            "--{option} is not an option of the daemon; use `vrrpd check --{option}`"
+        ))),
+        _ => Ok(invocation),
+    }
 }
 
-fn subcommand_action(name: ProgramName, args: &[OsString]) -> Result<Action, Outcome> {
-    match subcommand::parse(name, args)? {
-        Subcommand::Query(query) => Ok(Action::Query(query)),
+/// Parses the arguments that follow an option such as `--simulate`. They are those of `subcommand`, but may be abbreviated.
+fn mode_flags<A: Args>(subcommand: &str, items: &[Item], environment: Environment) -> Result<A, Outcome> {
+    let flags: ModeFlags<A> = getopt::parse(operands(items)).map_err(Outcome::usage)?;
+    if flags.help {
+        return Err(subcommand::help_of(ProgramName::Vrrpd, Some(subcommand), environment.stdout));
+    }
+    Ok(flags.args)
+}
+
+/// Rejects the options before `subcommand` that it would ignore.
+///
+/// The daemon's own options may precede a subcommand that concerns the daemon, so that one list of options serves to start a
+/// daemon, to check its configuration and to query it.
+fn reject_options_before(subcommand: &str, items: &[Item]) -> Result<(), Outcome> {
+    let is_accepted = |option: &str| match subcommand {
+        "fmt" => option == "use-file",
+        "simulate" | "explain" | "completions" => false,
+        _ => !CHECK_OPTIONS.contains(&option) && !MODE_OPTIONS.contains(&option),
+    };
+    let rejected = items.iter().find_map(|item| match item {
+        Item::Option(option, _) if !is_accepted(option) => Some(option),
+        _ => None,
+    });
+    rejected.map_or(Ok(()), |option| {
+        Err(Outcome::usage(format!(
+            "--{option} cannot precede the subcommand `{subcommand}`\nRun `vrrpd help {subcommand}` to list its options."
+        )))
+    })
+}
+
+/// Selects the action of `subcommand`. `flags` holds the daemon's options.
+fn from_subcommand(
+    name: ProgramName,
+    subcommand: Subcommand,
+    flags: Flags,
+    terminal: Terminal,
+) -> Result<Invocation, Outcome> {
+    let options = Options::new(name, &flags, &mut Vec::new());
+    let action = match subcommand {
+        Subcommand::Query(query) => Action::Query(query),
         Subcommand::Command(arguments) => {
             let main_pid = arguments.main_pid();
             let (command, json) = arguments.into_command()?;
-            Ok(match main_pid {
+            match main_pid {
                 Some(pid) => Action::ReloadMainProcess { pid, command, json },
                 None => Action::Command { command, json },
-            })
+            }
         }
-        Subcommand::Version => Err(Outcome::output(info::version(name))),
-    }
+        Subcommand::Check(arguments) => {
+            return from_flags(name, &arguments.apply(flags), &[])
+                .map_err(|outcome| Outcome::usage(outcome.err));
+        }
+        Subcommand::Fmt(arguments) => Action::Format(arguments.into_args(flags.file)?),
+        Subcommand::Simulate(arguments) => Action::Simulate(Box::new(arguments.into_simulation()?)),
+        Subcommand::Explain { code: None } => return Err(Outcome::output(explain::list(terminal))),
+        Subcommand::Explain { code: Some(code) } => {
+            return Err(explain::explain(&code, terminal).map_or_else(Outcome::usage, Outcome::output));
+        }
+        Subcommand::Completions { shell } => return Err(Outcome::output(shell.script())),
+        Subcommand::Version => return Err(Outcome::output(info::version(name))),
+        Subcommand::Help { topic } => return Err(subcommand::help_of(name, topic.as_deref(), terminal)),
+    };
+    Ok(Invocation { action, options, warnings: Vec::new(), options_status: Exit::Success })
 }
 
 fn position_of(option: &str, items: &[Item]) -> Option<usize> {
@@ -146,8 +250,8 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
     if let Some(format) = &flags.message_format
         && MessageFormat::from_name(format).is_none()
     {
-        let valid = "human, short, json, log, sarif, github and gitlab";
-        let message = format!("--message-format: no format `{}`; there are {valid}", format.display());
+        let valid = "human, short, json, log, sarif, github or gitlab";
+        let message = format!("--message-format: unknown format `{}`; expected {valid}", format.display());
         return Err(Outcome::failure(message));
     }
     let mut warnings = Vec::new();
@@ -156,37 +260,16 @@ fn from_flags(name: ProgramName, flags: &Flags, items: &[Item]) -> Result<Invoca
     let has_bad_facility =
         flags.log_facility.is_some() && warnings.iter().any(|line| line.contains("facility"));
     warn_about_ignored_options(items, &mut warnings);
-    if name == ProgramName::Vrrpd {
-        reject_unknown_subcommand(flags)?;
-    }
     let action = select_action(flags, &options, &mut warnings)?;
     let options = if action == Action::Run { options.with_absolute_paths() } else { options };
     let options_status = if has_bad_facility { Exit::Reported } else { Exit::Success };
     Ok(Invocation { action, options, warnings, options_status })
 }
 
-/// Rejects stray operands, so that `vrrpd stop` does not start a daemon, as keepalived would.
-///
-/// Service units written for keepalived must still start, so an operand causes only a warning in three cases: with `-t`; with
-/// `--dont-fork`, unless the operand is a misspelt subcommand; and if the operand is empty, like a quoted empty variable.
-fn reject_unknown_subcommand(flags: &Flags) -> Result<(), Outcome> {
-    if flags.check_config || flags.config_test.is_some() {
-        return Ok(());
-    }
-    let Some(operand) = flags.operands.iter().find(|operand| !operand.is_empty()) else { return Ok(()) };
-    let operand = operand.to_string_lossy();
-    let advice = match subcommand::similar(&operand, !flags.dont_fork) {
-        Some(similar) => format!("did you mean `vrrpd {similar}`?"),
-        None if flags.dont_fork => return Ok(()),
-        None => "`vrrpd help` lists the subcommands".to_owned(),
-    };
-    Err(Outcome::error(Exit::Usage, format!("there is no `{}`; {advice}", visible(&operand))))
-}
-
 fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -> Result<Action, Outcome> {
     if flags.check_config && flags.cluster {
         if flags.operands.is_empty() {
-            return Err(Outcome::failure("--cluster: expected the configurations of its nodes"));
+            return Err(Outcome::failure("--cluster: no configuration files given; name one for each node"));
         }
         let nodes = nodes::name_nodes(&flags.operands)
             .map_err(|error| Outcome::failure(format!("--cluster: {error}")))?;
@@ -211,7 +294,8 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
 fn warn_about_ignored_options(items: &[Item], warnings: &mut Vec<String>) {
     for item in items {
         let Item::Option(name, _) = item else { continue };
-        let warning = format!("--{name}: understood, no effect yet");
+        let warning =
+            format!("--{name}: option accepted for compatibility with keepalived, but it has no effect");
         if IGNORED_OPTIONS.contains(&name.as_str()) && !warnings.contains(&warning) {
             warnings.push(warning);
         }

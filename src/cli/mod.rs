@@ -5,11 +5,14 @@
 
 mod check;
 mod command;
+mod completion;
 mod duration;
+mod explain;
 mod flags;
 mod format;
 mod genhash;
 mod getopt;
+mod help;
 mod info;
 mod invocation;
 #[cfg(test)]
@@ -20,16 +23,18 @@ mod nodes;
 mod options;
 mod outcome;
 mod program_name;
+mod progress;
 mod query;
+mod scenario;
 mod simulate;
+mod stream;
 mod subcommand;
-#[cfg(test)]
-mod subcommand_tests;
 #[cfg(test)]
 mod tests;
 
 pub use check::{check_cluster, check_config, config_test};
 pub use command::run_command;
+pub use completion::Completion;
 pub use format::{FormatArgs, format_config};
 pub use genhash::Genhash;
 pub use invocation::{Action, Invocation, implied_option, parse};
@@ -39,5 +44,6 @@ pub use options::Options;
 pub use outcome::{Outcome, warn};
 pub use program_name::ProgramName;
 pub use query::run_query;
-pub use simulate::{Simulation, simulate};
-pub use subcommand::{Query, definition};
+pub use scenario::Simulation;
+pub use simulate::simulate;
+pub use subcommand::{Query, definition, examples};

@@ -1,6 +1,6 @@
 //! Runs the subcommands that read the daemon's state: `status`, `why`, `watch`, `wait` and `metrics`.
 
-use std::io::{self, Write};
+use std::io::{self, ErrorKind};
 use std::path::Path;
 use std::time::Duration;
 
@@ -8,45 +8,40 @@ use chrono::Utc;
 use vrrpd_control::api::Node;
 use vrrpd_control::client::{self, ClientError, Reply, Written};
 use vrrpd_control::text;
-use vrrpd_model::text::visible;
 
-use super::{Outcome, Query};
+use super::stream::Stream;
+use super::{Outcome, Query, progress};
 use crate::exit::Exit;
 
 /// How long `watch` waits before it reconnects to a daemon that has stopped.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Runs `query` against the daemon at `socket`. `watch` and `metrics` print their output directly.
-pub fn run_query(query: &Query, socket: &Path) -> Outcome {
-    let table = |reply: Reply<Node>, json| {
-        if json { reply.json } else { text::table(&reply.value, Utc::now(), text::Style::PLAIN) }
-    };
+/// Runs `query` against the daemon at `socket`, and prints the result.
+pub fn run_query(query: &Query, socket: &Path) -> Exit {
     let outcome = match query {
         Query::Status { names, check: true, expect, .. } => return check(socket, names, expect),
         Query::Status { names, json, .. } => client::status(socket, names)
             .map(|reply| Outcome { status: exit_status(&reply), ..Outcome::output(table(reply, *json)) }),
-        Query::Why { name, json } => client::why(socket, Some(name)).map(|reply| {
-            let status = exit_status(&reply);
-            let text = if *json {
-                reply.json
-            } else {
-                text::explanation(&reply.value, Utc::now(), text::Style::PLAIN)
-            };
+        Query::Why { name, json } => client::why(socket, name.as_deref()).map(|reply| {
+            let (status, style) = (exit_status(&reply), Stream::Stdout.style());
+            let text = if *json { reply.json } else { text::explanation(&reply.value, Utc::now(), style) };
             Outcome { status, ..Outcome::output(text) }
         }),
-        Query::Wait { name, state, timeout, json } => {
-            client::wait(socket, name, state, *timeout).map(|reply| {
-                let exit = if reply.status == 200 { Exit::Success } else { Exit::Failure };
-                Outcome { status: exit, ..Outcome::output(table(reply, *json)) }
-            })
+        Query::Wait { name, state, timeout, json } => wait(socket, name, state, *timeout, *json),
+        Query::Watch { names, json } => {
+            watch(socket, names, *json).map(|status| Outcome { status, ..Outcome::default() })
         }
-        Query::Watch { names, json } => watch(socket, names, *json).map(|()| Outcome::default()),
-        Query::Metrics { output } => return metrics(socket, output.as_deref()),
+        Query::Metrics { output } => Ok(metrics(socket, output.as_deref())),
     };
-    outcome.unwrap_or_else(|error| match error {
+    let outcome = outcome.unwrap_or_else(|error| match error {
         ClientError::Rejected(404, _) => Outcome::error(Exit::Usage, describe(&error, socket)),
         _ => Outcome::error(Exit::Unreachable, describe(&error, socket)),
-    })
+    });
+    outcome.print_reply()
+}
+
+fn table(reply: Reply<Node>, json: bool) -> String {
+    if json { reply.json } else { text::table(&reply.value, Utc::now(), Stream::Stdout.style()) }
 }
 
 /// While the VRRP process does not respond, a reply contains the problems but not the requested state.
@@ -56,7 +51,7 @@ fn exit_status<T>(reply: &Reply<T>) -> Exit {
 
 /// Runs `status --check`. Errors go to stdout too, because a monitoring system reads only the first line of
 /// stdout.
-fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Outcome {
+fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Exit {
     let (line, status) = match client::status(socket, names) {
         Ok(reply) => text::check(&reply.value, expected),
         Err(error) => (
@@ -64,47 +59,116 @@ fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Outc
             Exit::Unreachable.code(),
         ),
     };
-    Outcome { status: status.into(), ..Outcome::output(line) }
+    // A failed write is UNKNOWN, because status 1 would mean WARNING.
+    match Outcome::output(line).print_reply() {
+        Exit::Success => status.into(),
+        _ => Exit::Unreachable,
+    }
+}
+
+fn wait(
+    socket: &Path,
+    name: &str,
+    state: &str,
+    timeout: Duration,
+    json: bool,
+) -> Result<Outcome, ClientError> {
+    let goal = match state {
+        "served" => format!("{name} to have a MASTER"),
+        "settled" => format!("{name} to settle"),
+        _ => format!("{name} to become {}", state.to_ascii_uppercase()),
+    };
+    let seconds = timeout.as_secs_f64();
+    let request = || client::wait(socket, name, state, timeout);
+    let reply = if json {
+        request()
+    } else {
+        progress::show_while(
+            &format!("Waiting for {goal}, at most {seconds}s ..."),
+            socket,
+            &[name.to_owned()],
+            request,
+        )
+    }?;
+    let outcome = match reply.status {
+        200 => Outcome::default(),
+        _ => Outcome::failure(format!(
+            "timed out after {seconds}s waiting for {goal}: {}",
+            progress::describe(&reply.value)
+        )),
+    };
+    Ok(Outcome { out: table(reply, json), ..outcome })
 }
 
 fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {
-    match client::write_metrics(socket, output, &mut io::stdout()) {
-        Ok(Written::DaemonDown) if output.is_none() => {
-            Outcome { status: Exit::Unreachable, ..Outcome::default() }
-        }
+    let mut text = Vec::new();
+    let status = match (client::write_metrics(socket, output, &mut text), output) {
+        (Ok(Written::DaemonDown), None) => Exit::Unreachable,
         // Writing a metrics file that reports the daemon as down counts as success.
-        Ok(Written::Metrics | Written::DaemonDown) => Outcome::default(),
-        Err(error) => Outcome::failure(format!("cannot write what Prometheus reads: {error}")),
-    }
+        (Ok(Written::Metrics | Written::DaemonDown), _) => Exit::Success,
+        (Err(error), file) => {
+            let file = file.unwrap_or(Path::new("standard output")).display();
+            return Outcome::failure(format!("cannot write the metrics to {file}: {error}"));
+        }
+    };
+    Outcome { status, ..Outcome::output(String::from_utf8_lossy(&text).into_owned()) }
 }
 
 fn describe(error: &ClientError, socket: &Path) -> String {
     match error {
-        ClientError::Io(cause) => {
-            let hint = "one does that runs without `control off` in `global_defs`";
-            format!("no daemon answers at {}: {cause}; {hint}", socket.display())
+        ClientError::Io(cause) => describe_unreachable(cause, socket),
+        ClientError::Rejected(_, cause) => cause.to_string(),
+    }
+}
+
+/// Explains why a request to the daemon at `socket` failed, and what to do.
+pub(super) fn describe_unreachable(cause: &io::Error, socket: &Path) -> String {
+    let socket = socket.display();
+    match cause.kind() {
+        ErrorKind::NotFound | ErrorKind::ConnectionRefused => format!(
+            "cannot connect to {socket}: {cause}. vrrpd is not running, or its control socket is disabled (`control off`). If it \
+             was started with -r or -s, pass the same option"
+        ),
+        ErrorKind::PermissionDenied => {
+            format!(
+                "cannot connect to {socket}: {cause}. Run this command as root or as the user of the daemon"
+            )
         }
-        ClientError::Rejected(_, cause) => visible(&cause.to_string()).into_owned(),
+        ErrorKind::WouldBlock | ErrorKind::TimedOut => {
+            format!(
+                "vrrpd did not respond in time at {socket}; check its log and whether its processes are stopped"
+            )
+        }
+        _ => format!("no valid reply from vrrpd at {socket}: {cause}; check its log"),
     }
 }
 
 /// Runs `vrrpd watch`, which prints state changes until stdout is closed. Only the first connection to the
 /// daemon must succeed; later ones are retried, so that `watch` survives a restart of the daemon.
-fn watch(socket: &Path, names: &[String], json: bool) -> Result<(), ClientError> {
+fn watch(socket: &Path, names: &[String], json: bool) -> Result<Exit, ClientError> {
     // Reject an unknown name now. Otherwise `watch` would wait forever without printing an event.
     if let Err(error @ ClientError::Rejected(404, _)) = client::status(socket, names) {
         return Err(error);
     }
-    let mut stdout = io::stdout().lock();
-    let mut watch = text::Watch::new(names, json, text::Style::PLAIN);
-    let mut events = Some(client::events(socket, !json)?);
+    let mut watch = text::Watch::new(names, json, Stream::Stdout.style());
+    let mut events = client::events(socket, !json)?;
     loop {
-        for event in events.into_iter().flatten().filter_map(|line| watch.format(&line)) {
-            if stdout.write_all(event.as_bytes()).and_then(|()| stdout.flush()).is_err() {
-                return Ok(());
+        for event in events.filter_map(|line| watch.format(&line)) {
+            if let written @ Err(_) = Stream::Stdout.write(event.as_bytes()) {
+                return Ok(Stream::Stdout.status_after(written, Exit::Success));
             }
         }
-        std::thread::sleep(RECONNECT_INTERVAL);
-        events = client::events(socket, !json).ok();
+        if Stream::Stderr.is_terminal() {
+            drop(
+                Stream::Stderr
+                    .write(b"Connection closed. Waiting for vrrpd to accept connections again ...\n"),
+            );
+        }
+        events = loop {
+            std::thread::sleep(RECONNECT_INTERVAL);
+            if let Ok(events) = client::events(socket, !json) {
+                break events;
+            }
+        };
     }
 }

@@ -7,11 +7,16 @@ use clap::CommandFactory;
 use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
+use super::invocation::{Environment, parse_in};
 use super::*;
 use crate::exit::Exit;
 
 fn args(line: &str) -> Vec<OsString> {
     line.split_whitespace().map(OsString::from).collect()
+}
+
+fn parse(name: ProgramName, args: Vec<OsString>) -> Result<Invocation, Outcome> {
+    parse_in(Environment::default(), name, args)
 }
 
 fn run(line: &str) -> Invocation {
@@ -101,9 +106,12 @@ fn a_config_test_takes_its_log_only_attached() {
 #[test]
 fn a_misspelt_subcommand_starts_no_daemon() {
     let outcome = stopped("-n stauts");
-    assert_eq!(outcome.err, "there is no `stauts`; did you mean `vrrpd status`?\n");
+    assert!(
+        outcome.err.starts_with("error: unknown subcommand `stauts`; did you mean `vrrpd status`?\n"),
+        "{outcome:?}"
+    );
     assert_eq!(outcome.status, Exit::Usage);
-    assert_eq!(run("-n FILE").action, Action::Run, "as with keepalived");
+    assert_eq!(run("-n -g /var/log/vrrpd.log").action, Action::Run, "as with keepalived");
 }
 
 #[test]
@@ -165,19 +173,22 @@ fn signum_prints_the_numbers_that_scripts_send() {
 }
 
 #[test]
-fn version_and_help_options_print_to_stderr_and_end_parsing() {
+fn version_and_help_options_end_parsing() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
     assert_eq!((version.out.as_str(), version.status), ("", Exit::Success));
     let after_error = stopped("-Zv");
     assert!(after_error.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_error.err);
     assert_eq!(after_error.status, Exit::Success);
-    let help = stopped("-nh");
-    assert!(
-        help.err.contains("-f, --use-file <FILE>") && help.err.contains("--check-config"),
-        "{}",
-        help.err
-    );
+    let help = stopped("-nh -Z");
+    assert!(help.out.contains("-f, --use-file <FILE>") && help.out.contains("--check-config"), "{help:?}");
+    assert_eq!((help.err.as_str(), help.status), ("", Exit::Success));
+}
+
+#[test]
+fn under_keepalived_s_name_the_help_goes_to_stderr() {
+    let help = parse(ProgramName::Keepalived, args("-h")).unwrap_err();
+    assert!(help.err.contains("-f, --use-file <FILE>"), "{help:?}");
     assert_eq!((help.out.as_str(), help.status), ("", Exit::Success));
 }
 
@@ -218,6 +229,7 @@ fn genhash_has_its_own_options() {
     assert!(page.verbose && page.probe.tls && page.probe.sni.as_deref() == Some("a.example"));
     assert_eq!((page.target.fwmark, page.target.timeout.as_secs()), (5, 9));
     assert_eq!(page.probe.virtualhost.as_deref(), Some("a.example"));
+    assert_eq!(parsed("-T -s 192.0.2.1 -p 80 -u / -t 1m30s").target.timeout.as_secs(), 90);
     assert_eq!(run("-n -T -s 192.0.2.1 -p 80 -u /x").warnings.len(), 1);
     let implied = implied_option(Some(OsStr::new("/usr/bin/genhash")));
     assert_eq!((implied, implied_option(Some(OsStr::new("vrrpd")))), (Some("--genhash".into()), None));

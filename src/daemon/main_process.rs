@@ -14,13 +14,14 @@ use nix::unistd::Pid;
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand};
 
 use crate::cli::{self, Outcome};
+use crate::exit::Exit;
 
 /// Sends the reload `command` to the daemon with the PID `pid`, or SIGHUP if it has no usable command socket.
-pub fn reload_main_process(pid: i32, command: &ControlCommand, json: bool) -> Outcome {
+pub fn reload_main_process(pid: i32, command: &ControlCommand, json: bool) -> Exit {
     let socket = match command_socket(pid) {
         Ok(socket) => socket,
         Err(error) => {
-            return Outcome::failure(format!("cannot find the control socket of PID {pid}: {error}"));
+            return Outcome::failure(format!("cannot find the control socket of PID {pid}: {error}")).print();
         }
     };
     // SIGHUP also makes the daemon recreate a socket whose file has been removed or replaced.
@@ -28,7 +29,7 @@ pub fn reload_main_process(pid: i32, command: &ControlCommand, json: bool) -> Ou
     if let Some(socket) = socket.filter(|socket| !UnixStream::connect(socket).is_err_and(is_lost)) {
         return cli::run_command(command, json, &socket);
     }
-    match kill(Pid::from_raw(pid), Signal::SIGHUP) {
+    let outcome = match kill(Pid::from_raw(pid), Signal::SIGHUP) {
         Ok(()) => Outcome {
             err: format!(
                 "PID {pid} has no control socket, so it was sent SIGHUP. See its log for the result.\n"
@@ -36,7 +37,8 @@ pub fn reload_main_process(pid: i32, command: &ControlCommand, json: bool) -> Ou
             ..Outcome::default()
         },
         Err(error) => Outcome::failure(format!("cannot send SIGHUP to PID {pid}: {error}")),
-    }
+    };
+    outcome.print()
 }
 
 /// Returns the path at which the process `pid` has bound a command socket, if it has one.

@@ -4,10 +4,13 @@ use std::process::Command;
 
 use crate::node::Node;
 
-/// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output.
+/// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output,
+/// without the progress line, whose presence depends on timing.
 pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text).output().unwrap();
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8(text).unwrap())
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
+    let stderr: String =
+        stderr.split_inclusive('\n').filter(|line| !line.starts_with("Waiting for ")).collect();
+    (output.status.code(), stdout + &stderr)
 }

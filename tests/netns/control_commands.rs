@@ -83,7 +83,10 @@ fn only_root_and_the_control_group_may_send_commands() {
         node.write_configuration(&configuration(100, ""));
         assert_eq!(run_command(&node, &["reload"]).0, Some(0));
         let (status, output) = run_command_as(&node, 65_534, 1, &["reload"]);
-        assert_eq!((status, output.as_str()), (Some(4), "only root may steer this daemon\n"));
+        assert_eq!(
+            (status, output.as_str()),
+            (Some(4), "permission denied: only root may send commands to this daemon\n")
+        );
         node.kill();
         assert_eq!(run_command(&node, &["announce", "web"]).0, Some(3), "the daemon is not running");
     });

@@ -1,7 +1,9 @@
 //! The read-only subcommands `status`, `why`, `watch` and `wait`, and the control process that serves them.
 
+use std::fs::File;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -186,5 +188,38 @@ fn a_disabled_or_impossible_control_socket_does_not_affect_vrrp() {
         node.signal(Signal::SIGHUP);
         lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == 1);
         node.assert_logged("cannot listen for status requests", 1);
+    });
+}
+
+#[test]
+fn wait_reports_what_it_waits_for_and_completion_knows_the_instance() {
+    fails_in_keepalived("wait_reports_what_it_waits_for_and_completion_knows_the_instance", || {
+        let lab = Lab::new(1);
+        let node = lab.host(1).start(Program::Subject, &configuration(100));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+        let vrrpd = |before: &str, after: &[&str]| {
+            let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+            command.args(before.split(' ')).arg("-r").arg(node.directory().join("vrrp.pid")).args(after);
+            command
+        };
+        let (status, output) = run_command(&node, &["wait", "web", "backup", "--timeout", "300ms"]);
+        assert_eq!(status, Some(1));
+        assert!(output.contains("waiting for web to become BACKUP: web is MASTER"), "{output}");
+
+        let mut waiting = vrrpd("wait web backup", &[]).stderr(Stdio::piped()).spawn().unwrap();
+        let progress = BufReader::new(waiting.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+        waiting.kill().unwrap();
+        waiting.wait().unwrap();
+        assert!(progress.starts_with("Waiting for web to become BACKUP"), "{progress}");
+
+        for (line, expected) in
+            [("status", 1), ("status --check", 3), ("why", 1), ("watch", 1), ("metrics", 1)]
+        {
+            let output = vrrpd(line, &[]).stdout(File::create("/dev/full").unwrap()).output().unwrap();
+            assert_eq!(output.status.code(), Some(expected), "{line}: {output:?}");
+        }
+        lab.wait(LIMIT, "the instance is completed", || {
+            vrrpd("--complete -- switchover", &["w"]).output().unwrap().stdout == b"words\nweb\tinstance\n"
+        });
     });
 }

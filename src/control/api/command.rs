@@ -171,14 +171,6 @@ impl ControlCommand {
         }
     }
 
-    /// Whether the command may have to wait for another node to take over.
-    pub fn waits_for_peer(&self) -> bool {
-        matches!(
-            self,
-            Self::Switchover { back: false, .. } | Self::Maintenance { on: true, force: false, .. }
-        )
-    }
-
     /// Returns a line that says what the command waits for, or `None` if the daemon replies at once.
     pub fn progress(&self) -> Option<String> {
         let what = match self {

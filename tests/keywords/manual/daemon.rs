@@ -3,7 +3,7 @@
 use clap::Command;
 use clap_mangen::Man;
 use clap_mangen::roff::{Roff, roman};
-use vrrpd::cli::{ProgramName, definition};
+use vrrpd::cli::{ProgramName, definition, examples};
 
 use super::{entry, section, verbatim};
 
@@ -12,7 +12,6 @@ pub(super) fn page() -> String {
     let mut text = Vec::new();
     man.render_title(&mut text).unwrap();
     man.render_name_section(&mut text).unwrap();
-    man.render_synopsis_section(&mut text).unwrap();
     text.extend(head().to_roff().into_bytes());
     man.render_options_section(&mut text).unwrap();
     text.extend(tail().to_roff().into_bytes());
@@ -21,6 +20,7 @@ pub(super) fn page() -> String {
 
 fn head() -> Roff {
     let mut roff = Roff::new();
+    section(&mut roff, "SYNOPSIS", &["vrrpd SUBCOMMAND [ARGUMENTS]", "vrrpd [OPTIONS]"]);
     section(&mut roff, "DESCRIPTION", DESCRIPTION);
     roff
 }
@@ -30,15 +30,25 @@ fn tail() -> Roff {
     section(&mut roff, "SUBCOMMANDS", SUBCOMMANDS);
     let mut command = definition(ProgramName::Vrrpd);
     command.build();
+    let status = command.find_subcommand("status").unwrap();
+    for arg in status.get_arguments().filter(|arg| arg.get_help_heading().is_some() && !arg.is_hide_set()) {
+        let short =
+            arg.get_long().and(arg.get_short()).map(|short| format!("-{short}, ")).unwrap_or_default();
+        entry(&mut roff, &format!("{short}{arg}"), &arg.get_help().unwrap().to_string());
+    }
     for subcommand in command.get_subcommands_mut() {
         describe_subcommand(&mut roff, subcommand);
     }
-    for (heading, entries) in [("SIGNALS", SIGNALS), ("EXIT STATUS", STATUSES), ("FILES", FILES)] {
+    for (heading, entries) in
+        [("SIGNALS", SIGNALS), ("EXIT STATUS", STATUSES), ("ENVIRONMENT", ENVIRONMENT), ("FILES", FILES)]
+    {
         roff.control("SH", [heading]);
-        entries.iter().for_each(|(term, meaning)| entry(&mut roff, term, meaning));
+        for (term, meaning) in entries {
+            entry(&mut roff, term, meaning);
+        }
     }
-    section(&mut roff, "EXAMPLES", &["Check a file on any machine, without root:"]);
-    verbatim(&mut roff, "vrrpd --check-config keepalived.conf");
+    section(&mut roff, "EXAMPLES", &["Check a configuration on any machine, without privileges:"]);
+    verbatim(&mut roff, "vrrpd check keepalived.conf");
     roff.control("PP", []);
     roff.text([roman("Run in the foreground and log to the terminal:")]);
     verbatim(&mut roff, "vrrpd -n -l -D");
@@ -55,7 +65,10 @@ fn describe_subcommand(roff: &mut Roff, subcommand: &mut Command) {
         roff.control("PP", []);
         roff.text([roman(format!("{}.", paragraph.trim_end_matches('.')))]);
     }
-    for arg in subcommand.get_arguments().filter(|arg| arg.get_id() != "help") {
+    // The options under a heading select the daemon, and are described once for all subcommands.
+    let is_own =
+        |arg: &&clap::Arg| arg.get_id() != "help" && arg.get_help_heading().is_none() && !arg.is_hide_set();
+    for arg in subcommand.get_arguments().filter(is_own) {
         let mut help = arg.get_help().unwrap().to_string();
         let values: Vec<String> =
             arg.get_possible_values().iter().map(|value| value.get_name().to_owned()).collect();
@@ -67,73 +80,93 @@ fn describe_subcommand(roff: &mut Roff, subcommand: &mut Command) {
         }
         entry(roff, &arg.to_string(), &help);
     }
+    roff.control("PP", []);
+    roff.text([roman("Examples:")]);
+    verbatim(roff, &examples(subcommand.get_name()).join("\n"));
 }
 
 const SUBCOMMANDS: &[&str] = &[
-    "Subcommands talk to the running daemon. Options that select the daemon, such as -r and -s, go before the subcommand. Any \
-     local user may run status, why, watch, wait and metrics. Commands that change something need root or membership of \
-     control_group.",
-    "The exit status is 0 on success, 1 on failure, 2 for a usage error, 3 if the daemon does not respond, and 4 if permission \
-     is denied.",
-    "An unknown subcommand is a usage error. With --dont-fork or -t, and under the name keepalived, stray arguments only cause \
-     a warning, so that existing service units still start.",
+    "Any local user may run status, why, watch, wait and metrics, which query the running daemon. The subcommands that change its \
+     state need root or membership of control_group. check, fmt, simulate and explain need no daemon.",
+    "Unless stated otherwise, the exit status is 0 on success, 1 on failure, 2 for a usage error, 3 if the daemon does not \
+     respond, and 4 if permission is denied. A failure to write the output is a nonzero status.",
+    "A duration is a number of seconds, or a sum of numbers with the units ms, s, m, h and d: 10, 500ms, 1.5h or 1h30m.",
+    "An unknown subcommand is a usage error. So that existing service units still start, a stray argument only causes a warning \
+     with -t, under the name keepalived, and with --dont-fork if systemd starts the daemon or the argument is not a plain word.",
+    "If several daemons run on one host, these options select one. They may precede or follow the subcommand.",
 ];
 
 const DESCRIPTION: &[&str] = &[
-    "vrrpd moves IP addresses from a node that dies to one that lives. It speaks VRRP (versions 2 and 3) and takes the \
-     place of keepalived: the same configuration file, options, signals and hooks.",
-    "Called by the name keepalived, through a link, it answers -v as keepalived does and calls itself Keepalived in the \
-     system log.",
-    "Called by the name genhash, or with -T as its first option, it prints the MD5 of a page, for digest in an url of \
-     HTTP_GET: genhash -s ADDRESS -p PORT -u URL; genhash -h has the other options.",
-    "Options are read as getopt_long(3) reads them: short ones may be joined, long ones shortened.",
+    "vrrpd moves virtual IP addresses (VIPs) from a failed node to a healthy one, using VRRP version 2 or 3. It is a drop-in \
+     replacement for keepalived, with the same configuration file, options, signals and notify scripts. Without a subcommand it \
+     starts the daemon.",
+    "When started through a link named keepalived, it prints keepalived's version line for -v and uses the syslog tag Keepalived.",
+    "When started through a link named genhash, or with -T as its first option, it prints the MD5 digest of a web page, for the \
+     digest keyword of HTTP_GET and SSL_GET: genhash -s ADDRESS -p PORT -u URL. genhash -h lists the other options.",
+    "The daemon's options are parsed as by getopt_long(3): short options may be combined, and long options may be abbreviated.",
 ];
 
 const SIGNALS: &[(&str, &str)] = &[
-    ("SIGHUP", "Read the configuration again. A file that cannot be used changes nothing."),
-    ("SIGTERM, SIGINT", "Hand the addresses over to the other nodes and stop."),
+    (
+        "SIGHUP",
+        "Reload the configuration. If the daemon could not start with it, nothing changes. Other errors become health problems.",
+    ),
+    ("SIGTERM, SIGINT", "Hand the VIPs over to the other nodes and exit."),
     (
         "SIGUSR1",
-        "Write what the daemon knows of its configuration and state to keepalived.data, and of virtual servers to \
-         keepalived_check.data.",
+        "Write the configuration and state to keepalived.data, and those of the virtual servers to keepalived_check.data.",
     ),
-    ("SIGUSR2", "Write its counters to keepalived.stats."),
-    ("63 (SIGRTMAX-1)", "The same, then count from zero."),
-    ("36 (SIGRTMIN+2)", "Write configuration, state and counters to keepalived.json."),
+    ("SIGUSR2", "Write the counters to keepalived.stats."),
+    ("63 (SIGRTMAX-1)", "Write the counters to keepalived.stats, then reset them."),
+    ("36 (SIGRTMIN+2)", "Write the configuration, state and counters to keepalived.json."),
 ];
 
 const STATUSES: &[(&str, &str)] = &[
-    ("0", "Stopped by a signal, already running, or nothing to report."),
-    ("1", "An option is wrong, or the daemon failed for good; with --alive: it does not run."),
-    ("2", "The configuration cannot be run, or a subcommand is unknown or has invalid arguments."),
-    ("4", "A permission is missing; with -t and --check-config: a file is missing."),
-    ("5", "-t or --check-config reported something."),
-    ("6", "The configuration file or one that it includes cannot be read; with -t: a script is insecure."),
+    ("0", "The daemon was stopped by a signal or was already running, or a check found no error."),
+    ("1", "An option is invalid, or the daemon failed permanently. With --alive: the daemon is not running."),
+    (
+        "2",
+        "The daemon cannot start with this configuration, or a subcommand is unknown or has invalid arguments.",
+    ),
+    ("3", "A subcommand could not reach the daemon."),
+    ("4", "Permission denied. With -t, check and fmt: a file is missing."),
+    ("5", "-t, check or fmt reported an error."),
+    ("6", "The configuration file or an included file cannot be read. With -t: a script is insecure."),
+];
+
+const ENVIRONMENT: &[(&str, &str)] = &[
+    (
+        "NO_COLOR",
+        "Disables color if it is set and not empty. Color is used only on a terminal, and not with TERM=dumb.",
+    ),
+    ("COLUMNS", "The width to which help is wrapped. The default is the width of the terminal, or else 80."),
+    ("TMPDIR", "The directory of the dump files. The default is /tmp."),
 ];
 
 const FILES: &[(&str, &str)] = &[
     ("/etc/keepalived/keepalived.conf", "The configuration, see vrrpd.conf(5)."),
     (
         "/run/keepalived.pid, /run/vrrp.pid",
-        "The processes: the one that takes signals, and the one that serves.",
+        "The PIDs of the main process, which handles signals, and of the VRRP process.",
     ),
     ("/var/lib/vrrpd/history", "The recent state changes with their causes, which vrrpd why shows."),
+    ("/run/vrrpd/", "The control sockets, through which subcommands reach the daemon."),
     (
         "/var/lib/vrrpd/maintenance",
         "The instances that are in maintenance or held after a switchover, and the unmanaged services.",
     ),
     (
         "/etc/default/keepalived, /etc/sysconfig/keepalived",
-        "DAEMON_ARGS and KEEPALIVED_OPTIONS: options that the service is started with.",
+        "The options of the systemd service, in DAEMON_ARGS and KEEPALIVED_OPTIONS.",
     ),
     (
         "/etc/default/vrrpd, /etc/sysconfig/vrrpd",
-        "VRRPD_OPTIONS: the same; they come last, so that they win.",
+        "Further options of the systemd service, in VRRPD_OPTIONS. They take precedence over keepalived's.",
     ),
     (
         "/tmp/keepalived.data, /tmp/keepalived_parent.data, /tmp/keepalived_check.data, /tmp/keepalived.stats, \
          /tmp/keepalived.json",
-        "What those signals ask for. They stand in TMPDIR where that is set. state_dump_file names another place, \
-         stats_dump_file and json_dump_file one more for theirs.",
+        "The dump files that are written on a signal. state_dump_file selects another path; stats_dump_file and json_dump_file \
+         add a second path for their dumps.",
     ),
 ];

@@ -5,11 +5,22 @@ use std::time::Duration;
 
 use vrrpd_control::{ControlCommand, RealServerAction, RealServerCommand};
 
-use super::ProgramName::{Keepalived, Vrrpd};
-use super::{Action, Invocation, Outcome, ProgramName, Query, definition, parse};
+use super::{Query, definition, examples};
+use crate::cli::ProgramName::{Keepalived, Vrrpd};
+use crate::cli::invocation::{Environment, parse_in};
+use crate::cli::stream::Terminal;
+use crate::cli::{Action, Invocation, Outcome, ProgramName, explain};
+
+fn words(line: &str) -> impl Iterator<Item = OsString> {
+    line.split(' ').map(OsString::from)
+}
 
 fn parse_as(name: ProgramName, line: &str) -> Result<Invocation, Outcome> {
-    parse(name, line.split(' ').map(OsString::from))
+    parse_in(Environment::default(), name, words(line))
+}
+
+fn subcommands() -> Vec<String> {
+    definition(Vrrpd).get_subcommands().map(|subcommand| subcommand.get_name().to_owned()).collect()
 }
 
 fn action(line: &str) -> Action {
@@ -45,9 +56,18 @@ fn the_clap_definitions_are_consistent() {
 
 #[test]
 fn an_unknown_subcommand_does_not_start_the_daemon() {
-    for line in
-        ["stop", "check", "start", "-G -f a.conf stop", "stop -D", "-- stop", "--alive stop", "a.conf"]
-    {
+    for line in [
+        "stop",
+        "-n stop",
+        "frobnicate -n",
+        "-- status",
+        "start",
+        "-G -f a.conf stop",
+        "stop -D",
+        "-- stop",
+        "--alive stop",
+        "a.conf",
+    ] {
         assert!(usage_error(line).contains("`vrrpd help`"), "{line}");
     }
     assert!(usage_error("verison").contains("did you mean `vrrpd version`?"));
@@ -56,8 +76,11 @@ fn an_unknown_subcommand_does_not_start_the_daemon() {
 
 #[test]
 fn a_stray_operand_is_only_a_warning_in_service_units() {
-    for line in ["--dont-fork stop", "stop -n", "-t stop", "-n hell", "-D "] {
-        let invocation = parse_as(Vrrpd, line).unwrap();
+    for (is_service, line) in
+        [(true, "--dont-fork stop"), (false, "-n -g /a.log"), (false, "-t stop"), (false, "-D ")]
+    {
+        let invocation =
+            parse_in(Environment { is_service, ..Environment::default() }, Vrrpd, words(line)).unwrap();
         assert!(matches!(invocation.action, Action::Run | Action::ConfigTest { .. }), "{line}");
         assert!(invocation.warnings[0].starts_with("Unexpected argument(s): "), "{line}");
     }
@@ -65,7 +88,7 @@ fn a_stray_operand_is_only_a_warning_in_service_units() {
 
 #[test]
 fn under_keepalived_s_name_stray_arguments_are_still_accepted() {
-    for operand in ["stop", "check", "help", "version", "stauts"] {
+    for operand in ["stop", "check", "fmt", "help", "version", "stauts"] {
         let invocation = parse_as(Keepalived, operand).unwrap();
         assert_eq!(invocation.action, Action::Run);
         assert_eq!(invocation.warnings, [format!("Unexpected argument(s): {operand}")]);
@@ -90,6 +113,8 @@ fn help_and_version_print_to_stdout() {
             );
         }
     }
+    assert!(help.find("Subcommands:") < help.find("--use-file"), "{help}");
+    assert_eq!(output("--simulate --help"), output("help simulate"));
     assert_eq!(output("version"), parse_as(Vrrpd, "-v").unwrap_err().err);
     usage_error("help stop");
     assert_eq!(action("--check-config help"), Action::CheckConfig { files: vec!["help".into()] });
@@ -103,7 +128,6 @@ fn options_that_would_be_ignored_are_usage_errors() {
         "status --output file",
         "status --check --expect web",
         "why web --check",
-        "why",
         "why web db",
         "watch --expect web=master",
         "wait web master --check",
@@ -113,6 +137,20 @@ fn options_that_would_be_ignored_are_usage_errors() {
         "wait web master --timeout NaN",
         "metrics --json",
         "metrics web",
+        "status -n",
+        "-t status",
+        "--deny warnings status",
+        "--alive reload",
+        "-n fmt",
+        "-f a.conf simulate b.conf",
+        "--deny warnings",
+        "explain --json",
+        "check --cluster",
+        "check --allow no-such-code",
+        "check --message-format xml",
+        "check -f a.conf b.conf",
+        "fmt --write --check",
+        "simulate",
     ] {
         usage_error(line);
     }
@@ -139,12 +177,77 @@ fn queries_accept_options_in_any_position_and_states_in_any_case() {
 }
 
 #[test]
-fn daemon_options_come_before_the_subcommand_and_may_be_abbreviated() {
+fn daemon_options_before_the_subcommand_may_be_abbreviated() {
     let invocation = parse_as(Vrrpd, "--vrrp_p /run/a.pid -sblue status help").unwrap();
     assert_eq!(invocation.options.vrrp_pid_file, Some("/run/a.pid".into()));
     assert_eq!(invocation.options.namespace.as_deref(), Some("blue"));
     assert!(matches!(invocation.action, Action::Query(Query::Status { names, .. }) if names == ["help"]));
-    usage_error("status -r /run/a.pid");
+}
+
+#[test]
+fn the_options_that_select_a_daemon_may_follow_the_subcommand() {
+    let selection = "-r /run/a.pid -s blue -C -c /run/c.pid -p /run/p.pid";
+    for line in ["status", "status --check", "why", "wait web master", "maintenance on web", "reload"] {
+        let before = parse_as(Vrrpd, &format!("{selection} {line}")).unwrap();
+        assert!(before.options.without_vrrp && before.options.vrrp_pid_file.is_some());
+        assert_eq!(parse_as(Vrrpd, &format!("{line} {selection}")), Ok(before), "{line}");
+    }
+}
+
+#[test]
+fn the_offline_subcommands_equal_their_options() {
+    for (subcommand, option) in [
+        ("check", "--check-config"),
+        (
+            "check a.conf b.conf -e -i lb1 --deny warnings",
+            "--check-config a.conf b.conf -e -i lb1 --deny warnings",
+        ),
+        ("-f a.conf check --message-format json", "-f a.conf --check-config --message-format json"),
+        ("check --cluster a.conf x=b.conf", "--check-config --cluster a.conf x=b.conf"),
+        ("fmt --write a.conf", "--format-config --write a.conf"),
+        ("fmt -", "--format-config -"),
+        ("simulate a.conf --kill a@1s b.conf --json", "--simulate a.conf --kill a@1s b.conf --js"),
+    ] {
+        assert_eq!(parse_as(Vrrpd, subcommand).unwrap(), parse_as(Vrrpd, option).unwrap(), "{subcommand}");
+    }
+}
+
+#[test]
+fn every_help_has_valid_examples() {
+    for name in subcommands().into_iter().chain(["vrrpd".to_owned()]) {
+        let help = output(&if name == "vrrpd" { "help".to_owned() } else { format!("{name} --help") });
+        assert!(!examples(&name).is_empty(), "{name}");
+        for example in examples(&name) {
+            assert!(help.contains(example), "{help}");
+            let line = example.trim_start_matches("vrrpd ").split(" > ").next().unwrap();
+            assert_eq!(parse_as(Vrrpd, line).err().unwrap_or_default().err, "", "{example}");
+        }
+    }
+}
+
+#[test]
+fn help_fits_the_terminal_and_is_colored_only_on_request() {
+    let lines =
+        subcommands().into_iter().map(|name| format!("{name} -h")).chain(["--help".into(), "explain".into()]);
+    for line in lines {
+        let help = |color| {
+            let stdout = Terminal { color, width: Some(50) };
+            parse_in(Environment { stdout, is_service: false }, Vrrpd, words(&line)).unwrap_err().out
+        };
+        let plain = help(false);
+        assert!(plain.lines().all(|line| line.chars().count() <= 50), "{plain}");
+        assert!(!plain.contains('\x1b') && help(true).contains('\x1b'), "{line}");
+    }
+}
+
+#[test]
+fn explain_lists_and_explains_both_kinds_of_codes() {
+    let list = output("explain");
+    for (code, title) in explain::configuration_codes().chain(explain::health_codes()) {
+        assert!(list.contains(&format!("\n  {code} ")), "{code}: {list}");
+        assert!(output(&format!("explain {code}")).starts_with(&format!("{code}: {title}\n")), "{code}");
+    }
+    assert!(usage_error("explain split-brain").contains("did you mean `split_brain`?"));
 }
 
 #[test]
@@ -158,6 +261,7 @@ fn commands_round_trip_through_their_requests() {
         "switchover web",
         "switchover web --release --for 2h",
         "switchover web --force",
+        "switchover web --for 1.5h",
         "switchover --back web",
         "maintenance on web --reason kernel --for=30m",
         "maintenance on --all --until-boot --force",
@@ -210,7 +314,7 @@ fn incomplete_or_contradictory_commands_are_usage_errors() {
         "service db web restart",
         "service db restart --for 1h",
         "service db manage --for 1h",
-        "service db unmanage --for 1",
+        "service db unmanage --for 367d",
         "service db cleanup --force",
         "service --all cleanup",
     ] {
@@ -238,12 +342,12 @@ fn server_takes_an_action_and_names_what_is_wrong() {
         ("server fwmark:3 10.0.0.5:80 weight", "<N>"),
         ("server fwmark:3 10.0.0.5:80 weight -1", "unexpected argument '-1'"),
         ("server fwmark:3 10.0.0.5:80 weight 65536", "the weight must be between 0 and 65535"),
-        ("server fwmark:3 10.0.0.5:80 drain 5", "only `weight` takes a number"),
+        ("server fwmark:3 10.0.0.5:80 drain 5", "only the action `weight` takes a number"),
         (
             "server fwmark:3 10.0.0.5:80 ready --for 2h",
             "--for applies to `drain` and `weight`, not to `ready`",
         ),
-        ("server fwmark:3 10.0.0.5:80 drain --for 2", "expected a time such as 90s"),
+        ("server fwmark:3 10.0.0.5:80 drain --for 2x", "expected a duration such as 90s"),
         ("server fwmark:3 10.0.0.5:80 drain --reson x", "did you mean `--reason`?"),
     ] {
         assert!(usage_error(line).contains(message), "{line}: {}", usage_error(line));

@@ -1,23 +1,28 @@
-//! `--format-config`, which normalizes the indentation of configuration files. It has its own options.
+//! `vrrpd fmt` and `--format-config`, which normalize the indentation of configuration files.
+//!
+//! Doc comments on the fields of `FormatFlags` are user-visible help texts.
+
+mod recognize;
+mod rewrite;
 
 use std::ffi::OsString;
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::{self, Read, Write};
-use std::os::unix::fs::{MetadataExt, OpenOptionsExt, PermissionsExt, fchown};
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use clap::{CommandFactory, Parser};
+use clap::{Args, ValueHint};
 use vrrpd_config::{format, read_file};
 use vrrpd_model::text::{visible, visible_path};
 use vrrpd_model::units::any_bytes::text_of;
 
-use super::{Options, Outcome, getopt};
+use self::recognize::recognize;
+use self::rewrite::rewrite;
+use super::{Options, Outcome};
 use crate::exit::Exit;
 
-/// The argument of `--format-config` that selects standard input instead of a file.
+/// The argument that selects standard input instead of a file.
 const STDIN: &str = "-";
 
-/// The parsed arguments of `--format-config`.
+/// The parsed arguments of `vrrpd fmt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FormatArgs {
     files: Vec<PathBuf>,
@@ -31,53 +36,40 @@ enum Mode {
     Check,
 }
 
-#[derive(Debug, Parser)]
-#[command(
-    about = "Print configurations with their lines indented by their blocks; words and comments stay as they are"
-)]
-#[command(name = "vrrpd", no_binary_name = true, disable_help_flag = true, disable_version_flag = true)]
-#[command(override_usage = "vrrpd --format-config [--write|--check] [FILE...]      (- is standard input)")]
-struct Flags {
-    /// Write into the files instead of printing
-    #[arg(long)]
+#[derive(Debug, Args)]
+pub(super) struct FormatFlags {
+    /// Configuration files, or - for standard input [default: /etc/keepalived/keepalived.conf]
+    #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
+    files: Vec<OsString>,
+    /// Rewrite the files instead of printing them. Owner, mode, ACLs, extended attributes and links are preserved
+    #[arg(short = 'w', long)]
     write: bool,
     /// Change nothing; list the files that need formatting, and exit with status 1 if there are any
     #[arg(long)]
     check: bool,
-    /// Print this help
-    #[arg(short = 'h', long)]
-    help: bool,
-    #[arg(hide = true)]
-    operands: Vec<OsString>,
 }
 
-/// Parses the arguments after `--format-config`. If they name no file, `default_file` is formatted, which is
-/// the value of an earlier `-f`.
-///
-/// # Errors
-/// A usage error, or the help text with status 0.
-pub(super) fn parse(
-    args: impl IntoIterator<Item = OsString>,
-    default_file: Option<OsString>,
-) -> Result<FormatArgs, Outcome> {
-    let flags: Flags = getopt::parse(args).map_err(Outcome::usage)?;
-    if flags.help {
-        return Err(Outcome::output(Flags::command().render_help().to_string()));
+impl FormatFlags {
+    /// Validates the arguments. If they name no file, `default_file` is formatted, which is the value of an earlier `-f`.
+    ///
+    /// # Errors
+    /// A usage error.
+    pub(super) fn into_args(self, default_file: Option<OsString>) -> Result<FormatArgs, Outcome> {
+        let mode = match (self.write, self.check) {
+            (true, true) => return Err(Outcome::usage("--write cannot be combined with --check")),
+            (true, false) => Mode::Write,
+            (false, true) => Mode::Check,
+            (false, false) => Mode::Print,
+        };
+        let mut files: Vec<PathBuf> = self.files.into_iter().map(PathBuf::from).collect();
+        if files.is_empty() {
+            files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
+        }
+        if mode == Mode::Write && files.iter().any(|file| is_input(file)) {
+            return Err(Outcome::usage("--write cannot rewrite standard input; name a file or omit --write"));
+        }
+        Ok(FormatArgs { files, mode })
     }
-    let mode = match (flags.write, flags.check) {
-        (true, true) => return Err(Outcome::usage("--write and --check exclude each other")),
-        (true, false) => Mode::Write,
-        (false, true) => Mode::Check,
-        (false, false) => Mode::Print,
-    };
-    let mut files: Vec<PathBuf> = flags.operands.into_iter().map(PathBuf::from).collect();
-    if files.is_empty() {
-        files.push(default_file.map_or_else(|| Options::FILE.into(), PathBuf::from));
-    }
-    if mode == Mode::Write && files.iter().any(|file| is_input(file)) {
-        return Err(Outcome::usage("--write: standard input is no file"));
-    }
-    Ok(FormatArgs { files, mode })
 }
 
 fn is_input(file: &Path) -> bool {
@@ -85,7 +77,7 @@ fn is_input(file: &Path) -> bool {
 }
 
 /// Formats configuration files. The exit status is 1 if `--check` finds an unformatted file, 4 if a file cannot be read
-/// or written, and 5 if its braces are unbalanced. Such a file is left unchanged, and the others are still
+/// or written, and 5 if its braces are unbalanced or it is not a configuration. Such a file is left unchanged, and the others are still
 /// processed.
 pub fn format_config(arguments: &FormatArgs) -> Outcome {
     let mut outcome = Outcome::default();
@@ -106,6 +98,11 @@ fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Ex
     };
     let before = before.map_err(|reason| (Exit::Permission, reason))?;
     let after = format(before.clone()).map_err(|reason| (Exit::Reported, reason.to_string()))?;
+    if mode != Mode::Print {
+        recognize(file, &after).map_err(|reason| {
+            (Exit::Reported, format!("skipped, not a keepalived configuration: {reason}"))
+        })?;
+    }
     match mode {
         Mode::Print => outcome.out.push_str(&text_of(after)),
         Mode::Check if before != after => {
@@ -113,8 +110,8 @@ fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Ex
             outcome.status = outcome.status.max(Exit::Failure);
         }
         Mode::Write if before != after => {
-            replace(file, &after)
-                .map_err(|error| (Exit::Permission, format!("cannot be written: {error}")))?;
+            rewrite(file, &before, &after)
+                .map_err(|error| (Exit::Permission, format!("cannot write the file: {error}")))?;
         }
         Mode::Check | Mode::Write => {}
     }
@@ -127,43 +124,24 @@ fn read_stdin() -> io::Result<Vec<u8>> {
     Ok(bytes)
 }
 
-/// Replaces a file atomically, keeping its owner and mode.
-fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    // Resolve symlinks, so that the target is replaced and the link stays.
-    let file = fs::canonicalize(file)?;
-    let before = fs::metadata(&file)?;
-    // The temporary file is hidden, so that `include` patterns do not match it.
-    let mut name = OsString::from(".");
-    name.push(file.file_name().unwrap_or_default());
-    name.push(format!(".{}", std::process::id()));
-    let new = file.with_file_name(name);
-    let mut to = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    let written = (|| {
-        let created = to.metadata()?;
-        if (created.uid(), created.gid()) != (before.uid(), before.gid()) {
-            fchown(&to, Some(before.uid()), Some(before.gid()))?;
-        }
-        to.write_all(bytes)?;
-        to.set_permissions(Permissions::from_mode(before.mode() & 0o7777))?;
-        to.sync_all()?;
-        fs::rename(&new, &file)
-    })();
-    if written.is_err() {
-        drop(fs::remove_file(&new));
-    }
-    written
-}
-
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use std::fs::{self, Permissions};
+    use std::os::unix::fs::{MetadataExt, PermissionsExt};
 
-    const BAD: &str = "a {\nb  1\n}\n";
-    const GOOD: &str = "a {\n    b 1\n}\n";
+    use super::*;
+    use crate::cli::{Action, ProgramName, parse};
+
+    const BAD: &str = "global_defs {\nrouter_id  a\n}\n";
+    const GOOD: &str = "global_defs {\n    router_id a\n}\n";
 
     fn run(args: &[&str], file: &Path) -> Outcome {
-        let args = args.iter().map(OsString::from).chain([file.into()]);
-        parse(args, None).map_or_else(|outcome| outcome, |arguments| format_config(&arguments))
+        let args = ["--format-config"].iter().chain(args).map(OsString::from).chain([file.into()]);
+        match parse(ProgramName::Vrrpd, args).map(|invocation| invocation.action) {
+            Ok(Action::Format(arguments)) => format_config(&arguments),
+            Ok(action) => panic!("{action:?}"),
+            Err(outcome) => outcome,
+        }
     }
 
     #[test]

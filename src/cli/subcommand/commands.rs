@@ -1,0 +1,252 @@
+//! The subcommands that change the daemon's state. They need root or membership of `control_group`.
+//!
+//! Doc comments on variants and fields in this file are user-visible help texts.
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Args, ValueEnum};
+use vrrpd_control::{ControlCommand, RealServerAction, RealServerCommand};
+use vrrpd_proto::engine::ServiceAction;
+
+use crate::cli::{Outcome, duration};
+
+#[derive(Debug, clap::Subcommand)]
+pub(in crate::cli) enum CommandArgs {
+    /// Move the VIPs to another node, or back to this one
+    ///
+    /// Hands the VIPs over without a gap. They stay on the other node until it stops advertising, resigns or lowers its priority,
+    /// the time given with --for has passed, or this host reboots.
+    ///
+    /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
+    /// health checks, or if a service fails to stop here or to start there.
+    Switchover {
+        #[command(flatten)]
+        instances: Instances,
+        /// Undo a switchover that was made on this node. With nopreempt, run switchover on the other node instead
+        #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
+        back: bool,
+        /// Release the VIPs immediately, which is faster but leaves a gap. Implied with nopreempt and for the address owner
+        #[arg(long)]
+        release: bool,
+        /// Continue even if the other node's health checks seem to be failing, or a service fails to stop
+        #[arg(long)]
+        force: bool,
+        /// Allow the VIPs to return after this time, such as 90s, 1.5h, 1h30m or 2d
+        #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
+        lasts: Option<u32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Take instances out of service, or put them back
+    ///
+    /// `on` hands the VIPs to another node and keeps them off this one, even if all other nodes fail. Maintenance survives
+    /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
+    /// priority indicates failing health checks, or if a service fails to stop here or to start there.
+    ///
+    /// `off` lets the instances take part in elections again.
+    Maintenance {
+        /// Whether to enter or leave maintenance
+        #[arg(value_name = "MODE")]
+        mode: MaintenanceMode,
+        #[command(flatten)]
+        instances: Instances,
+        /// Text to show in `status` and `why`
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        reason: Option<String>,
+        /// Leave maintenance after this time, such as 90s, 1.5h, 1h30m or 2d
+        #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
+        lasts: Option<u32>,
+        /// Leave maintenance at the next reboot
+        #[arg(long, conflicts_with = "lasts")]
+        until_boot: bool,
+        /// Release the VIPs immediately, which is faster but leaves a gap
+        #[arg(long)]
+        release: bool,
+        /// Enter maintenance even if no node takes over, its health checks seem to be failing, or a service fails
+        #[arg(long)]
+        force: bool,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Reload the configuration and report the result
+    ///
+    /// Prints the problems in the configuration, and waits until it has been applied (exit status 0) or rejected (1). A
+    /// configuration with errors that the running one does not have is rejected, and nothing changes.
+    Reload {
+        /// Apply the configuration even if it has new errors, ignoring the invalid lines as SIGHUP does
+        #[arg(long)]
+        force: bool,
+        /// For service managers: reload the daemon with this PID, by SIGHUP if its control socket is disabled
+        #[arg(long, value_name = "PID", value_parser = clap::value_parser!(i32).range(1..))]
+        main_pid: Option<i32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Switch to the installed binary without a failover
+    ///
+    /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script. The new binary reads the configuration
+    /// again. The exit status is 0 if it is running; 1 if it cannot run, in which case the old one continues; and 2 if the
+    /// running daemon is too old to support upgrades and must be restarted. Only root may run this.
+    Upgrade {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Announce the VIPs to the network again
+    ///
+    /// Sends gratuitous ARP for IPv4 and unsolicited neighbor advertisements for IPv6. Works only on the MASTER, and at most once a
+    /// second.
+    Announce {
+        #[command(flatten)]
+        instances: Instances,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Confirm manually that nodes have been fenced
+    ///
+    /// Use this when a fence agent fails, on any of the other nodes. The services start elsewhere immediately, so make sure that
+    /// the machines really are powered off.
+    Fenced {
+        /// Node names, as in the `fence` blocks
+        #[arg(value_name = "NODE", required = true)]
+        names: Vec<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Clean up, restart, unmanage or manage a service
+    ///
+    /// `cleanup` clears the failure count and backoff, restores the priority that the failures lowered, and probes the service
+    /// again. It exits with status 1 if the probe, or a stop that had failed, fails again.
+    ///
+    /// `restart` stops and starts the service and those listed after it, without counting a failure. The VIP is down meanwhile if
+    /// the service is listed before `address`. It exits with status 1 if an agent fails or the service is not active on this
+    /// node.
+    ///
+    /// `unmanage` suspends the monitoring, starting and recovery of the service on this node, for manual work. This survives
+    /// reloads, crashes, upgrades and reboots, and is a WARNING in `status --check`. The service is still stopped when the VIP
+    /// leaves the node, and a backup with an unmanaged service does not take over.
+    ///
+    /// `manage` probes an unmanaged service and resumes its monitoring.
+    Service {
+        /// A vrrp_service
+        name: String,
+        /// What to do with the service
+        #[arg(value_parser = service_action_parser())]
+        action: ServiceAction,
+        /// With unmanage: manage the service again after this time, such as 90s, 1.5h, 1h30m or 2d
+        #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
+        lasts: Option<u32>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+    /// Drain a real server or override its weight
+    ///
+    /// `drain` sends the real server no new connections, while existing ones continue. `weight N` overrides its configured
+    /// weight. `ready` removes the override, so that the configuration and the health checks apply again. An override survives a
+    /// reload and a restart of the daemon, but not a reboot.
+    Server {
+        /// The virtual server: 10.0.0.100:80/tcp, fwmark:3 or group:NAME
+        virtual_server: String,
+        /// The real server, such as 10.0.0.5:80
+        real_server: String,
+        /// What to do with the real server
+        action: ServerAction,
+        /// With weight: the new weight, from 0 to 65535
+        #[arg(value_name = "N", required_if_eq("action", "weight"))]
+        weight: Option<u32>,
+        /// Remove the override after this time, such as 90s, 1.5h, 1h30m or 2d
+        #[arg(long = "for", value_name = "DURATION", value_parser = duration::parse_seconds)]
+        seconds: Option<u32>,
+        /// Text to show in `status` and `why`
+        #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
+        reason: Option<String>,
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
+}
+
+#[derive(Debug, Args)]
+#[group(skip)]
+pub(in crate::cli) struct Instances {
+    /// Instances or sync groups
+    #[arg(value_name = "NAME", required_unless_present = "all")]
+    names: Vec<String>,
+    /// Apply to all instances
+    #[arg(long, conflicts_with = "names")]
+    all: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(in crate::cli) enum MaintenanceMode {
+    On,
+    Off,
+}
+
+#[derive(Clone, Copy, Debug, ValueEnum)]
+pub(in crate::cli) enum ServerAction {
+    Drain,
+    Ready,
+    Weight,
+}
+
+impl CommandArgs {
+    /// Returns the value of `reload --main-pid`.
+    pub(in crate::cli) fn main_pid(&self) -> Option<i32> {
+        if let Self::Reload { main_pid, .. } = self { *main_pid } else { None }
+    }
+
+    /// Returns the command to send, and whether to print the reply as JSON.
+    ///
+    /// # Errors
+    /// A usage error that clap cannot detect, because it depends on the value of an argument.
+    pub(in crate::cli) fn into_command(self) -> Result<(ControlCommand, bool), Outcome> {
+        let (command, json) = match self {
+            Self::Reload { force, json, .. } => (ControlCommand::Reload { force }, json),
+            Self::Upgrade { json } => (ControlCommand::Upgrade {}, json),
+            Self::Announce { instances: Instances { names, all }, json } => {
+                (ControlCommand::Announce { names, all }, json)
+            }
+            Self::Fenced { names, json } => (ControlCommand::Fenced { names }, json),
+            Self::Service { name, action, lasts, json } => {
+                (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
+            }
+            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => {
+                let lasts = lasts.map(u64::from);
+                (ControlCommand::Switchover { names, all, release, force, back, lasts }, json)
+            }
+            Self::Maintenance { mode, instances, reason, lasts, until_boot, release, force, json } => {
+                let Instances { names, all } = instances;
+                let on = mode == MaintenanceMode::On;
+                let reason = reason.unwrap_or_default();
+                let lasts = lasts.map(u64::from);
+                let command =
+                    ControlCommand::Maintenance { on, names, all, reason, lasts, until_boot, release, force };
+                (command, json)
+            }
+            Self::Server { virtual_server, real_server, action, weight, seconds, reason, json } => {
+                let task = match (action, weight) {
+                    (ServerAction::Drain, None) => RealServerAction::Drain,
+                    (ServerAction::Ready, None) => RealServerAction::Ready,
+                    (ServerAction::Weight, Some(weight)) => RealServerAction::Weight(weight),
+                    _ => return Err(Outcome::usage("only the action `weight` takes a number")),
+                };
+                let command = RealServerCommand { virtual_server, real_server, task, seconds, reason };
+                (ControlCommand::Server(command), json)
+            }
+        };
+        let command = command.validate().map_err(Outcome::usage)?;
+        Ok((command, json))
+    }
+}
+
+fn service_action_parser() -> impl TypedValueParser<Value = ServiceAction> {
+    PossibleValuesParser::new(ServiceAction::ALL.map(ServiceAction::as_str)).try_map(|name| {
+        ServiceAction::ALL.into_iter().find(|action| action.as_str() == name).ok_or("unknown action")
+    })
+}

@@ -1,0 +1,197 @@
+//! The subcommands. clap parses them, and the help, the manual page and the shell completions are derived from their definitions.
+//!
+//! Doc comments on variants and fields in this file are user-visible help texts.
+
+mod check;
+mod commands;
+mod examples;
+mod queries;
+mod selection;
+#[cfg(test)]
+mod tests;
+pub(super) mod unknown;
+
+use std::ffi::OsString;
+
+use clap::builder::{Resettable, Styles};
+use clap::error::{ContextKind, ContextValue, ErrorKind};
+use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _};
+
+use self::check::CheckArgs;
+use self::commands::CommandArgs;
+pub use self::examples::examples;
+pub use self::queries::Query;
+use self::selection::Selection;
+use super::completion::Shell;
+use super::flags::Flags;
+use super::format::FormatFlags;
+use super::scenario::ScenarioFlags;
+use super::stream::Terminal;
+use super::{Outcome, ProgramName, help};
+
+// A doc comment on this enum, or on a type that is part of it, would replace the first line of the help.
+#[derive(Debug, clap::Subcommand)]
+pub(super) enum Subcommand {
+    #[command(flatten)]
+    Query(Query),
+    #[command(flatten)]
+    Command(CommandArgs),
+    /// Check configuration files for errors and failover risks
+    ///
+    /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. Warnings
+    /// change the exit status only with --deny. `vrrpd explain CODE` describes a reported code.
+    ///
+    /// The exit status is 0 if the files are valid, 2 if the daemon cannot start with one, 4 if one is missing, 5 if errors or
+    /// denied warnings were reported, and 6 if one cannot be read.
+    Check(CheckArgs),
+    /// Format configuration files
+    ///
+    /// Indents each line by its block depth and prints the result. Keywords, values and comments stay on their lines.
+    ///
+    /// The exit status is 1 if --check finds an unformatted file, 4 if a file cannot be read or written, and 5 if its braces are
+    /// unbalanced or if --write or --check is given a file that is not a configuration. Such a file is left unchanged.
+    Fmt(FormatFlags),
+    /// Simulate failures of a cluster offline
+    ///
+    /// Runs the daemon's state machines with the given configurations on a simulated network, and prints the state changes and
+    /// which node holds each VIP. The exit status is 1 if an --expect condition is not met.
+    ///
+    /// TIME is measured from the start, such as 10s, 500ms or 1m30s. +DURATION ends the event after that long.
+    #[command(override_usage = "vrrpd simulate [OPTIONS] [NAME=]FILE...")]
+    Simulate(Box<ScenarioFlags>),
+    /// Explain a lint or health problem code, or list the codes
+    Explain {
+        /// A code that `vrrpd check` or `vrrpd status` reports [default: list all codes]
+        code: Option<String>,
+    },
+    /// Print a shell completion script
+    Completions {
+        /// The shell that loads the script
+        shell: Shell,
+    },
+    /// Print the version
+    Version,
+    /// Print the help of vrrpd or of a subcommand
+    Help {
+        /// The subcommand to describe
+        #[arg(value_name = "SUBCOMMAND")]
+        topic: Option<String>,
+    },
+}
+
+/// Returns the clap definition of the whole command line: keepalived's options and the subcommands.
+pub fn definition(name: ProgramName) -> clap::Command {
+    let command = with_examples(Subcommand::augment_subcommands(Flags::command()))
+        .bin_name("vrrpd")
+        .subcommand_help_heading("Subcommands")
+        .subcommand_value_name("SUBCOMMAND")
+        .disable_help_subcommand(true)
+        .mut_subcommands(|subcommand| {
+            // `Flags` disables clap's own `--help`, and subcommands inherit that setting.
+            let help = Arg::new("help").short('h').long("help").action(ArgAction::Help).help("Print help");
+            let subcommand = with_examples(subcommand.arg(help));
+            if needs_daemon(subcommand.get_name()) { Selection::augment_args(subcommand) } else { subcommand }
+        });
+    match name {
+        ProgramName::Vrrpd => command,
+        ProgramName::Keepalived => for_keepalived(command),
+    }
+}
+
+fn with_examples(command: clap::Command) -> clap::Command {
+    let heading = *Styles::styled().get_header();
+    let lines: String = examples(command.get_name()).iter().map(|line| format!("\n  {line}")).collect();
+    command.after_help(format!("{heading}Examples:{heading:#}{lines}"))
+}
+
+/// Adapts the subcommands for a program started as `keepalived`, which must accept every command line that earlier releases
+/// accepted. In those releases, each read-only subcommand ignored the options of the other read-only subcommands.
+fn for_keepalived(command: clap::Command) -> clap::Command {
+    let flags = ["json", "check"].map(|id| Arg::new(id).long(id).action(ArgAction::SetTrue));
+    let options = ["expect", "timeout", "output"].map(|id| Arg::new(id).long(id));
+    let accept_all_options = |query: clap::Command| {
+        let is_missing = |arg: &&Arg| query.get_arguments().all(|own| own.get_id() != arg.get_id());
+        let missing: Vec<Arg> = flags.iter().chain(&options).filter(is_missing).cloned().collect();
+        query.args(missing.into_iter().map(|arg| arg.hide(true)))
+    };
+    command.mut_subcommands(|subcommand| match subcommand.get_name() {
+        name if !needs_daemon(name) => subcommand.hide(true),
+        "status" => accept_all_options(subcommand).mut_arg("expect", |arg| arg.requires(Resettable::Reset)),
+        name if Query::has_subcommand(name) => accept_all_options(subcommand),
+        _ => subcommand,
+    })
+}
+
+/// Whether `name` is any subcommand.
+pub(super) fn exists(name: &str) -> bool {
+    Subcommand::has_subcommand(name)
+}
+
+/// Whether `name` is a subcommand that contacts the running daemon. Only these exist under the name `keepalived`, which ignores
+/// other arguments and starts.
+pub(super) fn needs_daemon(name: &str) -> bool {
+    Query::has_subcommand(name) || CommandArgs::has_subcommand(name)
+}
+
+/// Returns the help of the subcommand `topic`, or of the whole program.
+pub(super) fn help_of(name: ProgramName, topic: Option<&str>, terminal: Terminal) -> Outcome {
+    let mut command = definition(name).term_width(terminal.text_width());
+    command.build();
+    let help = match topic.map(|topic| (topic, command.find_subcommand_mut(topic))) {
+        None => command.render_help(),
+        Some((topic, None)) => return unknown::error(topic),
+        Some((_, Some(subcommand))) => {
+            // Combine the full description with the compact list of options.
+            let about = subcommand.get_long_about().or(subcommand.get_about()).cloned().unwrap_or_default();
+            std::mem::take(subcommand).about(about).long_about(None).render_help()
+        }
+    };
+    Outcome::output(help::render(&help, terminal))
+}
+
+/// Parses a subcommand with its arguments, and the options among them that select a daemon.
+///
+/// # Errors
+/// A usage error, or the help text with status 0.
+pub(super) fn parse(
+    name: ProgramName,
+    args: &[OsString],
+    terminal: Terminal,
+) -> Result<(Subcommand, Selection), Outcome> {
+    let lossy = || args.iter().map(|arg| arg.to_string_lossy().into_owned());
+    let matches = definition(name).try_get_matches_from(args).or_else(|error| match error.kind() {
+        // Paths may be invalid UTF-8, but names cannot, because requests to the daemon are JSON.
+        ErrorKind::InvalidUtf8 => definition(name).try_get_matches_from(lossy()),
+        _ => Err(error),
+    });
+    let parsed = matches.and_then(|matches| {
+        let selection = match matches.subcommand() {
+            Some((subcommand, arguments)) if needs_daemon(subcommand) => {
+                Selection::from_arg_matches(arguments)?
+            }
+            _ => Selection::default(),
+        };
+        Ok((Subcommand::from_arg_matches(&matches)?, selection))
+    });
+    parsed.map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp => help_of(name, lossy().next().as_deref(), terminal),
+        _ => usage_error(error, &lossy().next().unwrap_or_default()),
+    })
+}
+
+fn usage_error(mut error: clap::Error, subcommand: &str) -> Outcome {
+    // Word the suggestion like those in vrrpd's other messages. clap's tip to put `--` before an unknown option is misleading.
+    error.remove(ContextKind::Suggested);
+    let similar =
+        error.remove(ContextKind::SuggestedValue).or_else(|| error.remove(ContextKind::SuggestedArg));
+    if let Some(similar) = similar {
+        let tip = format!("did you mean `{similar}`?");
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    let message = error.to_string();
+    let message = message.rsplit_once("For more information").map_or(&*message, |(message, _)| message);
+    Outcome::usage(format!(
+        "{}\n\nRun `vrrpd help {subcommand}` for details and examples.",
+        message.trim_end()
+    ))
+}
