@@ -21,21 +21,23 @@ pub fn change(change: &Change, style: Style) -> String {
 pub(crate) fn cause(change: &Change) -> String {
     match &change.cause {
         Some(cause) if change.detail.is_empty() => cause.clone(),
-        Some(cause) => format!("{}; cause: {cause}", change.detail),
+        Some(cause) => format!("{}; cause: {cause}", reason_text(&change.reason, &change.detail)),
         None => reason_text(&change.reason, &change.detail),
     }
 }
 
-/// Returns the detail of a state change, or describes its reason code if there is no detail.
+/// Describes the immediate reason for a state change, from its reason code and its detail.
 pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
-    match reason {
-        _ if !detail.is_empty() => detail,
+    // For these reasons, the detail only identifies the new master.
+    let needs_summary = detail.is_empty() || matches!(reason, "better_master" | "switchover" | "maintenance");
+    let summary = match reason {
+        _ if !needs_summary => return detail.to_owned(),
         "start" => "the instance started",
         "stop" => "vrrpd was stopped",
         "silence" => "no adverts arrived from a MASTER",
         "preempted" => "this node preempted a lower-priority MASTER",
         "release" => "the previous MASTER released the VIP",
-        "better_master" => "a higher-priority node is MASTER",
+        "better_master" => "a higher-priority node took over",
         "fault" => "a required interface, check or other tracked object failed",
         "recovered" => "the cause of the FAULT state cleared",
         "group" => "its sync group changed state",
@@ -46,8 +48,8 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         "services" => "a required service is not running on this node",
         "lease" => "the etcd lease expired",
         other => other,
-    }
-    .to_owned()
+    };
+    if detail.is_empty() { summary.to_owned() } else { format!("{summary} (new MASTER: {detail})") }
 }
 
 /// Formats a duration as `3d 04:12` or `00:00:41`.

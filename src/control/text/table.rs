@@ -5,7 +5,7 @@ use vrrpd_model::text::visible;
 use super::style::{Style, Tone};
 
 /// Limit on the width of a column. A longer cell shifts only the rest of its own row.
-const MAX_COLUMN_WIDTH: usize = 60;
+const MAX_COLUMN_WIDTH: usize = 100;
 
 /// Formats a header and rows in columns, and escapes every cell. Cells in the column `STATE` are states as named in JSON,
 /// which are shown in uppercase and in color. Returns an empty string if there are no rows.

@@ -220,6 +220,20 @@ fn why_explains_an_instance_a_sync_group_or_the_node() {
 }
 
 #[test]
+fn a_state_change_names_its_reason_the_new_master_and_the_root_cause() {
+    let change = Change {
+        reason: "better_master".to_owned(),
+        detail: "10.0.0.2, priority 100".to_owned(),
+        cause: Some("check haproxy failed".to_owned()),
+        ..cache(Vec::new()).last_change("db").unwrap().clone()
+    };
+    assert_eq!(
+        format::cause(&change),
+        "a higher-priority node took over (new MASTER: 10.0.0.2, priority 100); cause: check haproxy failed"
+    );
+}
+
+#[test]
 fn an_unresponsive_vrrp_process_is_critical_for_new_clients_and_an_error_for_old_ones() {
     let cache = cache(vec![config_error()]);
     let unavailable = cache.unavailable();

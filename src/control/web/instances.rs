@@ -27,10 +27,13 @@ pub(super) fn instances(out: &mut Html, cache: &StateCache, instances: &[Instanc
         };
         out.element("<td data-label=\"Master\"><span class=\"address\">", master, "</span></td>");
         value_cell(out, "Priority", text::instances::priority(instance));
-        let last = cache.last_change(&instance.name).filter(|last| last.to == instance.state);
-        let reason = last.map_or_else(|| format::reason_text(&instance.reason, ""), format::cause);
-        out.element("<td class=\"wide\">", reason, "");
-        for note in text::instances::notes(instance) {
+        out.markup("<td class=\"wide\">");
+        let notes = text::instances::notes(instance);
+        if notes.is_empty() {
+            let last = cache.last_change(&instance.name).filter(|last| last.to == instance.state);
+            out.text(&last.map_or_else(|| format::reason_text(&instance.reason, ""), format::cause));
+        }
+        for note in notes {
             out.element("<span class=\"line odd\">", note, "</span>");
         }
         out.markup("</td>");
