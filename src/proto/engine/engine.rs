@@ -810,9 +810,12 @@ impl Engine {
         let conditions = self.assess_new_settings(now, slot);
         self.instances.update_socket(slot, conditions.path.as_ref(), out);
         let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
+        let path = conditions.path.clone();
         self.run_instance(now, slot, out, |instance, out| {
             instance.reconfigure(now, settings, conditions, out)
         });
+        // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
+        self.instances.update_socket(slot, path.as_ref(), out);
         if is_resized {
             self.instances.resize_receive_buffer(slot, out);
         }
