@@ -7,9 +7,13 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::cli::run_command;
+use crate::frames::losing_advert;
 use crate::lab::Lab;
+use crate::namespace::write_sysctl;
 use crate::node::{Node, Program};
+use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, LOW, Protocol};
+use crate::wire::Wire;
 
 const LIMIT: Duration = Duration::from_secs(40);
 
@@ -35,8 +39,8 @@ fn drop_adverts(lab: &Lab, number: usize, hook: Hook) {
         }
     };
     let rules = format!(
-        "add table {family} block ; add chain {family} block all {{ type filter hook {hook} priority 0 ; }} ; \
-         add rule {family} block all meta l4proto 112 drop ; add rule {family} block all ip protocol 51 drop"
+        "add table {family} block ; add chain {family} block adverts {{ type filter hook {hook} priority 0 ; }} ; \
+         add rule {family} block adverts meta l4proto 112 drop ; add rule {family} block adverts ip protocol 51 drop"
     );
     nft(lab.host(number).namespace_name(), &rules);
 }
@@ -146,4 +150,43 @@ fn ipv4_adverts_lost_on_the_way_with_a_vmac() {
 #[test]
 fn ipv6_adverts_lost_on_the_way_with_a_vmac() {
     assert_reported(Protocol::V3Ipv6, &["use_vmac"], Hook::Wire, &[1]);
+}
+
+#[test]
+fn unicast_adverts_without_an_interface_dropped_by_rp_filter() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let (lab, protocol) = (Lab::new(2), Protocol::V3Unicast);
+    let host = lab.host(2);
+    host.namespace().inside(|| write_sysctl("net/ipv4/conf/eth0/rp_filter", "1"));
+    // Only the reverse path lookup uses this rule, because it has the local address as its source.
+    host.ip("rule add from 10.0.0.2 to 10.0.0.1 blackhole");
+    let nodes = [(1, HIGH), (2, LOW)].map(|(number, priority)| {
+        let configuration = protocol.configuration(number, priority, &[]).replace("interface eth0", "");
+        lab.host(number).start(Program::Subject, &configuration.replace("/24", "/24 dev eth0"))
+    });
+    wait_for_problem(&lab, &nodes[1], "adverts_blocked");
+    host.ip("rule del from 10.0.0.2 to 10.0.0.1 blackhole");
+    wait_until_healthy(&lab, &nodes, protocol);
+}
+
+#[test]
+fn the_same_vrid_on_a_vlan_of_the_interface_is_not_a_blocked_master() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let lab = Lab::new(1);
+    drop_adverts(&lab, 1, Hook::Input);
+    let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+    wait_for_vip(&lab, &node, Protocol::V3);
+    let wire = Wire::new(&lab.bridge, "br0");
+    let is_reported_after = |frame: &[u8]| {
+        wire.send(frame);
+        node.count_log("Adverts from 10.0.0.77 reach eth0") > 0
+    };
+    let mut tagged = losing_advert(1);
+    tagged.splice(12..12, [0x81, 0, 0, 10]);
+    lab.assert_holds(Duration::from_secs(3), "VLAN 10 is ignored", || !is_reported_after(&tagged));
+    lab.wait(LIMIT, "untagged adverts are reported", || is_reported_after(&losing_advert(1)));
 }

@@ -8,8 +8,8 @@ use crate::lab::Lab;
 /// Drops all VRRP packets at a netfilter `hook` of node `number`.
 fn drop_adverts(lab: &Lab, number: usize, hook: &str) {
     let rules = format!(
-        "nft add table inet block ; add chain inet block all {{ type filter hook {hook} priority 0 ; }} ; \
-         add rule inet block all meta l4proto 112 drop"
+        "nft add table inet block ; add chain inet block adverts {{ type filter hook {hook} priority 0 ; }} ; \
+         add rule inet block adverts meta l4proto 112 drop"
     );
     lab.host(number).output(&rules);
     assert!(lab.host(number).output("nft list table inet block").contains("drop"));
