@@ -101,6 +101,17 @@ impl Conflict {
         }
     }
 
+    /// Returns the cause of the problem `code`, one of [`Self::problem_codes`]. If another problem names the reason
+    /// for a split brain, the split brain does not repeat it.
+    pub fn cause(self, code: Code) -> String {
+        match self.router() {
+            Some(from) if code == Code::SplitBrain && !matches!(self, Self::SecondMaster(..)) => {
+                format!("Split brain: {from} is also MASTER")
+            }
+            Some(_) | None => self.to_string(),
+        }
+    }
+
     /// Returns the other party: the IP address of a router, or the MAC address of a host.
     pub fn peer(self) -> String {
         match self {

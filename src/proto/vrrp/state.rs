@@ -56,17 +56,6 @@ pub enum AdminState {
     Maintenance,
 }
 
-impl fmt::Display for AdminState {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Ordinary => "nothing",
-            Self::Hold => "to leave its addresses to another node",
-            Self::Yielding => "to let another node take over",
-            Self::Maintenance => "maintenance",
-        })
-    }
-}
-
 /// The last state of an instance in the previous VRRP process, from which a restarted VRRP process resumes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ResumeState {

@@ -107,7 +107,8 @@ impl ProblemView<'_> {
         for (since, conflict) in instance.conflicts() {
             let name = self.name(slot);
             let problem = |code: &Code| {
-                Problem::new(*code, ObjectKind::Instance, name, since, conflict).affecting([name])
+                Problem::new(*code, ObjectKind::Instance, name, since, conflict.cause(*code))
+                    .affecting([name])
             };
             out.extend(conflict.problem_codes(instance.is_master()).iter().map(problem));
         }
