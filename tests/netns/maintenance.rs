@@ -120,7 +120,7 @@ fn a_daemon_without_root_stores_maintenance_next_to_its_pid_file() {
         install -d -o 65534 /run/vrrp && exec setpriv --reuid=65534 --regid=65534 --clear-groups \
         --inh-caps=+net_admin,+net_raw --ambient-caps=+net_admin,+net_raw \"$@\" -r /run/vrrp/vrrp.pid";
     let lab = Lab::new(1);
-    let wrapper = ["unshare", "-m", "sh", "-c", SETUP, "sh"];
+    let wrapper = ["env", "-u", "STATE_DIRECTORY", "unshare", "-m", "sh", "-c", SETUP, "sh"];
     let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &configuration("web", 200));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     let run = |arguments: &[&str]| {
