@@ -11,16 +11,19 @@ pub(super) fn render(help: &StyledStr, terminal: Terminal) -> String {
 }
 
 /// Breaks `line` at spaces into lines of at most `width` columns, each with a newline. Continuation lines are indented by
-/// `indent` spaces. A word that is too long is not split.
+/// `indent` spaces. A long word is indented less, but never split.
 pub(super) fn wrap(line: &str, indent: usize, width: usize) -> String {
     let mut text = String::new();
     let (mut column, mut has_word) = (0, false);
     for piece in line.split_inclusive(' ') {
         let word = piece.trim_end();
-        if has_word && !word.is_empty() && column + columns_of(word) > width {
+        if !word.is_empty() && column + columns_of(word) > width {
             text.truncate(text.trim_end().len());
-            column = indent.min(width.saturating_sub(columns_of(word)));
-            text.push('\n');
+            if has_word {
+                text.push('\n');
+                column = indent;
+            }
+            column = column.min(width.saturating_sub(columns_of(word)));
             text.extend(std::iter::repeat_n(' ', column));
         }
         text.push_str(piece);
@@ -51,6 +54,7 @@ mod tests {
         assert_eq!(wrap("  one  two three", 4, 10), "  one  two\n    three\n");
         assert_eq!(wrap("\x1b[1mone\x1b[0m two", 0, 7), "\x1b[1mone\x1b[0m two\n");
         assert_eq!(wrap("unbreakable word", 4, 6), "unbreakable\n  word\n");
+        assert_eq!(wrap("    long", 4, 6), "  long\n");
         assert_eq!(wrap("", 4, 6), "\n");
     }
 }
