@@ -61,7 +61,7 @@ fn parse_entry(line: &str) -> Vec<(&str, u32)> {
 
 /// Reads a name database with one entry per line and `#` comments. Returns an empty map if it cannot be read.
 pub(super) fn read_names(path: &Path, names: fn(&str) -> Vec<(&str, u32)>) -> FxHashMap<String, u32> {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
+    let text = crate::files::text_of(path);
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default());
     lines.flat_map(names).map(|(name, number)| (name.to_owned(), number)).collect()
 }

@@ -25,6 +25,7 @@ pub use self::account::{AccountError, Identity};
 pub use self::addresses::OwnAddresses;
 pub use self::agent::{AgentError, AgentMetadata};
 pub use self::fence_agent::FenceMetadata;
+pub use self::files::{open_regular, read_regular};
 pub use self::host::{Host, Secret};
 pub use self::iproute_names::IprouteDirs;
 pub use self::links::Link;

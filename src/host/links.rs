@@ -1,6 +1,5 @@
 //! Lists the interfaces of a network namespace with one netlink dump.
 
-use std::fs::File;
 use std::io;
 use std::path::Path;
 
@@ -49,7 +48,7 @@ pub(super) fn in_current_namespace() -> Links {
 
 /// Lists the interfaces of the `ip netns` namespace `name`. Returns `None` if it cannot be entered.
 pub(super) fn in_namespace(name: &str) -> Option<Links> {
-    let file = File::open(Path::new("/run/netns").join(name)).ok()?;
+    let file = crate::files::open_regular(&Path::new("/run/netns").join(name)).ok()?;
     // Enter the namespace on a temporary thread, so that the calling thread stays in its own.
     let thread = std::thread::Builder::new()
         .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| in_current_namespace()));

@@ -15,6 +15,11 @@ pub struct Offline;
 /// such a configuration is never run.
 const ANY_NUMBER: u32 = 1;
 
+impl Offline {
+    /// The placeholder for the content of every secret file. It is a valid HMAC key.
+    pub const SECRET: [u8; 32] = [0; 32];
+}
+
 impl Host for Offline {
     fn link(&self, name: &IfName) -> Option<Link> {
         Some(Link::assumed(name))
@@ -41,8 +46,7 @@ impl Host for Offline {
         true
     }
     fn secret(&self, _: &Path) -> Secret {
-        const KEY_LENGTH: usize = 32;
-        Secret { bytes: Some(vec![0; KEY_LENGTH]), exposed: false }
+        Secret { bytes: Some(Self::SECRET.to_vec()), exposed: false }
     }
     fn uptime(&self) -> Option<Duration> {
         None

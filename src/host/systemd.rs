@@ -1,7 +1,6 @@
 //! Reads systemd's unit files, so that a unit can be checked without a running systemd.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use super::files::names_in;
@@ -29,25 +28,26 @@ const MAX_DEPTH: usize = 4;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum UnitWarning {
     #[error(
-        "runs nothing itself: it stays active when the units behind it fail, and its stop does not wait for them; name the \
-         unit that runs the service (such as `postgresql@15-main` instead of `postgresql`)"
+        "runs no process itself, so it stays active when the units behind it fail, and stopping it does \
+         not wait for them; name the unit that runs the service (such as `postgresql@15-main` instead of \
+         `postgresql`)"
     )]
     Placeholder,
     #[error(
-        "has `RemainAfterExit=yes`: it stays active when its processes are gone, so monitoring detects nothing; name the unit \
-         that runs the service, or write `interval 0`"
+        "has `RemainAfterExit=yes`, so it stays active after its processes exit and monitoring detects no \
+         failure; name the unit that runs the service, or set `interval 0`"
     )]
     RemainsActive,
     #[error(
-        "has `Type=oneshot`: it is inactive once it has run, so every monitor fails; write `interval 0`, and add \
-         `RemainAfterExit=yes` to the unit"
+        "has `Type=oneshot`, so it is inactive once it has run and monitoring always fails; set `interval \
+         0`, and add `RemainAfterExit=yes` to the unit"
     )]
     EndsAtOnce,
     #[error("is masked and cannot be started; run `systemctl unmask` for it")]
     Masked,
     #[error(
-        "is enabled through `{0}`: systemd starts it on every node, whichever holds the VIP; disable it (for a mount in \
-         /etc/fstab, add `noauto`)"
+        "is enabled through `{0}`, so systemd starts it on every node, not only on the MASTER; disable it \
+         (for a mount in /etc/fstab, add `noauto`)"
     )]
     Enabled(String),
     #[error(
@@ -188,9 +188,8 @@ struct Settings(Vec<(String, String)>);
 impl Settings {
     fn read(files: impl Iterator<Item = PathBuf>) -> Self {
         let mut assignments = Vec::new();
-        for file in files.filter(|file| file.is_file()) {
-            let bytes = fs::read(file).unwrap_or_default();
-            let text = String::from_utf8_lossy(&bytes);
+        for file in files {
+            let text = crate::files::text_of(&file);
             let lines: Vec<&str> =
                 text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).collect();
             let text = lines.join("\n").replace("\\\n", " ");
@@ -212,6 +211,7 @@ impl Settings {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
     use std::os::unix::fs::symlink;
 
     use tempfile::TempDir;

@@ -89,17 +89,23 @@ impl Host for ThisHost {
         let path = find_program(name, &identity, false).ok()?.written;
         let bare = !name.contains('/');
         if identity.uid != 0 {
-            let why = "finds a program without its path for root alone";
-            let rights = "and `user root` if it needs those rights";
-            return bare.then(|| format!("{why}; write `{}`, {rights}", path.display()));
+            let why = "searches PATH only for scripts that run as root";
+            let rights = "and `user root` if the script needs root privileges";
+            return bare.then(|| format!("{why}; use `{}`, {rights}", path.display()));
         }
         if !bare && !name.starts_with('/') {
-            return Some(format!("runs nothing by a relative path as root; write `{}`", path.display()));
+            return Some(format!(
+                "does not run a script with a relative path as root; use `{}`",
+                path.display()
+            ));
         }
         let directory = path.parent()?;
         directory.ancestors().find(|part| part.is_symlink())?;
         let real = std::fs::canonicalize(directory).ok()?.join(path.file_name()?);
-        Some(format!("runs nothing below a symbolic link as root; write `{}`", real.display()))
+        Some(format!(
+            "does not run a script as root if its directory path contains a symbolic link; use `{}`",
+            real.display()
+        ))
     }
 
     fn agent_metadata(&self, program: &Path) -> Result<AgentMetadata, AgentError> {
@@ -143,9 +149,7 @@ impl Host for ThisHost {
 
     fn secret(&self, path: &Path) -> Secret {
         let Ok(file) = std::fs::metadata(path) else { return Secret { bytes: None, exposed: false } };
-        let read =
-            || (file.is_file() && file.len() <= MAX_SECRET_BYTES).then(|| std::fs::read(path).ok()).flatten();
-        let bytes = read().map(|mut bytes| {
+        let bytes = files::read_regular(path, MAX_SECRET_BYTES).ok().map(|mut bytes| {
             let ends = bytes.iter().rev().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
             bytes.truncate(bytes.len() - ends);
             bytes
@@ -154,20 +158,13 @@ impl Host for ThisHost {
     }
 
     fn pem_problem(&self, path: &Path, kind: &str) -> Option<String> {
-        let file = match std::fs::metadata(path) {
-            Ok(file) => file,
-            Err(error) => return Some(format!("cannot be read: {error}")),
-        };
-        if !file.is_file() || file.len() > MAX_PEM_BYTES {
-            return Some("is no file in PEM".to_owned());
-        }
-        match std::fs::read(path) {
+        match files::read_regular(path, MAX_PEM_BYTES) {
             Ok(bytes) if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") => {
                 Some("is saved as UTF-16, but OpenSSL reads only UTF-8 and ASCII".to_owned())
             }
             Ok(bytes) => {
                 let found = has_pem_block(&String::from_utf8_lossy(&bytes), kind);
-                (!found).then(|| format!("has no {kind} in PEM"))
+                (!found).then(|| format!("contains no {kind} in PEM format"))
             }
             Err(error) => Some(format!("cannot be read: {error}")),
         }

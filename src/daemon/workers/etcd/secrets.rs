@@ -1,13 +1,15 @@
 //! The TLS files and the password file for etcd. Often only root can read them, so they are read before the
 //! process drops its privileges. When they change, the process exits and a new one reads them.
 
-use std::fs::{File, Metadata, OpenOptions, read};
+use std::fs::{File, Metadata, OpenOptions};
 use std::io;
 use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_config::decode_password;
+use vrrpd_host::read_regular;
 use vrrpd_model::config::{StoreAccess, StoreUser};
 use vrrpd_model::units::Instant;
 use vrrpd_sys::checker::{TlsError, VerifyingClient};
@@ -21,6 +23,8 @@ const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
 /// Maximum time between reads of the etcd credential files, so that a renewed certificate is in use before the old one
 /// expires.
 const MAX_AGE: Duration = Duration::from_secs(12 * 60 * 60);
+/// Maximum size of the password file in bytes.
+const MAX_PASSWORD_BYTES: u64 = 4096;
 
 /// The credentials for etcd, as read from their files.
 pub(super) struct Secrets {
@@ -63,7 +67,7 @@ impl Secrets {
         let tls = access.is_encrypted.then(|| VerifyingClient::new(&access.tls)).transpose()?;
         let credentials = access.user.clone().map(|user| {
             let path = &user.password_file;
-            let password = read(path)
+            let password = read_regular(Path::new(path), MAX_PASSWORD_BYTES)
                 .map_err(|error| PasswordError::Unreadable { path: path.clone(), error: error.into() })
                 .and_then(|bytes| {
                     decode_password(bytes).ok_or_else(|| PasswordError::NotText { path: path.clone() })
