@@ -110,6 +110,12 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Ex
         for (node, request) in requests.enumerate() {
             let findings = cluster.findings.iter().filter(|(of, _)| *of == node).map(|(_, finding)| finding);
             options.lint_policy.add_findings(&request, findings, &mut problems[node]);
+            let errors = cluster.errors.iter().filter(|(of, _)| *of == node).map(|(_, finding)| finding);
+            let errors = options.lint_policy.errors(&request, errors);
+            if !errors.is_empty() && status == Exit::Success {
+                status = Exit::Reported;
+            }
+            problems[node].splice(0..0, errors);
         }
         roles.extend(cluster.roles.iter().map(|role| format!("{}\n", visible(role))));
     }
@@ -128,6 +134,9 @@ fn report(options: &Options, found: &[Problem], status: Exit) -> Exit {
     let mut text = render_problems(found, format, stream.terminal().color);
     if matches!(format, MessageFormat::Human | MessageFormat::Short) {
         text += &summary(found);
+    }
+    if let (MessageFormat::Human, Some(first)) = (format, found.first()) {
+        text.extend(["\nRun `vrrpd explain ", first.code, "` for more information.\n"]);
     }
     stream.print(&text, status)
 }
@@ -162,7 +171,27 @@ fn open_log(path: &Path) -> io::Result<std::fs::File> {
 
 #[cfg(test)]
 mod tests {
+    use std::ffi::OsString;
+
     use super::*;
+    use crate::cli::{ProgramName, parse};
+
+    #[test]
+    fn a_rejected_file_is_not_read_for_its_comments() {
+        let directory = tempfile::tempdir().unwrap();
+        let (pipe, main) = (directory.path().join("pipe"), directory.path().join("keepalived.conf"));
+        // Opening the FIFO would block forever, because it has no writer.
+        nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRUSR).unwrap();
+        std::fs::write(&main, "include pipe\n").unwrap();
+        let options =
+            parse(ProgramName::of(None), ["--check-config".into()] as [OsString; 1]).unwrap().options;
+        let (status, problems) = check_files(&options, &[pipe, main]);
+        let codes: Vec<_> = problems.iter().map(|problem| problem.code).collect();
+        assert_eq!(
+            (status, codes),
+            (Exit::Permission, vec!["no-main-file", "include-unread", "nothing-to-run"])
+        );
+    }
 
     #[test]
     fn many_problems_are_counted_at_the_end() {

@@ -4,6 +4,8 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::PathBuf;
 
+use vrrpd_config::Severity;
+
 use super::check::{check_files, check_nodes};
 use super::{MessageFormat, Options, ProgramName, parse, render_problems};
 
@@ -27,7 +29,8 @@ fn output(files: &[(&str, &str)]) -> String {
         }
         _ => check_nodes(&options(), &nodes),
     };
-    assert_eq!(status.code(), 0, "lints do not change the exit status");
+    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
+    assert_eq!(status.code(), if has_error { 5 } else { 0 }, "warnings do not change the exit status");
     let text = render_problems(&problems, MessageFormat::Human, false) + &roles;
     text.replace(&format!("{}/", directory.path().display()), "")
 }
@@ -106,4 +109,30 @@ fn two_clusters_on_one_virtual_router_id() {
     web (virtual router 51): a serves with priority 150, no node takes over
     mail (virtual router 51): b serves with priority 100, no node takes over
     ");
+}
+
+#[test]
+fn split_brain_fails_the_check_unless_it_is_allowed() {
+    let directory = tempfile::tempdir().unwrap();
+    let check = |comment: &str, arguments: &[&str]| {
+        let nodes = [("a", 150, 1), ("b", 100, 2)].map(|(name, priority, interval)| {
+            let file = directory.path().join(name);
+            let lines = format!("    advert_int {interval} {comment}\n");
+            fs::write(&file, instance("web", priority, &lines, "10.0.0.100")).unwrap();
+            (name.to_owned(), file)
+        });
+        let arguments = ["--check-config"].iter().chain(arguments).map(OsString::from).collect::<Vec<_>>();
+        let (status, problems, roles) =
+            check_nodes(&parse(ProgramName::of(None), arguments).unwrap().options, &nodes);
+        assert_eq!(roles, "web (VRID 51): two nodes can be MASTER at the same time\n");
+        (status.code(), render_problems(&problems, MessageFormat::Short, false))
+    };
+    let (status, text) = check("", &[]);
+    assert!(
+        text.contains("/b:5:5: error: split brain in `web`: ") && text.ends_with(" [interval-differs]\n"),
+        "{text}"
+    );
+    assert_eq!(status, 5);
+    assert_eq!(check("", &["--allow", "interval-differs"]), (0, String::new()));
+    assert_eq!(check("# vrrpd: allow interval-differs", &[]), (0, String::new()));
 }

@@ -1,7 +1,6 @@
 //! Adds lint warnings to the output of `--check-config`, and applies `--allow`, `--deny` and `# vrrpd: allow`
 //! comments.
 
-use std::collections::HashMap;
 use std::ffi::OsString;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -9,12 +8,13 @@ use std::path::Path;
 use std::sync::Arc;
 
 use vrrpd_config::lint::{self, Finding, name_of_service};
-use vrrpd_config::{Outline, Problem, ProblemKind, Request, Severity};
+use vrrpd_config::{Outline, Problem, Request, Severity};
 use vrrpd_model::config::virtual_server::Checker;
 use vrrpd_model::config::{Authentication, Model, VrrpInstance};
-use vrrpd_model::text::nearest;
+use vrrpd_model::text::{nearest, visible};
 use vrrpd_sys::checker::pattern_error;
 
+use super::allow_comments::AllowComments;
 use crate::exit::Exit;
 
 /// The argument of `--deny` that matches every warning.
@@ -22,9 +22,6 @@ const WARNINGS: &str = "warnings";
 /// The directory below which the permissions of configuration files are linted. A file elsewhere may be a copy with
 /// other permissions than the installed one.
 const SYSTEM_CONFIG_DIR: &str = "/etc";
-/// The prefix of a configuration comment that suppresses the listed warning codes on its own line and the
-/// next.
-const ALLOW_COMMENT: &str = "vrrpd: allow ";
 
 /// The diagnostic codes given to `--allow` and `--deny`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -35,7 +32,10 @@ pub struct LintPolicy {
 
 /// `--allow` or `--deny` was given a code that does not exist.
 #[derive(Debug, thiserror::Error)]
-#[error("{option}: no code `{code}`{}", similar.map(|code| format!("; did you mean {code}?")).unwrap_or_default())]
+#[error("{option}: unknown code `{}`; {}", visible(code), match similar {
+    Some(code) => format!("did you mean `{code}`?"),
+    None => "run `vrrpd explain` to list the codes".to_owned(),
+})]
 pub(super) struct UnknownCode {
     option: &'static str,
     code: String,
@@ -61,11 +61,16 @@ impl LintPolicy {
     ) {
         let mut findings = model.map(lint::lint).unwrap_or_default();
         findings.extend(model.into_iter().flat_map(invalid_patterns));
+        // An error explains better why nothing is left to run.
+        if problems.iter().all(|problem| problem.severity == Severity::Warning) {
+            findings.extend(model.and_then(lint::nothing_to_run));
+        }
         let is_exposed = model.is_some_and(has_password) && request.file.starts_with(SYSTEM_CONFIG_DIR);
         if is_exposed {
             let outline = Outline::of(request);
             if outline.files().any(is_readable) {
-                let text = "everybody may read this file, in which a password stands";
+                let text =
+                    "the configuration contains a password and is world-readable; run `chmod 600` on it";
                 problems.extend(outline.warning("readable-password", ("", "", ""), text));
             }
         }
@@ -81,12 +86,25 @@ impl LintPolicy {
         problems: &mut Vec<Problem>,
     ) {
         problems.extend(locate(request, findings));
-        let mut files = HashMap::new();
-        problems.retain(|problem| {
-            let is_allowed =
-                self.allowed.iter().any(|code| code == problem.code) || is_allowed_at(problem, &mut files);
-            problem.severity == Severity::Error || !is_allowed
-        });
+        let mut comments = AllowComments::default();
+        problems
+            .retain(|problem| problem.severity == Severity::Error || !self.allows(problem, &mut comments));
+    }
+
+    /// Converts lint findings to errors with file and line, omitting those that the user has suppressed.
+    pub(super) fn errors<'f>(
+        &self,
+        request: &Request<'_>,
+        findings: impl Iterator<Item = &'f Finding>,
+    ) -> Vec<Problem> {
+        let mut comments = AllowComments::default();
+        let kept =
+            locate(request, findings).into_iter().filter(|problem| !self.allows(problem, &mut comments));
+        kept.map(|problem| Problem { severity: Severity::Error, ..problem }).collect()
+    }
+
+    fn allows(&self, problem: &Problem, comments: &mut AllowComments) -> bool {
+        self.allowed.iter().any(|code| code == problem.code) || comments.allow(problem)
     }
 
     /// Returns the exit status after `--deny`: 5 if `status` is 0 and a denied problem is present, else
@@ -107,8 +125,7 @@ fn parse_codes(
     args: &[OsString],
     extra: &[&'static str],
 ) -> Result<Vec<String>, UnknownCode> {
-    let valid =
-        || ProblemKind::CODES.iter().chain(extra).copied().chain(lint::ALL.iter().map(|lint| lint.code));
+    let valid = || lint::all().map(|lint| lint.code).chain(extra.iter().copied());
     let mut codes = Vec::new();
     for arg in args {
         codes.extend(arg.to_string_lossy().split(',').map(str::to_owned));
@@ -132,7 +149,10 @@ pub(super) fn invalid_patterns(model: &Model) -> Vec<Finding> {
                     block: "virtual_server",
                     name: name_of_service(&server.service),
                     keyword: "real_server",
-                    text: format!("{reason}: this page says nothing of {} {}", real.address, real.port),
+                    text: format!(
+                        "{reason}; the check of real server {} {} ignores the response body",
+                        real.address, real.port
+                    ),
                 }));
             }
         }
@@ -165,21 +185,6 @@ fn has_password(model: &Model) -> bool {
 
 fn is_readable(file: &Path) -> bool {
     fs::metadata(file).is_ok_and(|found| found.permissions().mode() & 0o004 != 0)
-}
-
-/// Whether a `# vrrpd: allow` comment on the problem's line, or on the line before, suppresses the problem.
-fn is_allowed_at(problem: &Problem, files: &mut HashMap<Arc<Path>, Vec<String>>) -> bool {
-    let lines = files.entry(problem.file.clone()).or_insert_with(|| {
-        // A file that is not valid UTF-8 is treated as having no comments.
-        fs::read_to_string(&problem.file).unwrap_or_default().lines().map(str::to_owned).collect()
-    });
-    let allows = |number: usize| {
-        let line = number.checked_sub(1).and_then(|index| lines.get(index));
-        let codes = line.and_then(|line| line.split_once(ALLOW_COMMENT)).map(|(_, codes)| codes);
-        codes.is_some_and(|codes| codes.split([' ', ',']).any(|code| code == problem.code))
-    };
-    let line = problem.line as usize;
-    allows(line) || allows(line.saturating_sub(1))
 }
 
 #[cfg(test)]
@@ -216,6 +221,16 @@ mod tests {
         assert_eq!(check(FILE, "", "warnings"), (found.clone(), 5));
         assert_eq!(check(FILE, "", "address-twice"), (found, 0));
         assert_eq!(check(FILE, "short-interval", "warnings"), (vec![], 0));
+    }
+
+    #[test]
+    fn a_configuration_with_nothing_to_run_fails_when_warnings_are_denied() {
+        for text in ["", "# comment\n", "global_defs {\n router_id lb1\n}\n"] {
+            let found = vec!["0:0:nothing-to-run".to_owned()];
+            assert_eq!(check(text, "", ""), (found.clone(), 0));
+            assert_eq!(check(text, "", "warnings"), (found, 5));
+            assert_eq!(check(text, "nothing-to-run", "warnings"), (vec![], 0));
+        }
     }
 
     #[test]
@@ -274,6 +289,9 @@ mod tests {
     #[test]
     fn an_unknown_code_gets_a_suggestion() {
         let wrong = LintPolicy::new(&[], &["short-intervall".into()]).unwrap_err();
-        assert_eq!(wrong.to_string(), "--deny: no code `short-intervall`; did you mean short-interval?");
+        assert_eq!(
+            wrong.to_string(),
+            "--deny: unknown code `short-intervall`; did you mean `short-interval`?"
+        );
     }
 }

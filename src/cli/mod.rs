@@ -3,6 +3,7 @@
 //! keepalived's options are split by `getopt`, because clap cannot reproduce `getopt_long`. Everything from a subcommand on is
 //! parsed by clap.
 
+mod allow_comments;
 mod check;
 mod command;
 mod completion;

@@ -4,9 +4,11 @@ use std::collections::HashSet;
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
+use vrrpd_model::text::{visible, visible_path};
+
 /// Two configuration files given to `--cluster` or `--simulate` would result in the same node name.
 #[derive(Debug, thiserror::Error)]
-#[error("two nodes are called `{name}`; write NAME={} for one of them", file.display())]
+#[error("duplicate node name `{}`; name one of the nodes with NAME={}", visible(name), visible_path(file))]
 pub(super) struct DuplicateName {
     name: String,
     file: PathBuf,

@@ -1,5 +1,6 @@
 //! Snapshots of the three most common configuration errors in the `short`, `log` and `json` formats.
 
+use clap::ValueEnum;
 use vrrpd_config::{Level, Request, read};
 
 use super::{MessageFormat, render_problems};
@@ -63,4 +64,21 @@ fn a_non_numeric_value_is_reported_with_the_valid_range() {
     (k.conf: Line 4) expected 1 to 255, found `high`
     {"file":"k.conf","line":4,"column":14,"severity":"error","code":"bad-value","message":"expected 1 to 255, found `high`","suggestion":null,"related":null}
     "#);
+}
+
+#[test]
+fn no_format_prints_control_or_bidirectional_characters_from_the_file() {
+    let unsafe_characters =
+        ['\u{1b}', '\u{9b}', '\u{85}', '\u{61c}', '\u{202e}', '\u{2066}', '\u{200f}', '\r'];
+    let word: String = unsafe_characters.iter().collect();
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join(format!("{word}.conf"));
+    let twice = GOOD.replace("VI_1 {", &format!("\"{word}\" {{ # {word}")).repeat(2);
+    std::fs::write(&file, format!("bogus{word} x # {word}\r\n{twice}")).unwrap();
+    let problems = read(&Request::offline(&file)).problems;
+    assert!(problems.iter().any(|problem| problem.related.is_some()), "{problems:?}");
+    for format in MessageFormat::value_variants() {
+        let output = render_problems(&problems, *format, false);
+        assert!(!output.contains(unsafe_characters), "{format:?}: {output:?}");
+    }
 }

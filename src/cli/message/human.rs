@@ -5,7 +5,7 @@ use std::path::Path;
 use annotate_snippets::renderer::DecorStyle;
 use annotate_snippets::{Annotation, AnnotationKind, Group, Level, Origin, Renderer, Snippet};
 use vrrpd_config::{Excerpt, Problem, Severity};
-use vrrpd_model::text::visible_path;
+use vrrpd_model::text::{visible, visible_path};
 
 /// Source lines longer than this are truncated around the underlined part.
 const WIDTH: usize = 120;
@@ -28,18 +28,28 @@ fn group(problem: &Problem) -> Group<'_> {
     let group = match &problem.excerpt {
         Some(excerpt) => {
             let label = problem.suggestion.as_ref().map(|similar| format!("did you mean `{similar}`?"));
-            let mark = AnnotationKind::Primary.span(excerpt.span.clone()).label(label);
-            group.element(snippet(&problem.file, problem.line, excerpt).annotation(mark))
+            let Excerpt { line, span } = escaped(excerpt);
+            let mark = AnnotationKind::Primary.span(span).label(label);
+            group.element(snippet(&problem.file, problem.line, line).annotation(mark))
         }
         None => group.element(Origin::path(visible_path(&problem.file))),
     };
     let Some(related) = &problem.related else { return group };
-    let mark = AnnotationKind::Context.span(related.excerpt.span.clone()).label(related.label);
-    group.element(snippet(&related.file, related.line, &related.excerpt).annotation(mark))
+    let Excerpt { line, span } = escaped(&related.excerpt);
+    let mark = AnnotationKind::Context.span(span).label(related.label);
+    group.element(snippet(&related.file, related.line, line).annotation(mark))
 }
 
-fn snippet<'p>(file: &Path, line: u32, excerpt: &'p Excerpt) -> Snippet<'p, Annotation<'p>> {
-    Snippet::source(excerpt.line.as_str()).line_start(line as usize).path(visible_path(file))
+/// Escapes the control and invisible characters of a quoted line. Tabs stay, because the renderer expands them.
+fn escaped(excerpt: &Excerpt) -> Excerpt {
+    let escape = |text: &str| text.split('\t').map(visible).collect::<Vec<_>>().join("\t");
+    let line = excerpt.line.trim_end_matches('\r');
+    let offset = |byte: usize| escape(line.get(..byte).unwrap_or(line)).len();
+    Excerpt { line: escape(line), span: offset(excerpt.span.start)..offset(excerpt.span.end) }
+}
+
+fn snippet<'p>(file: &Path, line: u32, text: String) -> Snippet<'p, Annotation<'p>> {
+    Snippet::source(text).line_start(line as usize).path(visible_path(file))
 }
 
 #[cfg(test)]

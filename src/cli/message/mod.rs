@@ -18,7 +18,7 @@ use vrrpd_model::text::visible_path;
 pub enum MessageFormat {
     /// Shows the line of the configuration file, with the error underlined.
     Human,
-    /// `file:line:column: error|warning: message`.
+    /// `file:line:column: error|warning: message [code]`.
     Short,
     /// One JSON object on each line.
     Json,
@@ -47,7 +47,9 @@ impl MessageFormat {
 pub fn render_problems(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
     match format {
         MessageFormat::Human => human::render(problems, colours),
-        MessageFormat::Short => problems.iter().map(|problem| format!("{problem}\n")).collect(),
+        MessageFormat::Short => {
+            problems.iter().map(|problem| format!("{problem} [{}]\n", problem.code)).collect()
+        }
         MessageFormat::Json => problems.iter().map(json::render).collect(),
         MessageFormat::Log => problems.iter().map(log_line).collect(),
         MessageFormat::Sarif => ci::sarif(problems),

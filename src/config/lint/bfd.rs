@@ -17,7 +17,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let detection = session.min_tx * u32::from(session.multiplier.get());
         if detection < MIN_SAFE_DETECTION {
             let text = format!(
-                "the neighbour misses this node after {} ms, which a busy machine does not keep without `bfd_rt_priority`",
+                "the BFD detection time of {} ms can expire on a loaded host although the path works; set \
+                 `bfd_rt_priority`, or raise `min_tx` or `multiplier`",
                 detection.as_millis()
             );
             let (block, name) = ("bfd_instance", session.name.clone());

@@ -19,184 +19,265 @@ pub struct Lint {
 pub static ALL: &[Lint] = &[
     Lint {
         code: "address-twice",
-        title: "two instances have one address",
-        why: "Each of them takes and releases the address without the other: when one leaves, the address of the other is gone.",
+        title: "two instances have the same VIP",
+        why: "Each instance adds and removes the VIP independently. When one of them leaves MASTER, it removes the \
+              VIP although the other still needs it.",
         example: "vrrp_instance a { virtual_ipaddress { 10.0.0.100/24 } ... }\nvrrp_instance b { virtual_ipaddress { 10.0.0.100/24 } ... }",
-        remedy: "Leave the address in one of them.",
+        remedy: "Keep the VIP in only one instance.",
     },
     Lint {
         code: "addresses-differ",
-        title: "nodes have other addresses for one virtual router",
-        why: "What only one of them has is gone after a failover, and keepalived takes adverts with other addresses for wrong ones: both nodes serve then.",
+        title: "nodes have different VIPs for one virtual router",
+        why: "A VIP that only one node lists is lost when another node becomes MASTER. This also applies to \
+              `virtual_ipaddress_excluded`, which adverts do not carry, so the nodes cannot detect that difference \
+              at run time. The election itself still works.",
         example: "a.conf: virtual_ipaddress { 10.0.0.100/24 10.0.0.101/24 }\nb.conf: virtual_ipaddress { 10.0.0.100/24 }",
-        remedy: "Write the same list on each node.",
+        remedy: "List the same VIPs on every node.",
     },
     Lint {
         code: "alone",
-        title: "a node shares no virtual router with the others",
-        why: "The node has no failover partner. Its file may belong to another cluster.",
+        title: "a node has no failover partner",
+        why: "No other node has an instance with the same VRID and VIP. The configuration may belong to another \
+              cluster.",
         example: "a.conf: virtual_router_id 51\nb.conf: virtual_router_id 52",
-        remedy: "Give the instances that belong together one `virtual_router_id` and the same addresses.",
+        remedy: "Give the instances that belong together the same `virtual_router_id` and the same VIPs.",
     },
     Lint {
         code: "check-outlives-failover",
-        title: "a check is slower than the failover that it guards",
-        why: "A node that dies is replaced after three intervals and a bit. A service that dies is only missed after `interval` times `fall`, and the service is unavailable until then.",
-        example: "vrrp_script chk { interval 60 fall 3 ... }     # three minutes, beside a takeover of 4 s",
-        remedy: "Check more often, or let fewer failures decide.",
+        title: "a track script detects failures much more slowly than VRRP",
+        why: "A failed node is replaced after a little more than three advert intervals. A failed service is \
+              detected only after `interval` times `fall`, and is unavailable until then.",
+        example: "vrrp_script chk { interval 60 fall 3 ... }     # 180 s, while a VRRP failover takes 4 s",
+        remedy: "Lower `interval` or `fall`.",
     },
     Lint {
         code: "check-timeout",
-        title: "a check that hangs is found out late",
-        why: "A run that hangs is ended after `timeout`, and only then counts as a failure: with a `timeout` longer than `interval` times `fall` a service that hangs is missed later than one that fails.",
+        title: "a hung track script is detected late",
+        why: "A hung script counts as failed only after `timeout`. If `timeout` is longer than `interval` times \
+              `fall`, a hung service is detected later than one that has crashed.",
         example: "vrrp_script chk { interval 2 fall 2 timeout 10 ... }",
-        remedy: "Set `timeout` below `interval` times `fall`, or leave it out: it is `interval` then.",
+        remedy: "Set `timeout` below `interval` times `fall`, or omit it, so that it defaults to `interval`.",
+    },
+    Lint {
+        code: "checksum-differs",
+        title: "split brain: a node rejects another node's VRRPv3 checksum",
+        why: "With `old_unicast_checksum` a node sends the checksum of keepalived 1.3.6. A node with \
+              `old_unicast_checksum never`, or with another `vrrp_mcast_group4`, drops those adverts, so both \
+              become MASTER. Nodes may differ in `v3_checksum_as_v2`, because vrrpd accepts both of its forms; \
+              keepalived does not.",
+        example: "a.conf: old_unicast_checksum\nb.conf: old_unicast_checksum never",
+        remedy: "Remove `old_unicast_checksum` from all nodes, unless a peer runs keepalived 1.3.6 or older.",
     },
     Lint {
         code: "equal-priority",
-        title: "two nodes have one priority",
-        why: "Who serves is decided by their own addresses, and may be another node after each start.",
+        title: "two nodes have the same priority",
+        why: "The nodes' IP addresses and their start order decide which one is MASTER. Two nodes with priority \
+              255 that ignore adverts (`owner_ignore_adverts`, or strict mode) both stay MASTER, which is reported \
+              as a split brain error.",
         example: "a.conf: priority 100\nb.conf: priority 100",
-        remedy: "Give the node that is to serve the higher one, or `nopreempt` to all where it does not matter.",
+        remedy: "Give the preferred node a higher priority. If no node is preferred, set `nopreempt` on all nodes and \
+              allow this lint.",
     },
     Lint {
         code: "groups-differ",
-        title: "sync groups are not the same on each node",
-        why: "What moves together here stays apart there: an address may be on one node and its route on another.",
+        title: "nodes have different sync groups",
+        why: "Instances that fail over together on one node fail over separately on another, so a gateway's inside \
+              and outside VIPs can end up on different nodes.",
         example: "a.conf: vrrp_sync_group g { group { lan wan } }\nb.conf: no group",
-        remedy: "Write the same groups on each node.",
+        remedy: "Define the same sync groups on every node.",
     },
     Lint {
         code: "interval-differs",
-        title: "nodes advertise at other intervals",
-        why: "With VRRPv2 such adverts are dropped, and both nodes serve. With VRRPv3 each takeover takes as long as the master of the moment says.",
+        title: "nodes have different advert intervals",
+        why: "VRRPv2 drops adverts with another interval, so both nodes become MASTER. This is reported as a split \
+              brain error. VRRPv3 accepts them, and the failover time then depends on which node is MASTER, which \
+              is reported as a warning.",
         example: "a.conf: advert_int 1\nb.conf: advert_int 2",
-        remedy: "Write the same interval on each node.",
+        remedy: "Set the same `advert_int` on every node.",
     },
     Lint {
         code: "lease-differs",
         title: "nodes of one virtual router do not share a lease",
-        why: "A node without the `lease` takes the VIP without consulting etcd, so the lease does not prevent split brain. The same holds if the `vrrp_takeover` blocks have different names, because the name is the lease's key.",
+        why: "A node without the `lease` takes the VIP without consulting etcd, so the lease does not prevent \
+              split brain. The same holds if the `vrrp_takeover` blocks have different names, because the name is \
+              the lease's key.",
         example: "a.conf: vrrp_takeover web { lease { ... } }\nb.conf: no lease",
         remedy: "Use the same `vrrp_takeover` block, with the same name, on every node.",
     },
     Lint {
+        code: "multicast-differs",
+        title: "split brain: nodes use different multicast groups",
+        why: "A node receives adverts only on its own multicast group, so each node becomes MASTER.",
+        example: "a.conf: mcast_dst_ip 224.0.0.18\nb.conf: mcast_dst_ip 224.0.0.19",
+        remedy: "Use the same `mcast_dst_ip`, `vrrp_mcast_group4` and `vrrp_mcast_group6` on every node.",
+    },
+    Lint {
         code: "never-master",
-        title: "a sync group that no node can serve",
-        why: "A node serves all of a group or nothing of it. Where each node has the higher priority for another member, each takes the group from the other, again and again, so the group flaps.",
+        title: "no node can stay MASTER of a sync group",
+        why: "A node is MASTER for all members of a sync group or for none. If each node has the highest priority \
+              for a different member, the nodes keep preempting each other and the group flaps.",
         example: "a.conf: lan has priority 150, wan 100\nb.conf: lan has priority 100, wan 150      # and both have group { lan wan }",
-        remedy: "Let one node have the highest priority for all members of the group, or take the group away.",
+        remedy: "Give one node the highest priority for all members, or remove the sync group.",
     },
     Lint {
         code: "nopreempt-with-weight",
-        title: "a weight under nopreempt moves nothing",
-        why: "A check with a weight lowers the priority of the master, and waits for a higher-priority node to preempt. With `nopreempt` no node claims from a master that lives, so the address stays where the service is dead.",
+        title: "a weighted check cannot cause a failover under `nopreempt`",
+        why: "A weighted check only lowers the priority of the MASTER and relies on a higher-priority node to \
+              preempt it. With `nopreempt` no node does, so the VIP stays on the node whose service has failed.",
         example: "vrrp_instance web { nopreempt track_script { chk weight -60 } ... }",
-        remedy: "Leave the weight out: then a failure is a fault, and the node gives the address up.",
+        remedy: "Remove the weight. A failure then puts the instance into FAULT, which releases the VIP.",
+    },
+    Lint {
+        code: "nothing-to-run",
+        title: "the configuration defines nothing to run",
+        why: "The configuration has no `vrrp_instance`, `virtual_server`, `bfd_instance` or static address, route \
+              or rule. This usually means that a template produced an empty file, an `include` matched nothing, or \
+              all lines are for another `@NAME`. Reloading it removes every VIP.",
+        example: "global_defs {\n    router_id lb1\n}",
+        remedy: "Check how the file is generated and what it includes. For a fragment that another file includes, \
+              check the main file instead, or pass `--allow nothing-to-run`.",
     },
     Lint {
         code: "number-shared",
-        title: "two clusters have one virtual_router_id",
-        why: "On one LAN they hear each other's adverts: the worse of them goes to BACKUP and its addresses are gone, or both fight.",
+        title: "two virtual routers use the same VRID",
+        why: "On one LAN they hold a common election, so the lower-priority one becomes BACKUP and no node holds \
+              its VIPs.",
         example: "a.conf: virtual_router_id 51 virtual_ipaddress { 10.0.0.100 }\nb.conf: virtual_router_id 51 virtual_ipaddress { 10.0.0.200 }",
-        remedy: "Take another number for one of them.",
+        remedy: "Give one of them another `virtual_router_id`. If they are meant to be one virtual router, list the \
+              same VIPs on both nodes.",
     },
     Lint {
         code: "peers-one-sided",
-        title: "a node does not know its peer",
-        why: "Adverts reach one of two nodes only: both serve.",
+        title: "split brain: a node does not send adverts to its peer",
+        why: "A node that receives no adverts becomes MASTER, and stays MASTER when its peer should take over. \
+              This happens if a `unicast_peer` list lacks a node, or if one node uses unicast and another \
+              multicast.",
         example: "a.conf: unicast_src_ip 10.0.0.1 unicast_peer { 10.0.0.2 }\nb.conf: unicast_src_ip 10.0.0.2 unicast_peer { 10.0.0.3 }",
-        remedy: "The `unicast_src_ip` of each has to be a `unicast_peer` of all others.",
+        remedy: "List the `unicast_src_ip` of every node in the `unicast_peer` block of all other nodes. Allow this \
+              lint if the nodes reach each other through NAT.",
     },
     Lint {
         code: "readable-password",
         title: "a file with a password is world-readable",
-        why: "Anyone who knows `auth_pass` can take the address over.",
+        why: "Any local user can read the password, and anyone who knows `auth_pass` can take over the VIP.",
         example: "-rw-r--r-- 1 root root keepalived.conf      # with auth_pass",
-        remedy: "chmod 600 keepalived.conf. The password travels in clear text all the same: `auth_hmac` does not.",
+        remedy: "Run `chmod 600 keepalived.conf`. `auth_pass` is also sent in clear text, so prefer `auth_hmac`.",
     },
     Lint {
         code: "secret-differs",
-        title: "nodes have other passwords or keys",
-        why: "They drop each other's adverts, and both serve.",
+        title: "split brain: nodes have different passwords, keys or authentication types",
+        why: "A node drops adverts that it cannot authenticate, so both nodes become MASTER. The steps of an \
+              `auth_hmac` rollout (none, `receive-only`, `permissive`, `enforce`) are compatible with their \
+              neighbors, and so are key lists that contain every node's `active_key`. The content of `file:` keys \
+              is not compared.",
         example: "a.conf: auth_pass one\nb.conf: auth_pass two",
-        remedy: "Write the same authentication on each node.",
+        remedy: "Use the same authentication on every node.",
     },
     Lint {
         code: "servers-differ",
-        title: "virtual servers are not the same on each node",
-        why: "Clients find other real servers after a failover, or none.",
+        title: "nodes have different virtual servers",
+        why: "After a failover, clients reach different real servers, or none.",
         example: "a.conf: virtual_server 10.0.0.100 80 { ... }\nb.conf: none",
-        remedy: "Write the same virtual servers on each node; `include` one file.",
+        remedy: "Define the same virtual servers on every node, for example with a shared `include` file.",
     },
     Lint {
         code: "services-with-preemption",
         title: "preemption without a lease runs services on two nodes",
-        why: "A higher-priority node that returns preempts the master and starts its services while the master is still stopping them. A file system may then be mounted twice.",
+        why: "A higher-priority node that returns preempts the master and starts its services while the master is \
+              still stopping them. A file system may then be mounted twice.",
         example: "vrrp_instance web { priority 150 ... }           # without nopreempt\nvrrp_takeover web { services { fs address } }    # without a lease",
-        remedy: "Set `state BACKUP` and `nopreempt` on all nodes, or add a `lease`. Allow the lint if the services may safely overlap.",
+        remedy: "Set `state BACKUP` and `nopreempt` on all nodes, or add a `lease`. Allow the lint if the services \
+              may safely overlap.",
     },
     Lint {
         code: "short-detection",
-        title: "a BFD session is so quick that a busy node loses it",
-        why: "A session ends when the other end has heard nothing for `multiplier` times the interval. A loaded machine keeps a process waiting for as long now and then, and the address moves though no path was lost.",
+        title: "a BFD detection time is too short for a loaded host",
+        why: "The neighbor declares the session down after `multiplier` intervals without a packet. A loaded host \
+              can delay the BFD process that long, which causes a failover although the path works.",
         example: "bfd_instance wan { min_tx 10 multiplier 3 ... }      # 30 ms, without bfd_rt_priority",
-        remedy: "Set `bfd_rt_priority 50` in `global_defs`, or let 50 ms and more pass.",
+        remedy: "Set `bfd_rt_priority 50` in `global_defs`, or use a detection time of at least 50 ms.",
     },
     Lint {
         code: "short-interval",
-        title: "adverts come so often that a busy node misses them",
-        why: "Three adverts that a loaded machine sends or reads too late cause a needless failover.",
+        title: "an advert interval is too short for a loaded host",
+        why: "If a loaded host sends three adverts too late, a backup takes over although the MASTER is healthy.",
         example: "advert_int 0.01                              # without vrrp_rt_priority",
-        remedy: "Set `vrrp_rt_priority 50` in `global_defs`, or an interval of 0.05 and more.",
+        remedy: "Set `vrrp_rt_priority 50` in `global_defs`, or use an `advert_int` of at least 0.05.",
     },
     Lint {
         code: "slow-real-server-check",
-        title: "a check of a real server may take longer than the time between two",
-        why: "A server that does not answer is noticed after the timeout, not after `delay_loop`, and gets traffic until then.",
+        title: "a health check's timeout is longer than its interval",
+        why: "A real server that does not respond is detected after the timeout, not after `delay_loop`, and \
+              receives traffic until then.",
         example: "virtual_server 10.0.0.100 80 { delay_loop 2 ... TCP_CHECK { connect_timeout 10 } }",
-        remedy: "Set `connect_timeout` to no more than `delay_loop`.",
+        remedy: "Set `connect_timeout` to at most `delay_loop`.",
     },
     Lint {
         code: "strict-drops-packets",
-        title: "strict mode keeps clients from the address",
-        why: "By the letter of VRRP a master that does not own an address only forwards for it. So with `vrrp_strict` no service and no `ping` is answered there, and virtual servers get nothing. That is right for a gateway alone.",
+        title: "strict mode drops all packets to the VIPs",
+        why: "By default, RFC 9568 lets a MASTER that is not the address owner forward packets but not accept \
+              them. With `vrrp_strict`, local services, virtual servers and `ping` are therefore unreachable on \
+              the VIP. That suits only a gateway.",
         example: "global_defs { vrrp_strict }\nvrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } ... }      # a web server",
-        remedy: "Take `vrrp_strict` away.",
+        remedy: "Remove `vrrp_strict`, unless the node is only a gateway.",
     },
     Lint {
         code: "subnet-out-of-reach",
-        title: "an address is in no network of the node",
-        why: "Neighbours ask their own network for an address. One that belongs to another network is unreachable, however well it fails over.",
+        title: "a VIP is outside the node's subnets",
+        why: "Hosts on the LAN resolve only addresses of their own subnet, so a VIP from another subnet is \
+              unreachable even though it fails over.",
         example: "unicast_src_ip 10.0.0.1\nvirtual_ipaddress { 10.0.1.100/24 }           # on the same interface",
-        remedy: "Correct the address, or say by `dev` on which interface it is. It is no fault where a router sends the traffic to this node.",
+        remedy: "Correct the VIP, or name its interface with `dev`. Allow this lint if a router forwards the VIP's \
+              traffic to this node.",
+    },
+    Lint {
+        code: "ttl-rejected",
+        title: "split brain: a node rejects the TTL of its peer's adverts",
+        why: "A node drops unicast adverts whose TTL is outside the `min_ttl` and `max_ttl` of that peer, so both \
+              nodes become MASTER.",
+        example: "a.conf: unicast_ttl 10\nb.conf: unicast_peer { 10.0.0.1 min_ttl 250 }",
+        remedy: "Raise `unicast_ttl` on the sender, or correct the range on the receiver. Each router on the path \
+              lowers the TTL by one.",
     },
     Lint {
         code: "unusable-regex",
-        title: "a `regex` that nothing can match",
-        why: "The page is fetched and never judged, so a real server that is broken keeps its traffic. keepalived says nothing of it.",
+        title: "a health check's `regex` does not compile",
+        why: "The page is fetched but its body is not checked, so a broken real server keeps receiving traffic. \
+              keepalived does not report this.",
         example: "HTTP_GET { url { path / regex \"a(b\" } }",
-        remedy: "Close what is open; the message has the place. Round brackets, dots and the like are themselves behind a `\\`.",
+        remedy: "Correct the pattern at the position that the message gives. Escape literal parentheses, brackets and \
+              dots with `\\`.",
     },
     Lint {
         code: "version-differs",
-        title: "nodes speak other versions of VRRP",
-        why: "They drop each other's adverts, and both serve.",
+        title: "split brain: nodes use different VRRP versions",
+        why: "A node drops adverts of another VRRP version, so both nodes become MASTER.",
         example: "a.conf: vrrp_version 2\nb.conf: vrrp_version 3",
-        remedy: "Write the same version on each node.",
+        remedy: "Set the same `version` or `vrrp_version` on every node.",
     },
     Lint {
         code: "virtual-server-without-address",
-        title: "no instance holds the address of a virtual server",
-        why: "Clients reach a virtual server only on a node that has its address. One that no instance moves stays with one node, or with none.",
+        title: "a virtual server's address is not a VIP",
+        why: "Clients reach a virtual server only on the node that has its address. An address that belongs to no \
+              instance does not fail over.",
         example: "virtual_server 10.0.0.101 80 { ... }          # and virtual_ipaddress { 10.0.0.100 }",
-        remedy: "Add the address to `virtual_ipaddress` of an instance. It is no fault where a router sends the traffic to this node.",
+        remedy: "Add the address to the `virtual_ipaddress` of an instance. Allow this lint if a router forwards its \
+              traffic to this node.",
+    },
+    Lint {
+        code: "vrid-differs",
+        title: "split brain: nodes use different VRIDs for one VIP",
+        why: "Each VRID has its own election, so each node becomes MASTER and adds the VIP.",
+        example: "a.conf: virtual_router_id 51 virtual_ipaddress { 10.0.0.100 }\nb.conf: virtual_router_id 52 virtual_ipaddress { 10.0.0.100 }",
+        remedy: "Set the same `virtual_router_id` on every node.",
     },
     Lint {
         code: "weight-too-small",
-        title: "a check fails, and the address stays",
-        why: "A weight moves the address only if the priority falls below that of another node. One of 150 that loses 5 is still above a backup of 100.",
+        title: "a failed check cannot cause a failover",
+        why: "A weighted check moves the VIP only if the priority falls below that of another node. A MASTER with \
+              priority 150 and weight -5 stays above a backup with priority 100.",
         example: "vrrp_instance web { priority 150 track_script { chk weight -5 } ... }",
-        remedy: "Take a weight that is larger than the distance to the other node, or none: then a failure is a fault.",
+        remedy: "Use a weight that exceeds the priority difference between the nodes. Or remove the weight, so that a \
+              failure puts the instance into FAULT.",
     },
 ];

@@ -21,13 +21,15 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         };
         weights(instance, &mut add);
         if instance.strict && instance.blocks_packets() {
-            let text = "in strict mode a master drops every packet to its addresses, those of clients and of `ping` too";
+            let text = "in strict mode the MASTER drops all packets to its VIPs, including client traffic and \
+                 `ping`; remove `vrrp_strict` unless this node is only a gateway";
             add("strict-drops-packets", "strict_mode", text.to_owned());
         }
         let interval = instance.advert_interval.duration();
         if interval < MIN_SAFE_INTERVAL && model.global.process.rt_priority.is_none() {
             let text = format!(
-                "a busy machine does not keep an interval of {} without `vrrp_rt_priority`",
+                "an advert interval of {} can cause false failovers on a loaded host; set \
+                 `vrrp_rt_priority` or raise `advert_int`",
                 seconds(interval)
             );
             add("short-interval", "advert_int", text);
@@ -36,7 +38,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             if let Some(other) =
                 owners.insert(address, &instance.name).filter(|other| *other != instance.name)
             {
-                let text = format!("{address} is an address of `{other}` too");
+                let text =
+                    format!("VIP {address} also belongs to instance `{other}`; keep it in only one instance");
                 add("address-twice", "virtual_ipaddress", text);
             }
         }
@@ -46,7 +49,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static str, String)) {
     let Some(PriorityRange { min: least, max: most, keyword }) = priority_range(instance) else { return };
     if instance.preemption == Preemption::Never {
-        let text = "with `nopreempt` no node claims because of a weight: the address stays where the service is dead";
+        let text = "with `nopreempt` a weighted check never causes a failover; remove the weight, so that a \
+             failure puts the instance into FAULT";
         return add("nopreempt-with-weight", keyword, text.to_owned());
     }
     // Assume a backup with the default priority and the same checks, all passing.
@@ -54,7 +58,8 @@ fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static 
     let usual = Priority::clamped(i64::from(Priority::DEFAULT.get()) + bonus).get();
     if least > usual && !instance.priority.is_owner() {
         let text = format!(
-            "whatever fails, the priority stays at {least} or above: a backup of {} does not take over",
+            "failed checks cannot cause a failover: the priority never falls below {least}, so a backup \
+             with priority {} does not take over; use a larger weight",
             Priority::DEFAULT.get()
         );
         add("weight-too-small", keyword, text);

@@ -4,18 +4,22 @@
 mod bfd;
 mod catalog;
 mod cluster;
+#[cfg(test)]
+mod cluster_tests;
 mod finding;
 mod instances;
 mod problem_codes;
+mod routers;
 mod scripts;
 mod servers;
+mod split_brain;
 mod subnets;
 mod takeovers;
 #[cfg(test)]
 mod tests;
 
 pub use catalog::{ALL, Lint};
-pub use cluster::lint_cluster;
+pub use cluster::{Cluster, lint_cluster};
 pub use finding::{Finding, Member};
 pub use problem_codes::READING;
 pub use servers::name as name_of_service;
@@ -29,6 +33,24 @@ pub fn all() -> impl Iterator<Item = &'static Lint> + Clone {
 /// Looks up the documentation of a lint code or a problem code.
 pub fn find(code: &str) -> Option<&'static Lint> {
     all().find(|lint| lint.code == code)
+}
+
+/// Returns a warning if a configuration defines nothing that the daemon could run, as after a truncated deployment.
+pub fn nothing_to_run(model: &Model) -> Option<Finding> {
+    let statics = &model.statics;
+    let is_empty = model.instances.is_empty()
+        && model.virtual_servers.is_empty()
+        && model.bfd_instances.is_empty()
+        && statics.addresses.is_empty()
+        && statics.routes.is_empty()
+        && statics.rules.is_empty();
+    is_empty.then(|| Finding {
+        code: "nothing-to-run",
+        block: "",
+        name: String::new(),
+        keyword: "",
+        text: "the configuration has nothing to run: it defines no vrrp_instance, virtual_server or bfd_instance".to_owned(),
+    })
 }
 
 /// Runs all single-node lints on a configuration.

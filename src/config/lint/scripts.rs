@@ -21,7 +21,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let noticed = script.interval * script.fall.get();
         if let Some(timeout) = script.timeout.filter(|timeout| *timeout > noticed) {
             let text = format!(
-                "a run that hangs is a failure after {} only; one that fails is noticed after {}",
+                "a hung script times out only after {}, while a failing script is detected after {}; \
+                 lower `timeout`",
                 seconds(timeout),
                 seconds(noticed)
             );
@@ -33,7 +34,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let Some(takeover) = instances.map(failover_time).min() else { continue };
         if noticed > ACCEPTABLE_DETECTION && noticed > takeover * TOO_SLOW {
             let text = format!(
-                "a failure counts after {}, beside a takeover of {}",
+                "the script needs {} to detect a failure, while a VRRP failover takes {}; lower \
+                 `interval` or `fall`",
                 seconds(noticed),
                 seconds(takeover)
             );

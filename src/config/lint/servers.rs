@@ -24,7 +24,10 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             && !held.is_empty()
             && !held.contains(&address)
         {
-            let text = format!("no instance of this file holds {address}");
+            let text = format!(
+                "{address} is not a VIP of any instance, so this virtual server does not fail over; add \
+                 it to `virtual_ipaddress`"
+            );
             add("virtual-server-without-address", "virtual_server", text);
         }
         let slow = server.real_servers.iter().find_map(|real| {
@@ -33,7 +36,8 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         });
         if let Some((real, timeout, pause)) = slow {
             let text = format!(
-                "a check of {} may take {}, longer than the {} between two of them",
+                "a health check of {} can take {}, longer than its interval of {}; lower its timeout or \
+                 raise `delay_loop`",
                 real.address,
                 seconds(timeout),
                 seconds(pause)

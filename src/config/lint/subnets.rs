@@ -20,8 +20,11 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             known.first().filter(|_| !is_there).map(|own| (address.prefix, device, *own))
         });
         if let Some((prefix, device, own)) = lost {
-            let text =
-                format!("{prefix} is not in the network of {device}, where this node has {}", own.address());
+            let text = format!(
+                "VIP {prefix} is outside the subnet of {device}, where this node has {}; correct the \
+                     address or set `dev`",
+                own.address()
+            );
             let (block, name, keyword) = ("vrrp_instance", instance.name.clone(), "virtual_ipaddress");
             found.push(Finding { code: "subnet-out-of-reach", block, name, keyword, text });
         }
@@ -45,7 +48,7 @@ fn permanent_addresses(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>>
     known
 }
 
-fn is_link_local(address: IpAddr) -> bool {
+pub(super) fn is_link_local(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(address) => address.is_link_local(),
         IpAddr::V6(address) => address.is_unicast_link_local(),

@@ -164,10 +164,19 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         assert_eq!(codes(bad), [*code], "{bad}");
         assert_eq!(codes(good), [""; 0], "{good}");
     }
-    // These lints have their own tests, here and in `cli`.
-    let elsewhere = ["lease-differs", "readable-password", "unusable-regex"]
-        .into_iter()
-        .chain(CLUSTERS.iter().map(|(code, ..)| *code));
+    // These lints have their own tests: here, in `cluster_tests` and in `cli`.
+    let elsewhere = [
+        "checksum-differs",
+        "lease-differs",
+        "multicast-differs",
+        "nothing-to-run",
+        "readable-password",
+        "ttl-rejected",
+        "unusable-regex",
+        "vrid-differs",
+    ]
+    .into_iter()
+    .chain(CLUSTERS.iter().map(|(code, ..)| *code));
     let tested: Vec<&str> = elsewhere.chain(cases.iter().map(|(code, ..)| *code)).collect();
     assert!(ALL.iter().all(|lint| tested.contains(&lint.code)), "{tested:?}");
     assert!(ALL.is_sorted_by_key(|lint| lint.code));
@@ -227,11 +236,13 @@ fn nodes_that_do_not_fit_are_named_with_what_differs() {
         let models = [model(&first), model(&other.replace(ours, theirs))];
         let nodes = [Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }];
         let cluster = lint_cluster(&nodes);
-        let codes: BTreeSet<&str> = cluster.findings.iter().map(|(_, found)| found.code).collect();
-        // A node that shares no virtual router also triggers the `alone` and `groups-differ` lints.
+        let codes: BTreeSet<&str> =
+            cluster.findings.iter().chain(&cluster.errors).map(|(_, found)| found.code).collect();
+        // A node that shares no virtual router also triggers these lints.
         let is_expected = |found: &&str| {
             found == code
-                || (["alone", "number-shared"].contains(code) && ["alone", "groups-differ"].contains(found))
+                || (["alone", "number-shared"].contains(code)
+                    && ["alone", "groups-differ", "vrid-differs"].contains(found))
         };
         assert!(
             codes.iter().all(is_expected) && (code.is_empty() || codes.contains(code)),
@@ -256,13 +267,10 @@ fn the_master_and_its_backups_are_listed() {
     let models = [node(100), node(150)];
     let cluster =
         lint_cluster(&[Member { name: "a", model: &models[0] }, Member { name: "b", model: &models[1] }]);
-    assert_eq!(
-        cluster.roles,
-        ["web (virtual router 51): b serves with priority 150, then a (100) after 3.61 s"]
-    );
+    assert_eq!(cluster.roles, ["web (VRID 51): b is MASTER with priority 150, then a (100) after 3.61 s"]);
     let (node, found) = &cluster.findings[0];
-    let text =
-        "whatever fails, the priority stays at 145 or above, and a has 100 at most: it does not take over";
+    let text = "failed checks cannot cause a failover: the priority of b never falls below 145, and a has at most 100; use a \
+ larger weight";
     assert_eq!((*node, found.code, found.text.as_str()), (1, "weight-too-small", text));
 }
 
@@ -277,17 +285,20 @@ fn a_group_with_split_priorities_has_no_master() {
     let found = |a: Model, b: Model| {
         let cluster = lint_cluster(&[Member { name: "a", model: &a }, Member { name: "b", model: &b }]);
         let never_master = cluster.findings.iter().any(|(_, found)| found.code == "never-master");
-        let all = |role: &String| role.ends_with("no node can keep it, see never-master of its group `g`");
+        let all = |role: &String| role.contains("no stable MASTER, because the members of sync group `g`");
         assert!(cluster.roles.len() == 2 && cluster.roles.iter().all(|role| all(role) == never_master));
         cluster.findings.into_iter().map(|(node, found)| (node, found.code, found.text)).collect::<Vec<_>>()
     };
-    let text = |ours, other, theirs| {
+    let text = |node, ours, other, theirs| {
         format!(
-            "this node has the highest priority for `{ours}`, {other} for `{theirs}`: no node can keep both"
+            "sync group `g` flaps: {node} has the highest priority for `{ours}` and {other} for `{theirs}`; give one node \
+             the highest priority for all members"
         )
     };
-    let expected_split =
-        [(0, "never-master", text("web", "b", "mail")), (1, "never-master", text("mail", "a", "web"))];
+    let expected_split = [
+        (0, "never-master", text("a", "web", "b", "mail")),
+        (1, "never-master", text("b", "mail", "a", "web")),
+    ];
     assert_eq!(found(node(150, 100, ""), node(100, 150, "")), expected_split);
     assert_eq!(found(node(150, 150, ""), node(100, 100, "")), []);
     assert_eq!(found(node(150, 100, "nopreempt"), node(100, 150, "nopreempt")), []);

@@ -1,0 +1,38 @@
+//! Finds the `# vrrpd: allow CODE` comments that suppress warnings.
+
+use std::collections::HashMap;
+use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
+use std::sync::Arc;
+
+use vrrpd_config::Problem;
+use vrrpd_host::open_regular;
+
+/// The prefix of a comment that suppresses the listed codes on its own line and the next.
+const PREFIX: &str = "vrrpd: allow ";
+/// Maximum number of bytes searched in one file. The configuration reader accepts no larger file.
+const MAX_BYTES: u64 = 64 << 20;
+
+/// The code lists of the `allow` comments, by file and line number. Each file is searched when first needed.
+#[derive(Default)]
+pub(super) struct AllowComments(HashMap<Arc<Path>, HashMap<u32, String>>);
+
+impl AllowComments {
+    /// Whether a comment on the problem's line, or on the line before, lists its code.
+    pub(super) fn allow(&mut self, problem: &Problem) -> bool {
+        // A problem without a line may concern a file that the configuration reader has rejected.
+        if problem.line == 0 {
+            return false;
+        }
+        let comments = self.0.entry(problem.file.clone()).or_insert_with(|| comments_in(&problem.file));
+        let lists = [problem.line, problem.line - 1].into_iter().filter_map(|line| comments.get(&line));
+        lists.flat_map(|codes| codes.split([' ', ','])).any(|code| code == problem.code)
+    }
+}
+
+fn comments_in(path: &Path) -> HashMap<u32, String> {
+    let Ok(file) = open_regular(path) else { return HashMap::new() };
+    let lines = BufReader::new(file.take(MAX_BYTES)).split(b'\n').map_while(Result::ok);
+    let codes = |line: &[u8]| Some(String::from_utf8_lossy(line).split_once(PREFIX)?.1.trim_end().to_owned());
+    (1..).zip(lines).filter_map(|(number, line)| Some((number, codes(&line)?))).collect()
+}

@@ -1,0 +1,179 @@
+//! Tests which differences between nodes are reported as split brain, and which are not.
+
+use std::collections::BTreeSet;
+use std::fs;
+
+use super::{Cluster, Member, lint_cluster};
+use crate::{Request, read};
+
+fn cluster(texts: &[String]) -> Cluster {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
+    let model = |text: &String| {
+        fs::write(&file, text).unwrap();
+        read(&Request::offline(&file)).model.unwrap()
+    };
+    let models: Vec<_> = texts.iter().map(model).collect();
+    let nodes = ["a", "b", "c"].into_iter().zip(&models).map(|(name, model)| Member { name, model });
+    lint_cluster(&nodes.collect::<Vec<_>>())
+}
+
+/// Returns an instance with additional `lines`, in which `;` separates lines. It has a default VRID and VIP.
+fn node(priority: u8, lines: &str) -> String {
+    let default = |keyword: &str, text| if lines.contains(keyword) { "" } else { text };
+    let vrid = default("virtual_router_id", "virtual_router_id 51;");
+    let vip = default("virtual_ipaddress {", "virtual_ipaddress {;10.0.0.100/24;};");
+    format!("vrrp_instance web {{;interface eth0;priority {priority};{vrid}{vip}{lines};}};")
+        .replace(';', "\n")
+}
+
+fn password(kind: &str, secret: &str) -> String {
+    format!("authentication {{;auth_type {kind};auth_pass {secret};}}")
+}
+
+/// Returns an `auth_hmac` block. Each key is an ID and the letter that its secret repeats.
+fn hmac(mode: &str, active: u8, keys: &[(u8, &str)]) -> String {
+    let keys: Vec<_> = keys.iter().map(|(id, letter)| format!("key {id} {}", letter.repeat(32))).collect();
+    format!("auth_hmac {{;{};active_key {active};mode {mode};}}", keys.join(";"))
+}
+
+fn unicast(own: u8, peer: &str, lines: &str) -> String {
+    format!("unicast_src_ip 10.0.0.{own};unicast_peer {{;10.0.0.{peer};}};{lines}")
+}
+
+#[test]
+fn differences_that_drop_adverts_are_split_brain() {
+    let text = str::to_owned;
+    let signed = |mode| hmac(mode, 1, &[(1, "x")]);
+    for (code, one, other) in [
+        ("secret-differs", password("PASS", "one"), password("PASS", "two")),
+        ("secret-differs", password("AH", "one"), password("AH", "two")),
+        ("secret-differs", password("PASS", "one"), password("AH", "one")),
+        ("secret-differs", password("PASS", "one"), text("")),
+        ("secret-differs", password("PASS", "one"), signed("receive-only")),
+        ("secret-differs", signed("enforce"), hmac("enforce", 1, &[(1, "y")])),
+        ("secret-differs", signed("enforce"), hmac("enforce", 2, &[(1, "x"), (2, "y")])),
+        ("secret-differs", signed("enforce"), signed("receive-only")),
+        ("secret-differs", signed("permissive"), text("")),
+        ("version-differs", password("PASS", "one"), text("version 3")),
+        ("interval-differs", text("advert_int 1"), text("advert_int 2")),
+        ("vrid-differs", text(""), text("virtual_router_id 52")),
+        ("multicast-differs", text(""), text("mcast_dst_ip 224.0.0.19")),
+        ("peers-one-sided", text(""), unicast(2, "1", "")),
+        ("peers-one-sided", unicast(1, "2", ""), unicast(2, "3", "")),
+        ("peers-one-sided", unicast(1, "1", ""), text("unicast_peer {;10.0.0.1;}")),
+        ("peers-one-sided", text("unicast_peer {;10.0.0.2;}"), text("unicast_peer {;10.0.0.2;}")),
+        ("ttl-rejected", unicast(1, "2", "unicast_ttl 10"), unicast(2, "1 min_ttl 200", "")),
+        (
+            "checksum-differs",
+            unicast(1, "2", "version 3;old_unicast_checksum"),
+            unicast(2, "1", "version 3;old_unicast_checksum never"),
+        ),
+    ] {
+        for texts in [[node(150, &one), node(100, &other)], [node(150, &other), node(100, &one)]] {
+            let found = cluster(&texts);
+            let codes: BTreeSet<_> = found.errors.iter().map(|(_, error)| error.code).collect();
+            assert_eq!(codes, [code].into(), "{texts:?}");
+            assert!(found.errors.iter().all(|(_, error)| error.text.starts_with("split brain")));
+            assert!(found.roles.iter().all(|role| role.ends_with("MASTER at the same time")), "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn differences_that_the_protocol_tolerates_are_not_split_brain() {
+    let text = str::to_owned;
+    let signed = |mode| hmac(mode, 1, &[(1, "x")]);
+    let both_keys = |active| hmac("enforce", active, &[(1, "x"), (2, "y")]);
+    let ipv6 = |secret| format!("version 2;virtual_ipaddress {{;fe80::1;}};{}", password("PASS", secret));
+    for (one, other) in [
+        (password("PASS", "12345678a"), password("PASS", "12345678b")),
+        (ipv6("one"), ipv6("two")),
+        (text(""), signed("receive-only")),
+        (signed("receive-only"), signed("permissive")),
+        (signed("permissive"), signed("enforce")),
+        (signed("enforce"), both_keys(1)),
+        (both_keys(1), both_keys(2)),
+        (signed("enforce"), text("auth_hmac {;key 1 file:/etc/keepalived/key;active_key 1;}")),
+        (text("version 3;advert_int 1"), text("version 3;advert_int 2")),
+        (text("version 3"), text("version 3;v3_checksum_as_v2")),
+        (text(""), text("virtual_ipaddress {;10.0.0.101/24;10.0.0.100/24;}")),
+        (unicast(1, "2", "version 3;old_unicast_checksum"), unicast(2, "1", "version 3")),
+        (unicast(1, "2", "unicast_ttl 10"), unicast(2, "1 min_ttl 10", "")),
+        (unicast(1, "2", ""), text("unicast_peer {;10.0.0.1;}")),
+    ] {
+        for texts in [[node(150, &one), node(100, &other)], [node(150, &other), node(100, &one)]] {
+            let found = cluster(&texts);
+            assert_eq!(found.errors, [], "{texts:?}");
+            assert!(found.findings.iter().all(|(_, one)| !one.text.contains("split brain")), "{found:?}");
+            assert!(found.roles.len() == 1 && found.roles[0].contains("then b (100)"), "{found:?}");
+        }
+    }
+}
+
+#[test]
+fn two_owners_that_ignore_adverts_are_split_brain() {
+    let errors = |lines| cluster(&[node(255, lines), node(255, lines)]).errors.len();
+    assert_eq!((errors("owner_ignore_adverts"), errors("")), (1, 0));
+}
+
+#[test]
+fn every_pair_of_nodes_is_compared() {
+    let modes = ["permissive", "enforce", "receive-only"];
+    let found = cluster(&modes.map(|mode| node(100, &hmac(mode, 1, &[(1, "x")]))));
+    assert!(matches!(&found.errors[..], [(2, error)] if error.text.contains("b uses")), "{found:?}");
+}
+
+#[test]
+fn a_link_local_vip_and_a_vrid_may_be_reused_on_another_link() {
+    let links = |priority, vrids: [u8; 2]| {
+        let link = |number: usize| {
+            let lines = format!(
+                "virtual_router_id {};virtual_ipaddress {{;fe80::1;2001:db8:{number}::1;}};{}",
+                vrids[number],
+                hmac("enforce", 1, &[(1, ["x", "y"][number])])
+            );
+            node(priority, &lines)
+                .replace("web", &format!("lan{number}"))
+                .replace("eth0", &format!("eth{number}"))
+        };
+        if priority == 150 { link(0) + &link(1) } else { link(1) + &link(0) }
+    };
+    for vrids in [[51, 51], [51, 52]] {
+        let found = cluster(&[links(150, vrids), links(100, vrids)]);
+        assert!(found.errors.is_empty() && found.findings.is_empty() && found.roles.len() == 2, "{found:?}");
+    }
+}
+
+#[test]
+fn excluded_vips_are_compared() {
+    let excluded = "virtual_ipaddress_excluded {;10.0.0.77/24;}";
+    assert_eq!(cluster(&[node(150, excluded), node(100, excluded)]).findings, []);
+    let found = cluster(&[node(150, excluded), node(100, "")]).findings;
+    let is_expected = |one: &super::Finding| one.code == "addresses-differ" && one.text.contains("10.0.0.77");
+    assert!(matches!(&found[..], [(1, one)] if is_expected(one)), "{found:?}");
+}
+
+#[test]
+fn no_failover_is_promised_for_the_rest_of_a_sync_group() {
+    let grouped = |priority, secret| {
+        let mail =
+            node(priority, "virtual_router_id 52;virtual_ipaddress {;10.0.0.200/24;}").replace("web", "mail");
+        "vrrp_sync_group g {\ngroup {\nweb\nmail\n}\n}\n".to_owned()
+            + &node(priority, &password("PASS", secret))
+            + &mail
+    };
+    let promises = |secret| {
+        let roles = cluster(&[grouped(150, "one"), grouped(100, secret)]).roles;
+        roles.iter().filter(|role| role.contains("then b")).count()
+    };
+    assert_eq!((promises("one"), promises("two")), (2, 0));
+}
+
+#[test]
+fn a_shared_lease_turns_the_error_into_a_warning() {
+    let lease = "vrrp_takeover web {\nlease {\netcd http://127.0.0.1:2379\non_store_loss release\n}\n}\n";
+    let found = cluster(&[node(150, "advert_int 1") + lease, node(100, "advert_int 2") + lease]);
+    assert_eq!(found.errors, []);
+    assert!(matches!(&found.findings[..], [(1, one)] if one.code == "interval-differs"), "{found:?}");
+}

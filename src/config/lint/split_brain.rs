@@ -1,0 +1,271 @@
+//! Finds the differences between two nodes that keep one from receiving the other's adverts.
+//!
+//! The rules mirror the receive path in `vrrpd-proto`. Differences that it tolerates are not reported here: the address
+//! list, the VRRPv3 interval, `v3_checksum_as_v2`, and each step of an HMAC rollout or key rotation.
+
+use vrrpd_host::Offline;
+use vrrpd_model::config::{
+    Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers, VrrpInstance,
+};
+use vrrpd_model::units::{Family, Version};
+
+use super::scripts::seconds;
+
+/// One node's instance of a virtual router.
+#[derive(Clone, Copy)]
+pub(super) struct Side<'m> {
+    pub(super) node: &'m str,
+    pub(super) instance: &'m VrrpInstance,
+}
+
+/// A difference that causes split brain.
+pub(super) struct Mismatch {
+    pub(super) code: &'static str,
+    /// The keyword to correct.
+    pub(super) keyword: &'static str,
+    /// Describes the difference and its remedy. It never contains a secret.
+    pub(super) text: String,
+    /// Whether the error is in the first node's configuration. Otherwise it is reported for the second node.
+    pub(super) is_on_first: bool,
+}
+
+impl Mismatch {
+    fn new(code: &'static str, keyword: &'static str, text: String) -> Self {
+        Self { code, keyword, text, is_on_first: false }
+    }
+}
+
+/// Whether two multicast instances send and accept the same adverts, so that only one of them has to be compared with
+/// the other nodes.
+pub(super) fn are_interchangeable(one: &VrrpInstance, other: &VrrpInstance) -> bool {
+    matches!(one.transport, Transport::Multicast { .. })
+        && one.transport == other.transport
+        && one.advert_interval == other.advert_interval
+        && one.authentication == other.authentication
+        && !one.priority.is_owner()
+        && !other.priority.is_owner()
+}
+
+/// Whether an instance can never leave FAULT, and therefore cannot be a second MASTER.
+pub(super) fn stays_in_fault(instance: &VrrpInstance) -> bool {
+    instance.authentication_unusable
+        || matches!(&instance.transport, Transport::Unicast(unicast) if unicast.peers.is_empty())
+}
+
+/// Compares two instances of one virtual router.
+///
+/// Losing the adverts of one direction is enough: the receiver stays MASTER whenever the sender should take over from it.
+pub(super) fn compare(first: Side<'_>, second: Side<'_>) -> Vec<Mismatch> {
+    let mut found = Vec::new();
+    found.extend(transport(first, second));
+    found.extend(version_or_interval(first, second));
+    // VRRPv3 has no passwords, so different versions imply different authentication.
+    if first.instance.version() == second.instance.version() {
+        let difference = authentication(first, second).or_else(|| authentication(second, first));
+        found.extend(difference.map(|(keyword, text)| Mismatch::new("secret-differs", keyword, text)));
+    }
+    found.extend(owners(first, second));
+    for (sender, receiver, is_on_first) in [(first, second, true), (second, first, false)] {
+        let (Transport::Unicast(sent), Transport::Unicast(accepted)) =
+            (&sender.instance.transport, &receiver.instance.transport)
+        else {
+            continue;
+        };
+        let problems = [
+            missing_peer(sender, sent, receiver),
+            ttl(sender, sent, receiver, accepted),
+            checksum(sender, sent, receiver, accepted),
+        ];
+        found.extend(problems.into_iter().flatten().map(|problem| Mismatch { is_on_first, ..problem }));
+    }
+    found
+}
+
+fn transport(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
+    let (a, b) = (first.node, second.node);
+    let mixed = |unicast, multicast| {
+        let text = format!(
+            "{unicast} uses unicast and {multicast} uses multicast; configure `unicast_peer` on all nodes or on none"
+        );
+        Some(Mismatch::new("peers-one-sided", "unicast_peer", text))
+    };
+    match (&first.instance.transport, &second.instance.transport) {
+        (Transport::Multicast { group: one }, Transport::Multicast { group: other }) => {
+            (one != other).then(|| {
+                let text = format!(
+                    "{a} uses multicast group {one} and {b} uses {other}; use the same group on all nodes"
+                );
+                Mismatch::new("multicast-differs", "mcast_dst_ip", text)
+            })
+        }
+        (Transport::Unicast(_), Transport::Multicast { .. }) => mixed(a, b),
+        (Transport::Multicast { .. }, Transport::Unicast(_)) => mixed(b, a),
+        (Transport::Unicast(one), Transport::Unicast(other)) => {
+            // Without `unicast_src_ip` the nodes' addresses are unknown, but one address cannot be that of both.
+            let has_source = first.instance.source.is_some() && second.instance.source.is_some();
+            let ([one], [other]) = (&one.peers[..], &other.peers[..]) else { return None };
+            (one.address == other.address && !has_source).then(|| {
+                let text = format!(
+                    "{a} and {b} both have {} as their only `unicast_peer`; each node must list the other's address",
+                    one.address
+                );
+                Mismatch::new("peers-one-sided", "unicast_peer", text)
+            })
+        }
+    }
+}
+
+fn version_or_interval(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
+    let (a, b) = (first.node, second.node);
+    let (one, other) = (first.instance.advert_interval, second.instance.advert_interval);
+    if one.version() != other.version() {
+        let (one, other) = (one.version().number(), other.version().number());
+        let text =
+            format!("{a} uses VRRPv{one} and {b} uses VRRPv{other}; use the same version on all nodes");
+        return Some(Mismatch::new("version-differs", "version", text));
+    }
+    (one != other && one.version() == Version::V2).then(|| {
+        let (one, other) = (seconds(one.duration()), seconds(other.duration()));
+        let text = format!(
+            "`advert_int` is {one} on {a} and {other} on {b}; VRRPv2 needs the same interval on all nodes"
+        );
+        Mismatch::new("interval-differs", "advert_int", text)
+    })
+}
+
+/// Returns the keyword and the reason if `receiver` rejects the authentication of `sender`.
+fn authentication(sender: Side<'_>, receiver: Side<'_>) -> Option<(&'static str, String)> {
+    use Authentication::{Ah, Hmac, None as Plain, Pass};
+    let (a, b) = (sender.node, receiver.node);
+    let (sent, wanted) = (&sender.instance.authentication, &receiver.instance.authentication);
+    let kinds_differ = || {
+        let (one, other) = (describe(sent), describe(wanted));
+        let keyword = if matches!((sent, wanted), (Hmac(_), _) | (_, Hmac(_))) {
+            "auth_hmac"
+        } else {
+            "authentication"
+        };
+        Some((
+            keyword,
+            format!("{a} uses {one} and {b} uses {other}; use the same authentication on all nodes"),
+        ))
+    };
+    match (sent, wanted) {
+        // VRRPv2 adverts over IPv6 have no field for the password.
+        (Pass(_), Pass(_)) if sender.instance.family == Family::V6 => None,
+        (Pass(one), Pass(other)) | (Ah(one), Ah(other)) => (one != other).then(|| {
+            (
+                "authentication",
+                format!("{a} and {b} have different passwords; use the same `auth_pass` on all nodes"),
+            )
+        }),
+        (Hmac(own), Hmac(other)) if own.mode != HmacMode::ReceiveOnly => {
+            hmac_key(sender, own, receiver, other).map(|text| ("auth_hmac", text))
+        }
+        (Hmac(own), _) if own.mode != HmacMode::ReceiveOnly => kinds_differ(),
+        // The sender's adverts are not authenticated.
+        (Plain | Hmac(_), Plain) => None,
+        (Plain | Hmac(_), Hmac(other)) if other.mode != HmacMode::Enforce => None,
+        _ => kinds_differ(),
+    }
+}
+
+fn describe(authentication: &Authentication) -> &'static str {
+    match authentication {
+        Authentication::None => "no authentication",
+        Authentication::Pass(_) => "`auth_type PASS`",
+        Authentication::Ah(_) => "`auth_type AH`",
+        Authentication::Hmac(hmac) => match hmac.mode {
+            HmacMode::Enforce => "`auth_hmac` with `mode enforce`",
+            HmacMode::Permissive => "`auth_hmac` with `mode permissive`",
+            HmacMode::ReceiveOnly => "`auth_hmac` with `mode receive-only`",
+        },
+    }
+}
+
+fn hmac_key(sender: Side<'_>, own: &Hmac, receiver: Side<'_>, other: &Hmac) -> Option<String> {
+    let (a, b, id) = (sender.node, receiver.node, own.active);
+    let signing = own.keys.iter().find(|key| key.id == id)?;
+    let Some(verifying) = other.keys.iter().find(|key| key.id == id) else {
+        return Some(format!(
+            "{a} signs adverts with HMAC key {id}, which {b} does not have; add the key on {b}"
+        ));
+    };
+    // Key files are not read offline, so their content cannot be compared.
+    let is_known = |key: &HmacKey| key.secret != Offline::SECRET;
+    (is_known(signing) && is_known(verifying) && signing != verifying)
+        .then(|| format!("HMAC key {id} differs between {a} and {b}; use the same secret on all nodes"))
+}
+
+fn owners(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
+    let both = [first.instance, second.instance];
+    let is_deadlock =
+        both.iter().all(|one| one.priority.is_owner()) && both.iter().any(|one| one.owner_ignore_adverts);
+    is_deadlock.then(|| {
+        let text = format!(
+            "{} and {} both have priority 255, and an address owner ignores adverts under `owner_ignore_adverts` or \
+             strict mode; lower the priority on one node",
+            first.node, second.node
+        );
+        Mismatch::new("equal-priority", "priority", text)
+    })
+}
+
+fn missing_peer(sender: Side<'_>, sent: &UnicastPeers, receiver: Side<'_>) -> Option<Mismatch> {
+    let (a, b) = (sender.node, receiver.node);
+    let text = match receiver.instance.source {
+        Some(address) if sent.peers.iter().all(|peer| peer.address != address) => {
+            format!("{a} sends no adverts to {b}; add {address} to `unicast_peer` on {a}")
+        }
+        None if sent.peers.iter().all(|peer| Some(peer.address) == sender.instance.source) => {
+            format!("{a} sends adverts only to itself; add the address of {b} to `unicast_peer` on {a}")
+        }
+        _ => return None,
+    };
+    Some(Mismatch::new("peers-one-sided", "unicast_peer", text))
+}
+
+/// Compares the sender's TTL with the receiver's range. A TTL above `max_ttl` may still be accepted after routing.
+fn ttl(
+    sender: Side<'_>,
+    sent: &UnicastPeers,
+    receiver: Side<'_>,
+    accepted: &UnicastPeers,
+) -> Option<Mismatch> {
+    let (a, b) = (sender.node, receiver.node);
+    let peer = match &accepted.peers[..] {
+        [only] if sender.instance.source.is_none() => only,
+        peers => peers.iter().find(|peer| Some(peer.address) == sender.instance.source)?,
+    };
+    let (min, max) = (peer.min_ttl, peer.max_ttl);
+    let text = match sent.ttl {
+        _ if min > max => format!(
+            "{b} accepts no TTL from {a}: `min_ttl {min}` is above `max_ttl {max}`; correct the range"
+        ),
+        Some(ttl) if ttl < min => {
+            format!(
+                "{a} sends adverts with TTL {ttl}, below `min_ttl {min}` on {b}; raise `unicast_ttl` or lower `min_ttl`"
+            )
+        }
+        _ => return None,
+    };
+    Some(Mismatch::new("ttl-rejected", "unicast_ttl", text))
+}
+
+fn checksum(
+    sender: Side<'_>,
+    sent: &UnicastPeers,
+    receiver: Side<'_>,
+    accepted: &UnicastPeers,
+) -> Option<Mismatch> {
+    let OldChecksum::Sent(group) = sent.old_checksum else { return None };
+    let instance = sender.instance;
+    let is_used =
+        instance.version() == Version::V3 && instance.family == Family::V4 && !instance.v3_checksum_as_v2;
+    let is_accepted = matches!(accepted.old_checksum, OldChecksum::Accepted(other) | OldChecksum::Sent(other) if other == group);
+    (is_used && !is_accepted).then(|| {
+        let (a, b) = (sender.node, receiver.node);
+        let text = format!("{b} rejects the checksum that {a} sends; remove `old_unicast_checksum` on {a}");
+        Mismatch::new("checksum-differs", "old_unicast_checksum", text)
+    })
+}
