@@ -58,7 +58,7 @@ fn a_key_file_is_read_and_an_invalid_secret_drops_the_key() {
         let (parsed, problems) = hmac(&format!("key 7 {secret}\nactive_key 7"));
         assert_eq!(parsed, Authentication::None);
         assert!(
-            problems.contains("32 to 64 bytes") && problems.contains("no key with the number"),
+            problems.contains("32 to 64 bytes") && problems.contains("no `key` whose ID matches"),
             "{problems}"
         );
         assert!(!problems.contains("short") && !problems.contains("0123"), "{problems}");
@@ -162,7 +162,7 @@ fn auth_hmac_replaces_authentication_and_is_enforced_in_strict_mode() {
     );
     let (parsed, problems) = instance(&block);
     assert!(matches!(parsed.authentication, Authentication::Hmac(_)));
-    assert!(problems.contains("takes the place of `authentication`"), "{problems}");
+    assert!(problems.contains("overrides `authentication`"), "{problems}");
     let block = format!("strict_mode\nauth_hmac {{\nkey 7 {SECRET}\nactive_key 7\nmode permissive\n}}");
     let (parsed, problems) = instance(&block);
     let Authentication::Hmac(hmac) = parsed.authentication else { panic!("{problems}") };
@@ -176,7 +176,7 @@ fn ah_is_for_vrrpv2_over_ipv4() {
     for line in ["version 3", "strict_mode"] {
         let (parsed, problems) = instance(&format!("{line}\n{ah}"));
         assert_eq!(parsed.authentication, Authentication::None, "{line}");
-        assert!(problems.contains("is not used"), "{problems}");
+        assert!(problems.contains("is ignored"), "{problems}");
     }
 }
 
@@ -242,9 +242,9 @@ fn old_unicast_checksum_is_sent_accepted_or_refused() {
 fn a_signed_advert_holds_one_ipv6_address_less() {
     let list: String = (1..=89).map(|n| format!("fe80::{n:x}/64\n")).collect();
     let problems_of = |block: &str| check(&VALID.replace("@@", block).replace("192.0.2.100/24", &list));
-    assert!(!problems_of("version 3").contains("has room"), "{}", problems_of("version 3"));
+    assert!(!problems_of("version 3").contains("that fit in an advert"), "{}", problems_of("version 3"));
     let signing = format!("auth_hmac {{\nkey 7 {SECRET}\nactive_key 7\n}}");
-    assert!(problems_of(&signing).contains("has room for 88 addresses"), "{}", problems_of(&signing));
+    assert!(problems_of(&signing).contains("has more than the 88 VIPs"), "{}", problems_of(&signing));
     let receiving = signing.replace("active_key", "mode receive-only\nactive_key");
-    assert!(!problems_of(&receiving).contains("has room"), "{}", problems_of(&receiving));
+    assert!(!problems_of(&receiving).contains("that fit in an advert"), "{}", problems_of(&receiving));
 }

@@ -69,7 +69,10 @@ fn lookalike_whitespace_is_reported_once() {
 #[test]
 fn a_lone_carriage_return_in_a_comment_is_reported() {
     let (_, problems) = reading_bytes(clean().replace("priority", "# old\rpriority").as_bytes());
-    assert!(problems.starts_with("k.conf:5:10: warning: this carriage return ends no line"), "{problems}");
+    assert!(
+        problems.starts_with("k.conf:5:10: warning: a carriage return without a line feed"),
+        "{problems}"
+    );
     assert_eq!(problems.lines().count(), 1, "{problems}");
 }
 

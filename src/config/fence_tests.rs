@@ -68,48 +68,50 @@ fn a_mistake_rejects_start_and_reload_with_a_suggestion() {
         (
             "plug 7",
             "plgu 7",
-            "fence `node1` has the parameter `plgu`, which its agent does not know, so no daemon starts; did you mean `plug`?",
+            "fence `node1` has the parameter `plgu`, which its agent does not support; vrrpd will not start; \
+             did you mean `plug`?",
         ),
-        ("ip 192.0.2.7", "", "fence `node1` lacks the parameter `ip`, which its agent needs"),
-        ("ip 192.0.2.7", "ip 192.0.2.7\naction on", "has `action` among its parameters"),
+        ("ip 192.0.2.7", "", "fence `node1` lacks the parameter `ip`, which its agent requires"),
+        ("ip 192.0.2.7", "ip 192.0.2.7\naction on", "has `action` in `params`"),
         (
             "agent fence_small",
             "agent fence_smal",
-            "`/usr/sbin/fence_smal` does not exist, so no daemon starts; did you mean `fence_small`?",
+            "`/usr/sbin/fence_smal` does not exist; vrrpd will not start; did you mean `fence_small`?",
         ),
-        ("agent fence_small", "agent ipmilan", "expected the name of a fence agent, as fence_ipmilan"),
+        ("agent fence_small", "agent ipmilan", "expected the name of a fence agent, such as fence_ipmilan"),
         ("agent fence_small", "", "fence `node1` has no `agent`"),
         (
             "action off",
             "action reboot",
-            "does not know `reboot`, so no daemon starts; did you mean `action off`?",
+            "does not support the action `reboot`; vrrpd will not start; did you mean `action off`?",
         ),
         ("action off", "action on", "expected `reboot` or `off`"),
         ("action off", "acton off", "did you mean `action`?"),
         ("timeout 30", "timeout 1", "expected 5 to 3600"),
-        ("fence node2", "fence node1", "fence `node1` is defined again"),
+        ("fence node2", "fence node1", "fence `node1` is defined more than once"),
         (
             "ipaddr 192.0.2.8\n            plug \"a b\"",
             "plug 7\n            ip 192.0.2.7",
-            "fence `node2` switches off the machine of `node1`, whose agent and `params` are the same, so no daemon starts",
+            "fence `node2` has the same agent and `params` as `node1`, so it would fence that node; vrrpd \
+             will not start",
         ),
         (
             "fence node1",
             "fence noed1",
-            "has no `fence node1`, by which others could switch this node off (its name is that of `-i`), so no daemon \
-             starts; did you mean `noed1`?",
+            "has no `fence node1` block, so the other nodes cannot fence this node (the node name is set \
+             with `-i`); vrrpd will not start; did you mean `noed1`?",
         ),
         ("fence node2", "fence", "`fence` needs"),
-        ("fence node2", "fence", "has a `fence` for one node alone"),
+        ("fence node2", "fence", "has a `fence` block for only one node"),
         (
             "    services {\n        fs\n    }\n",
             "    services {\n        address\n    }\n",
-            "has a `fence` without `services`",
+            "has a `fence` but no `services`",
         ),
         (
             "    lease {\n        etcd http://127.0.0.1:2379\n        on_store_loss release\n    }\n",
             "",
-            "has a `fence` without a `lease`",
+            "has a `fence` but no `lease`",
         ),
     ] {
         let text = GOOD.replacen(right, wrong, 1);

@@ -28,7 +28,7 @@ fn accept_mode_follows_the_last_keyword_or_strict_mode_and_ownership() {
 fn strict_vrrp_version_2_has_no_accept_mode() {
     let (reading, problems) = on_fake_host(&VALID.replace("@@", "strict_mode\nversion 2\naccept"));
     assert!(reading.model.expect("a model").instances[0].blocks_packets());
-    assert!(problems.contains("is taken back in strict mode, which keeps to RFC 3768"), "{problems}");
+    assert!(problems.contains("is ignored for VRRPv2 in strict mode"), "{problems}");
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn the_table_of_the_firewall_is_the_one_that_was_named_first() {
         let (reading, problems) = on_fake_host(&text);
         assert_eq!(reading.model.expect("a model").global.firewall, table, "{lines}: {problems}");
         for keyword in ["vrrp_iptables", "vrrp_ipsets"] {
-            let warned = problems.contains(&format!("`{keyword}` is served by nftables"));
+            let warned = problems.contains(&format!("`{keyword}` is implemented with nftables"));
             assert_eq!(warned, lines.contains(keyword), "{problems}");
         }
     }

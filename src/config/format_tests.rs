@@ -50,9 +50,12 @@ fn lines_are_indented_by_block_depth() {
 #[test]
 fn unbalanced_braces_are_an_error() {
     let error = |text: &str| format(text.as_bytes().to_vec()).unwrap_err().to_string();
-    assert_eq!(error("a {\n b {\n }\n"), "a block that begins in line 1 is never closed");
-    assert_eq!(error("a {\n }\n}\n"), "the `}` in line 3 closes nothing");
-    assert_eq!(error("~SEQ(i,2000000000) x\n"), "it cannot be read to its end");
+    assert_eq!(error("a {\n b {\n }\n"), "the block that starts on line 1 is never closed");
+    assert_eq!(error("a {\n }\n}\n"), "unmatched `}` on line 3");
+    assert_eq!(
+        error("~SEQ(i,2000000000) x\n"),
+        "the file exceeds a limit of the configuration reader; run `vrrpd check` on it for details"
+    );
 }
 
 /// Copies a directory of configurations, including the files that they include.

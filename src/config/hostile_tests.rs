@@ -43,7 +43,7 @@ fn an_include_in_a_loop_reads_no_more_than_all_files_may_have() {
     let large = "#".repeat(1 << 20) + "\n";
     let files = [("k.conf", "~SEQ(i,1,1000000) include large.conf\n"), ("large.conf", large.as_str())];
     let (reading, text) = reading(&files);
-    assert!(text.contains("all files together have more than 268435456 bytes"), "{}", reading.problems.len());
+    assert!(text.contains("the configuration files exceed 268435456 bytes"), "{}", reading.problems.len());
 }
 
 #[test]
@@ -68,9 +68,9 @@ fn special_files_are_reported_without_blocking() {
     std::fs::create_dir(directory.path().join("directory")).unwrap();
     std::os::unix::fs::symlink("around", directory.path().join("around")).unwrap();
     let cases = [
-        ("pipe", "it is not a regular file"),
-        ("directory", "it is a directory"),
-        ("/dev/zero", "it is not a regular file"),
+        ("pipe", "not a regular file"),
+        ("directory", "is a directory"),
+        ("/dev/zero", "not a regular file"),
         ("around", "Too many levels of symbolic links"),
         ("none", "no such file"),
     ];
@@ -107,7 +107,7 @@ fn quotes_must_be_closed_in_skipped_lines_and_definitions() {
     for line in ["@other bogus \"x", "@^node1 \"", "$X=\"x", "$X=a \\\n\"b"] {
         let (reading, problems) = reading_offline(&format!("{line}\n{}", VALID.replace("@@", "")));
         assert_eq!(reading.exit_status(), 5, "{line:?}: {problems}");
-        assert!(problems.contains("this `\"` is never closed"), "{line:?}: {problems}");
+        assert!(problems.contains("missing closing `\"`"), "{line:?}: {problems}");
     }
     for line in ["@other bogus \"x\"", "@other bogus # \"x", "@other state a\\\"b"] {
         let (reading, problems) = reading_offline(&format!("{line}\n{}", VALID.replace("@@", "")));

@@ -33,15 +33,18 @@ fn a_file_beyond_a_limit_of_the_reader_cannot_be_used() {
         (format!("vrrp_script {long} {{\n}}\n"), "k.conf:1:1: error: the line is longer than 16384 bytes"),
         (
             format!("$X={}\nglobal_defs {{\nrouter_id ${{X}}${{X}}\n}}\n", &long[..9000]),
-            "k.conf:3:1: error: the line grows beyond 16384",
+            "k.conf:3:1: error: the line exceeds 16384",
         ),
         (
             "\n~SEQ(i,1000000) ~SEQ(j,1000000) $X=1\n".to_owned(),
-            "k.conf:2:33: error: there are more than 4000000 lines",
+            "k.conf:2:33: error: includes and loops expand to more than 4000000 lines",
         ),
         ("~SEQ(i,2000000000) $X=1\n".to_owned(), "k.conf:1:1: error: it has more than 1000000 rounds"),
-        (format!("include {}\n", "{a,b}".repeat(40)), "k.conf:1:1: error: this names more than 4096 files"),
-        ("a {\n".repeat(70) + &"}\n".repeat(70), "nested deeper than 64"),
+        (
+            format!("include {}\n", "{a,b}".repeat(40)),
+            "k.conf:1:1: error: the include pattern expands to more than 4096 file names",
+        ),
+        ("a {\n".repeat(70) + &"}\n".repeat(70), "are nested more than 64 levels"),
     ];
     for (text, expected) in cases {
         let (reading, _) = reading_bytes((text + &valid).as_bytes());
@@ -53,7 +56,7 @@ fn a_file_beyond_a_limit_of_the_reader_cannot_be_used() {
 fn a_recursive_definition_drops_only_its_line_at_startup() {
     for text in ["$A=x ${A}\n$A\n", "$A=x$B\n$B=y$A\n$A\n", "$R= \\\n$R \\\n$R\n$R\n"] {
         let (reading, problems) = reading_bytes((text.to_owned() + &VALID.replace("@@", "")).as_bytes());
-        assert!(problems.contains("leads back to itself, so it is left out"), "{problems}");
+        assert!(problems.contains("refers to itself, so the line is ignored"), "{problems}");
         assert_eq!(problems.lines().count(), 1, "{problems}");
         assert_eq!(reading.clone().for_start().unwrap().instances.len(), 1, "{text}");
         assert!(reading.for_reload().is_err(), "a reload keeps the working configuration");
@@ -79,7 +82,7 @@ fn includes_that_nest_too_deep_are_not_left_out() {
     let texts: Vec<String> = (1..71).map(|next| format!("include {next}.conf\n")).collect();
     let files: Vec<(&str, &str)> =
         names.iter().map(String::as_str).zip(texts.iter().map(String::as_str)).collect();
-    assert_unusable(&reading(&files).0, "63.conf:1:1: error: includes nest deeper than 64");
+    assert_unusable(&reading(&files).0, "63.conf:1:1: error: includes are nested more than 64");
 }
 
 #[test]

@@ -108,6 +108,8 @@ struct Recorded {
     position: Position,
     kind: ProblemKind,
     related: Option<(Position, &'static str)>,
+    /// The keyword of the statement that has the problem, if it is known.
+    keyword: Option<&'static str>,
 }
 
 /// Collects problems while a configuration is read.
@@ -142,19 +144,28 @@ impl Problems {
         kind: ProblemKind,
         related: Option<(Position, &'static str)>,
     ) {
+        self.record(Recorded { position, kind, related, keyword: None });
+    }
+
+    /// Adds a problem with the arguments of `keyword`, so that its message can name the keyword.
+    pub(super) fn add_for_keyword(&mut self, position: Position, kind: ProblemKind, keyword: &'static str) {
+        self.record(Recorded { position, kind, related: None, keyword: Some(keyword) });
+    }
+
+    fn record(&mut self, found: Recorded) {
         self.added += 1;
-        let consequence = kind.consequence();
+        let consequence = found.kind.consequence();
         let is_new_consequence = self.consequences.insert(consequence);
         if is_new_consequence || self.found.len() < MAX_PROBLEMS {
-            self.found.push(Recorded { position, kind, related });
+            self.found.push(found);
         }
     }
 
     /// Adds the problems that another stage of reading the configuration has collected.
     pub(super) fn absorb(&mut self, other: Self) {
         self.added += other.added - other.found.len();
-        for Recorded { position, kind, related } in other.found {
-            self.add_related(position, kind, related);
+        for found in other.found {
+            self.record(found);
         }
     }
 
@@ -178,7 +189,7 @@ impl Problems {
 }
 
 fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
-    let Recorded { position, kind, related } = found;
+    let Recorded { position, kind, related, keyword } = found;
     let consequence = kind.consequence();
     let severity = match consequence {
         Consequence::Noted
@@ -188,7 +199,11 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         ) => Severity::Warning,
         _ => Severity::Error,
     };
-    let mut problem = warning(lines, *position, kind.code(), &kind.to_string())?;
+    let text = match (kind, keyword) {
+        (ProblemKind::Expected { .. }, Some(keyword)) => format!("invalid value for `{keyword}`: {kind}"),
+        _ => kind.to_string(),
+    };
+    let mut problem = warning(lines, *position, kind.code(), &text)?;
     if matches!(kind, ProblemKind::CutValue { .. }) {
         problem.excerpt = problem.excerpt.map(Excerpt::redacted);
     }

@@ -6,7 +6,7 @@ use super::consequence::{Class, Consequence};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProblemKind {
     /// The main configuration file cannot be read.
-    #[error("the configuration cannot be read: {why}")]
+    #[error("cannot read the configuration: {why}")]
     NoMainFile {
         /// Why the file cannot be read.
         why: String,
@@ -17,25 +17,31 @@ pub enum ProblemKind {
     )]
     ExecutableMainFile,
     /// The path of the main configuration file is a pattern that matches several files.
-    #[error("{count} files match; all of them are read, in this order")]
+    #[error("the configuration path matches {count} files; all of them are read, in alphabetical order")]
     SeveralMainFiles {
         /// Number of files that match the path pattern of the main configuration file.
         count: usize,
     },
     /// A line exceeds the length limit.
-    #[error("the line is longer than {most} bytes, so the file cannot be used")]
+    #[error("the line is longer than {most} bytes, so the configuration is rejected; split the line")]
     LineTooLong {
         /// Maximum line length in bytes.
         most: usize,
     },
     /// A line is longer than keepalived's line buffer. vrrpd reads it whole, but keepalived splits it.
-    #[error("keepalived takes what stands behind {most} bytes of a line for another line")]
+    #[error(
+        "the line is longer than {most} bytes, and keepalived would read the rest as a separate line; \
+         split the line"
+    )]
     LongEnd {
         /// keepalived's line length limit in bytes.
         most: usize,
     },
     /// A carriage return without a line feed.
-    #[error("this carriage return ends no line: what follows it belongs to the same one, or to its comment")]
+    #[error(
+        "a carriage return without a line feed does not end the line; the text after it is part of the \
+         same line or comment"
+    )]
     LoneReturn,
     /// A character is invisible or looks like an ASCII character.
     #[error("{what}")]
@@ -44,64 +50,67 @@ pub enum ProblemKind {
         what: String,
     },
     /// A line contains a NUL byte.
-    #[error("the line holds a NUL byte and is left out")]
+    #[error("the line contains a NUL byte and is ignored")]
     NulByte,
     /// Includes and loops produce too many lines.
-    #[error("there are more than {most} lines, so the file cannot be used")]
+    #[error("includes and loops expand to more than {most} lines, so the configuration is rejected")]
     TooManyLines {
         /// Maximum number of configuration lines after includes and loops are expanded.
         most: u32,
     },
     /// `$` definitions are expanded too often.
-    #[error("definitions are used more than {most} times, so the file cannot be used")]
+    #[error("definitions are expanded more than {most} times, so the configuration is rejected")]
     TooManyReferences {
         /// Maximum number of times that `$NAME` definitions may be expanded in one configuration.
         most: u32,
     },
     /// The configuration exceeds the size limit once its includes and `$NAME` definitions are expanded.
-    #[error("there are more than {most} bytes of text, so the file cannot be used")]
+    #[error("includes and definitions expand to more than {most} bytes, so the configuration is rejected")]
     TooMuchText {
         /// Maximum size of the expanded configuration text in bytes.
         most: u64,
     },
     /// A `$` definition refers to itself.
-    #[error("{why}, so it is left out")]
+    #[error("{why}, so the line is ignored")]
     EndlessDefinition {
         /// Message text that names the recursive definition and the limit that it exceeds.
         why: String,
     },
     /// A `~SEQ` or `~LST` loop, or a line with its definitions expanded, exceeds a size limit.
-    #[error("{why}, so the file cannot be used")]
+    #[error("{why}, so the configuration is rejected")]
     Endless {
         /// Message text that names the loop or line and the limit that it exceeds.
         why: String,
     },
     /// A file that includes itself.
-    #[error("`{path}` is being read already and cannot include itself")]
+    #[error("`{path}` includes itself; the recursive include is ignored")]
     IncludeLoop {
         /// Path of the configuration file that includes itself.
         path: String,
     },
     /// Includes are nested too deeply.
-    #[error("includes nest deeper than {most}, so the file cannot be used")]
+    #[error("includes are nested more than {most} levels deep, so the configuration is rejected")]
     IncludeTooDeep {
         /// Maximum include depth.
         most: usize,
     },
     /// Blocks, loops or definitions are nested too deeply.
-    #[error("nested deeper than {most}, so the file cannot be used")]
+    #[error(
+        "blocks, loops or definitions are nested more than {most} levels deep, so the configuration is \
+         rejected"
+    )]
     NestedTooDeep {
         /// Maximum nesting depth of configuration blocks, loops and definitions.
         most: usize,
     },
     /// The `{a,b}` alternatives in an include pattern expand to too many names.
-    #[error("this names more than {most} files, so the file cannot be used")]
+    #[error("the include pattern expands to more than {most} file names, so the configuration is rejected")]
     TooManyAlternatives {
         /// Maximum number of file names that the `{a,b}` alternatives of an include pattern may expand to.
         most: usize,
     },
     /// An included file exists but cannot be read.
-    #[error("cannot include `{path}`: {why}; without it the file cannot be used")]
+    #[error("cannot include `{path}`: {why}; the configuration is incomplete and is rejected")]
     IncludeLost {
         /// The included path or pattern.
         path: String,
@@ -109,7 +118,7 @@ pub enum ProblemKind {
         why: String,
     },
     /// An include pattern matches no file.
-    #[error("no file matches `{pattern}`")]
+    #[error("no file matches the include pattern `{pattern}`")]
     IncludeWithoutMatch {
         /// The include pattern that matches no file, after brace expansion.
         pattern: String,
@@ -127,22 +136,22 @@ pub enum ProblemKind {
         strict: bool,
     },
     /// A `~SEQ` or `~LST` loop is malformed.
-    #[error("this loop cannot be: {why}; the line is left out")]
+    #[error("invalid loop: {why}; the line is ignored")]
     BadLoop {
         /// What is wrong with the `~SEQ` or `~LST` loop.
         why: String,
     },
     /// A `$NAME` reference cannot be expanded.
-    #[error("substitution stopped: {why}")]
+    #[error("cannot expand a definition: {why}")]
     Substitution {
         /// Why a `$NAME` reference could not be expanded.
         why: String,
     },
     /// A quoted string lacks its closing `"`.
-    #[error("this `\"` is never closed; the word is left out")]
+    #[error("missing closing `\"`; the argument is ignored")]
     UnclosedQuote,
     /// A block lacks its closing `}`.
-    #[error("the block `{keyword}` opened here is never closed")]
+    #[error("the `{keyword}` block is never closed; add the missing `}}`")]
     Unclosed {
         /// Keyword of the block.
         keyword: String,
@@ -155,15 +164,15 @@ pub enum ProblemKind {
     },
     /// A `{` appears where no block is expected.
     #[error("{}", match keyword {
-        Some(keyword) => format!("`{keyword}` takes no block; what stands in it is left out"),
-        None => "no keyword stands before this `{`; what stands in it is left out".to_owned(),
+        Some(keyword) => format!("`{keyword}` does not take a block; the block is ignored"),
+        None => "unexpected `{` without a keyword; the block is ignored".to_owned(),
     })]
     UnexpectedOpen {
         /// The keyword before the unexpected `{`, if any.
         keyword: Option<String>,
     },
     /// A `}` has no matching `{`.
-    #[error("this `}}` closes nothing")]
+    #[error("unmatched `}}`; remove it or add the missing `{{`")]
     UnexpectedClose,
     /// A statement starts with an unknown keyword.
     #[error("unknown keyword `{word}` in {block}")]
@@ -196,7 +205,7 @@ pub enum ProblemKind {
         early: bool,
     },
     /// A keyword lacks an argument, and the line is ignored.
-    #[error("`{keyword}` needs {what}; the line is left out")]
+    #[error("`{keyword}` needs {what}; the line is ignored")]
     Incomplete {
         /// The keyword that lacks an argument.
         keyword: String,
@@ -214,7 +223,7 @@ pub enum ProblemKind {
         instead: &'static str,
     },
     /// A keyword has an unknown option.
-    #[error("`{keyword}` has no option `{word}`")]
+    #[error("unknown option `{word}` for `{keyword}`")]
     UnknownOption {
         /// The configuration keyword that was given an unknown option.
         keyword: String,
@@ -222,7 +231,7 @@ pub enum ProblemKind {
         word: String,
     },
     /// A keyword has too many arguments.
-    #[error("`{keyword}` takes no `{word}`")]
+    #[error("unexpected argument `{word}` after `{keyword}`")]
     SurplusWord {
         /// The keyword that the argument follows.
         keyword: String,
@@ -230,13 +239,13 @@ pub enum ProblemKind {
         word: String,
     },
     /// A non-repeatable keyword is repeated.
-    #[error("`{keyword}` is given again; the first one counts")]
+    #[error("`{keyword}` is set more than once; the first value is used")]
     Repeated {
         /// The repeated keyword.
         keyword: String,
     },
     /// Two blocks have the same name.
-    #[error("{kind} `{name}` is defined again; the first one counts")]
+    #[error("{kind} `{name}` is defined more than once; the first definition is used")]
     Redefined {
         /// The kind of configuration block that is defined twice.
         kind: &'static str,
@@ -244,7 +253,7 @@ pub enum ProblemKind {
         name: String,
     },
     /// A list contains the same entry twice.
-    #[error("{kind} `{name}` is listed twice; the first one counts")]
+    #[error("{kind} `{name}` is listed twice; the first entry is used")]
     ListedTwice {
         /// The kind of entry that a configuration list contains twice.
         kind: &'static str,
@@ -252,7 +261,7 @@ pub enum ProblemKind {
         name: String,
     },
     /// The configuration refers to a block by name before that block is defined.
-    #[error("no {kind} `{name}` is defined before this line")]
+    #[error("{kind} `{name}` is not defined before this line")]
     Undefined {
         /// The kind of configuration block that the undefined name should refer to.
         kind: &'static str,
@@ -288,15 +297,15 @@ pub enum ProblemKind {
     },
     /// An unquoted `!` or `#` starts a comment inside a value. The value may be a secret, so the message omits it.
     #[error(
-        "the value of `{name}` is cut short by `!` or `#`, which starts a comment; put the value in double quotes, or a \
-         space before the comment"
+        "the value of `{name}` is truncated at `!` or `#`, which starts a comment; put the value in \
+         double quotes, or a space before the comment"
     )]
     CutValue {
         /// Name of the keyword or parameter whose value is truncated.
         name: String,
     },
     /// The user or group for scripts does not exist.
-    #[error("`{keyword}` names {who} that does not exist; {what} left out")]
+    #[error("`{keyword}` names {who}, which does not exist; {what} disabled")]
     UnknownUser {
         /// The keyword that names the nonexistent user or group.
         keyword: &'static str,
@@ -330,7 +339,7 @@ pub enum ProblemKind {
         what: String,
     },
     /// The configured network namespace cannot be entered.
-    #[error("network namespace `{name}` cannot be entered; interfaces are not looked up")]
+    #[error("network namespace `{name}` cannot be entered, so interfaces are not checked")]
     NoNamespace {
         /// Name of the namespace.
         name: String,
@@ -344,7 +353,7 @@ pub enum ProblemKind {
         ends: bool,
     },
     /// A script that cannot or may not run.
-    #[error("script `{path}` {why}; it is left out")]
+    #[error("script `{path}` {why}; it is disabled")]
     Script {
         /// The script's program, as configured.
         path: String,
@@ -354,16 +363,16 @@ pub enum ProblemKind {
         noted: bool,
     },
     /// Scripts run without `enable_script_security`.
-    #[error("scripts are run, but `enable_script_security` is not set")]
+    #[error("scripts are configured without `enable_script_security`; add it to `global_defs`")]
     NoScriptSecurity,
     /// A file that contains a secret is readable by users other than its owner.
-    #[error("the secret in `{path}` can be read by others than its owner")]
+    #[error("the secret file `{path}` is accessible to other users; run `chmod 600` on it")]
     ExposedSecret {
         /// Path of the secret file that other users can read.
         path: String,
     },
     /// A TLS file that `SSL_GET` needs is unusable. The string names the file and the problem.
-    #[error("{0}; no SSL_GET can begin without it, so no daemon starts")]
+    #[error("{0}; SSL_GET needs this file, so vrrpd will not start")]
     TlsFile(String),
     /// A sync group is invalid.
     #[error("vrrp_sync_group `{name}` {what}")]
@@ -374,7 +383,7 @@ pub enum ProblemKind {
         what: String,
     },
     /// A `vrrp_service`, `vrrp_takeover` or `fence` block is invalid.
-    #[error("{kind} `{name}` {what}, so no daemon starts")]
+    #[error("{kind} `{name}` {what}; vrrpd will not start")]
     Takeover {
         /// The keyword of the invalid block, such as `vrrp_service` or `vrrp_takeover`.
         kind: &'static str,
@@ -386,7 +395,7 @@ pub enum ProblemKind {
         suggestion: Option<String>,
     },
     /// A keyword is recognized but has no effect yet.
-    #[error("`{keyword}` is understood, no effect yet")]
+    #[error("`{keyword}` is accepted but has no effect yet")]
     NoEffectYet {
         /// The ignored keyword.
         keyword: &'static str,

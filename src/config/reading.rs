@@ -35,7 +35,7 @@ pub struct Reading<M = Model> {
 
 /// Why a configuration prevents the daemon from starting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the configuration cannot be used (exit status {status})")]
+#[error("the configuration is invalid (exit status {status})")]
 pub struct StartRefusal {
     /// The status with which keepalived exits on this configuration.
     pub status: u8,
@@ -45,7 +45,7 @@ pub struct StartRefusal {
 
 /// Why a reload is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("the configuration is unusable; the one that runs stays")]
+#[error("the new configuration is invalid; the running configuration stays in effect")]
 pub struct ReloadRefusal {
     /// The problems that prevent the reload.
     pub problems: Vec<Problem>,

@@ -101,7 +101,7 @@ fn a_vmac_or_ipvlan_name_must_be_unused_or_of_the_same_type() {
         ("use_ipvlan mac0 192.0.2.5", true),
     ] {
         let (_, problems) = on_fake_host(&VALID.replace("@@", line));
-        assert_eq!(problems.contains("which exists and is not"), taken, "{line}: {problems}");
+        assert_eq!(problems.contains("already exists and is not"), taken, "{line}: {problems}");
     }
 }
 
@@ -113,7 +113,8 @@ fn a_macvlan_shares_the_link_of_its_parent() {
     assert_eq!(reading.for_start().map_err(|refusal| refusal.status), Err(2), "{problems}");
     let text = format!("global_defs {{\ndynamic_interfaces allow_if_changes\n}}\n{text}");
     let (reading, problems) = on_fake_host(&text);
-    insta::assert_snapshot!(problems, @"k.conf:14:15: warning: `vrrp_instance` `VI_2` has the virtual_router_id 51 of `VI_1` on the same link and is left out");
+    insta::assert_snapshot!(problems, @"k.conf:14:15: warning: `vrrp_instance` `VI_2` has the same virtual_router_id 51 as `VI_1` on \
+             the same link and is ignored");
     assert_eq!(reading.exit_status(), 0);
     assert_eq!(reading.for_start().unwrap().instances.len(), 1);
 }
@@ -140,7 +141,7 @@ fn track_bfd_requires_a_session_that_is_enabled_for_vrrp() {
     }
     let owner = VALID.replace("@@", "priority 255\ntrack_bfd {\nb\n}");
     let (_, problems) = reading_offline(&(bfd("weight 10") + &owner));
-    assert!(problems.contains("`track_bfd` has no weight at priority 255"), "{problems}");
+    assert!(problems.contains("`track_bfd` cannot have a weight at priority 255"), "{problems}");
     assert_eq!(reading_offline(&(bfd("weight 0") + &owner)).0.keepalived_status(), 0);
 }
 
@@ -197,7 +198,7 @@ fn a_check_without_a_port_is_reported() {
              {check_block}\n}}\n}}\n"
         );
         let problems = check(&text);
-        let line = "keepalived.conf:5:1: warning: `real_server` 192.0.2.2 has a check without a port";
+        let line = "keepalived.conf:5:1: warning: `real_server` 192.0.2.2 has a health check without a port";
         assert_eq!(problems.contains(line), is_named, "{service} {check_block}: {problems}");
     }
 }
@@ -217,13 +218,13 @@ fn a_misc_check_with_a_missing_program_is_dropped() {
     let (count, problems) = checks(&text(""));
     assert_eq!(
         (count, problems.as_str()),
-        (1, "k.conf:8:11: warning: script `/gone` does not exist; it is left out")
+        (1, "k.conf:8:11: warning: script `/gone` does not exist; it is disabled")
     );
     // keepalived never adds such a real server to the pool.
     let (count, problems) = checks(&text("alpha"));
     assert_eq!(count, 2);
     assert!(
-        problems.ends_with("`MISC_CHECK` cannot run, and 192.0.2.2 gets no traffic before it passes"),
+        problems.ends_with("`MISC_CHECK` cannot run, so real server 192.0.2.2 gets no traffic"),
         "{problems}"
     );
 }

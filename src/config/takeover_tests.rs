@@ -73,7 +73,7 @@ fn every_mistake_rejects_start_and_reload_with_a_suggestion() {
         (
             "agent /bin/check",
             "agent /bin/chekc",
-            "`/bin/chekc` does not exist, so no daemon starts; did you mean `/bin/check`?",
+            "`/bin/chekc` does not exist; vrrpd will not start; did you mean `/bin/check`?",
         ),
         ("agent /bin/check", "agent ocf:heartbeat", "expected ocf:PROVIDER:TYPE"),
         ("agent /bin/check", "agent ocf:../../bin:sh", "expected ocf:PROVIDER:TYPE"),
@@ -81,25 +81,25 @@ fn every_mistake_rejects_start_and_reload_with_a_suggestion() {
         (
             "device /dev",
             "devcie /dev",
-            "`devcie`, which its agent does not know, so no daemon starts; did you mean `device`?",
+            "`devcie`, which its agent does not support; vrrpd will not start; did you mean `device`?",
         ),
-        ("device /dev/sdb", "device /dev/sdb 1", "one value, quoted when it has blanks"),
-        ("device /dev/sdb", "", "lacks the parameter `device`, which its agent needs"),
+        ("device /dev/sdb", "device /dev/sdb 1", "one value, quoted if it contains spaces"),
+        ("device /dev/sdb", "", "lacks the parameter `device`, which its agent requires"),
         ("systemd:nginx", "systemd:ngnix", "did you mean `systemd:nginx.service`?"),
-        ("interval 0", "params {\nport 80\n}", "which no unit of systemd takes"),
+        ("interval 0", "params {\nport 80\n}", "which systemd units do not support"),
         (
             "takeover VI_1",
             "takeover VI_2",
-            "is for no vrrp_instance or vrrp_sync_group, so no daemon starts; did you mean `VI_1`?",
+            "does not name a vrrp_instance or vrrp_sync_group; vrrpd will not start; did you mean `VI_1`?",
         ),
         ("vrrp_takeover VI_1", "vrrp_takover VI_1", "did you mean `vrrp_takeover`?"),
-        ("        fs\n", "        sf\n        fsx\n", "lists `sf`, which is no vrrp_service"),
-        ("        app\n", "        ap\n", "vrrp_service `app` is never started"),
+        ("        fs\n", "        sf\n        fsx\n", "lists `sf`, which is not a defined vrrp_service"),
+        ("        app\n", "        ap\n", "vrrp_service `app` is not listed in any vrrp_takeover"),
         ("        app\n", "        adress\n        app\n", "did you mean `address`?"),
         ("        app\n", "        app\n        fs\n", "vrrp_service `fs` is listed twice"),
-        ("fail_limit 2 60", "fail_limit 2", "`fail_limit` needs a number and seconds"),
+        ("fail_limit 2 60", "fail_limit 2", "`fail_limit` needs a count and a number of seconds"),
         ("fail_limit 2 60", "fail_limit 0 60", "expected 1 to 1000"),
-        ("vrrp_service app", "vrrp_service fs", "vrrp_service `fs` is defined again"),
+        ("vrrp_service app", "vrrp_service fs", "vrrp_service `fs` is defined more than once"),
     ] {
         let text = GOOD.replacen(right, wrong, 1);
         assert_ne!(text, GOOD, "{right}");
@@ -117,7 +117,7 @@ fn a_group_is_taken_over_as_a_whole() {
     let second = VALID.replace("@@", "").replace("VI_1", "VI_2").replace("id 51", "id 52");
     let text = file(&(second + group + GOOD));
     let output = check(&text);
-    assert!(output.contains("vrrp_takeover `VI_1` is for one member of `G`"), "{output}");
+    assert!(output.contains("vrrp_takeover `VI_1` names a member of sync group `G`"), "{output}");
     let output = check(&text.replace("takeover VI_1", "takeover G"));
     assert_eq!(output, "\nexit 0");
 }
@@ -183,21 +183,21 @@ fn an_invalid_lease_rejects_start_and_reload() {
         (
             "on_store_loss release",
             "",
-            "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, `keep` \
-             or `vrrp`, so no daemon starts",
+            "has a `lease` without `on_store_loss`, which selects the behavior while etcd is down: \
+             `release`, `keep` or `vrrp`; vrrpd will not start",
         ),
         ("on_store_loss release", "on_store_loss kept", "expected `release`, `keep` or `vrrp`"),
         ("on_store_loss release", "on_store_lost release", "did you mean `on_store_loss`?"),
         ("etcd", "#", "has a `lease` without `etcd`"),
-        ("http://10", "https://10", "asks some servers by https:// and others by http://"),
+        ("http://10", "https://10", "mixes https:// and http://"),
         ("10.0.0.11", "10.0.0.256", "expected https://HOST:PORT or http://HOST:PORT"),
         ("10.0.0.11:2379", "store.example", "expected https://HOST:PORT"),
         ("10.0.0.11", "user@store.example", "expected https://HOST:PORT"),
         ("10.0.0.11", "store..example", "expected https://HOST:PORT"),
-        ("http://10.0.0.11", "https://store.example", "asks some servers by https:// and others by http://"),
+        ("http://10.0.0.11", "https://store.example", "mixes https:// and http://"),
         ("ttl 10", "ttl 3", "expected 4 to 60"),
         ("ttl 10", "ttl 61", "expected 4 to 60"),
-        ("ttl 10", "ca_file /etc/ssl/ca.pem", "with `ca_file`, which counts for https:// alone"),
+        ("ttl 10", "ca_file /etc/ssl/ca.pem", "with `ca_file`, which requires https://"),
         ("ttl 10", "cert_file /etc/ssl/vrrpd.pem", "with `cert_file`, which needs `key_file`"),
         ("ttl 10", "user vrrpd", "with `user`, which needs `password_file`"),
         ("ttl 10", "password_file /key", "with `password_file`, which needs `user`"),

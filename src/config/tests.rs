@@ -235,7 +235,7 @@ fn a_main_file_that_cannot_be_read_fails_with_4_and_does_not_start() {
     }
     let missing = read(&request(Path::new("/nowhere/k.conf")));
     let text = missing.problems[0].to_string();
-    assert_eq!(text, "/nowhere/k.conf: error: the configuration cannot be read: no such file");
+    assert_eq!(text, "/nowhere/k.conf: error: cannot read the configuration: no such file");
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn an_executable_main_file_is_read_with_a_warning_but_an_executable_include_is_n
 #[test]
 fn a_file_that_includes_itself_is_one_problem() {
     let (reading, problems) = reading(&[("k.conf", "include k.conf\n")]);
-    assert_eq!(problems, "k.conf:1:1: error: `k.conf` is being read already and cannot include itself");
+    assert_eq!(problems, "k.conf:1:1: error: `k.conf` includes itself; the recursive include is ignored");
     assert_eq!(reading.exit_status(), 5);
 }
 

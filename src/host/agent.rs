@@ -31,11 +31,11 @@ pub enum AgentError {
     #[error("cannot be started, because the host is out of PIDs, memory or file descriptors")]
     OutOfResources,
     /// The agent did not finish the named action in time.
-    #[error("does not answer when asked for its {0}")]
+    #[error("timed out on the `{0}` action")]
     Timeout(&'static str),
-    #[error("takes disks or a network from a machine and lets it run; a fence here must switch it off")]
+    #[error("does fabric fencing, which leaves the node running; use a power fencing agent")]
     FabricFencing,
-    #[error("says nothing of its options when asked for its metadata")]
+    #[error("lists no parameters in its metadata")]
     NoOptions,
 }
 

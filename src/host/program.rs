@@ -20,7 +20,7 @@ pub enum BadProgram {
     #[error("does not exist")]
     Missing,
     /// The program name contains no `/` and was not found in `PATH`.
-    #[error("is no program that its user finds in PATH")]
+    #[error("was not found in the PATH of its user")]
     NotInPath,
     /// A file system operation failed while the program's path was being resolved.
     #[error("cannot be accessed: {at}: {why}")]
@@ -32,7 +32,7 @@ pub enum BadProgram {
         why: String,
     },
     /// The account that runs the program lacks search permission on this directory of the program's path.
-    #[error("cannot be reached by its user: {0} denies it")]
+    #[error("is not accessible to its user: permission denied on {0}")]
     Closed(#[serde(with = "super::any_path")] PathBuf),
     /// The program's path is a directory, device, FIFO or other special file.
     #[error("is not a regular file")]
@@ -41,7 +41,7 @@ pub enum BadProgram {
     #[error("is not executable by its user")]
     NotExecutable,
     /// `enable_script_security`: a user other than root could replace a program that runs as root.
-    #[error("runs as root under `enable_script_security`, but {0} can be changed by others")]
+    #[error("runs as root under `enable_script_security`, but {0} is writable by other users")]
     Insecure(#[serde(with = "super::any_path")] PathBuf),
     /// The account to run the program as does not exist.
     #[error("cannot be run: {0}")]

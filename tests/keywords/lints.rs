@@ -7,22 +7,26 @@ use vrrpd_config::lint::{ALL, Lint, READING};
 const HEAD: &str = "\
 # Lints
 
-`vrrpd --check-config` also finds what is valid and yet will not fail over, or will fight. It changes nothing of what a daemon
-accepts, and no exit status unless `--deny CODE` or `--deny warnings` asks for it: each finding is a warning. `--allow CODE` is silent about one, and so is
-the comment `# vrrpd: allow CODE` at the line or above it. `vrrpd --explain CODE` prints what stands here, which is made from
-`src/config/lint/` by `UPDATE=1 cargo test --release --test keywords`.
+`vrrpd check` also reports configurations that are valid but will not fail over correctly. These lints never change what the daemon
+accepts. They are warnings, which change the exit status only with `--deny CODE` or `--deny warnings`. The exception is
+`vrrpd check --cluster`, which reports differences that cause split brain as errors and exits with status 5.
+
+`--allow CODE` suppresses a lint, and so does the comment `# vrrpd: allow CODE` on the same line or the line above.
+`vrrpd explain CODE` prints an entry of this page, and `vrrpd explain` lists the codes.
+
+This page is generated from `src/config/lint/` by `UPDATE=1 cargo test --release --test keywords`.
 ";
 
 const READ: &str = "
-## Found while the file is read
+## Errors and warnings of the configuration reader
 
-Faults as keepalived reports them, and what it silently ignores. Each message says what is wrong in its line and what
-follows; the exit status is keepalived's. Here is what the codes have in common.
+These codes cover the errors that keepalived reports, and mistakes that it silently ignores. The exit status is that of
+`keepalived -t`.
 ";
 
 pub(crate) fn page() -> String {
-    let habits = "\n## Valid, and yet it will not fail over\n";
-    [HEAD, habits, &entries(ALL), READ, &entries(READING)].concat()
+    let lints = "\n## Failover lints\n";
+    [HEAD, lints, &entries(ALL), READ, &entries(READING)].concat()
 }
 
 fn entries(lints: &[Lint]) -> String {

@@ -37,53 +37,62 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     (
         "global_defs",
         "control",
-        "With off, the control socket is disabled, so vrrpd status and the other subcommands do not work. Default: on. Write @vrrpd before it, so that keepalived ignores the line.",
+        "With off, the control socket is disabled, so vrrpd status and the other subcommands do not work. \
+         Default: on. Prefix the line with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "global_defs",
         "metrics",
-        "Up to four addresses at which Prometheus finds /metrics. Default: none. Write @vrrpd before it, so that keepalived ignores the line.",
+        "Up to four addresses on which Prometheus metrics are served at /metrics. Default: none. Prefix the \
+         line with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "global_defs",
         "metrics_names",
-        "Whose names the series have: ours, or those of an exporter for keepalived. Default: vrrpd mehdy. Write @vrrpd before it, so that keepalived ignores the line.",
+        "The metric naming schemes to export: vrrpd's own, or that of a keepalived exporter. Default: vrrpd \
+         mehdy. Prefix the line with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "global_defs",
         "control_group",
-        "Members of this group may send commands to the daemon, such as vrrpd reload and vrrpd announce. Write @vrrpd before it.",
+        "Members of this group may send commands to the daemon, such as vrrpd reload and vrrpd announce. \
+         Prefix the line with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "global_defs",
         "notify_alert",
-        "For instances without one of their own: a script that hears of conflicts. Default: none. Write @vrrpd before it, so that keepalived ignores the line.",
+        "The notify_alert script for instances that have none of their own. Default: none. Prefix the line \
+         with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "vrrp_instance",
         "notify_alert",
-        "A script that hears of conflicts: another master beside us, another host with our address, nodes that disagree. Write @vrrpd before it, so that keepalived ignores the line.",
+        "A script that is run when a conflict is detected, such as split brain, a duplicate VIP or a \
+         configuration mismatch. Prefix the line with @vrrpd, so that keepalived ignores it.",
     ),
     (
         "/",
         "vrrp_service",
-        "A service that goes with an address; see docs/takeover.md. Put it in a separate file that is included with @vrrpd includea, so that keepalived ignores it.",
+        "A service that fails over with a VIP; see docs/takeover.md. Put it in a separate file that is \
+         included with @vrrpd includea, so that keepalived ignores it.",
     ),
     (
         "/",
         "vrrp_takeover",
-        "Which services start before and after the addresses of an instance or a sync group come, and stop when they go.",
+        "The services, lease and fencing of an instance or sync group. Services start when the node becomes \
+         MASTER and stop when it leaves that state.",
     ),
     (
         "vrrp_service",
         "agent",
-        "The program that starts, stops and monitors the service: an OCF agent, a unit of systemd, or a program that is called like an OCF agent.",
+        "The program that starts, stops and monitors the service: an OCF agent, a systemd unit, or an \
+         executable that follows the OCF conventions.",
     ),
     ("vrrp_service", "params", "Parameters of the agent, which are checked against its meta-data."),
     (
         "vrrp_service",
         "start_timeout",
-        "A start that takes longer has failed. Default: the agent's advice, else 20.",
+        "Timeout of the start action in seconds. Default: the value in the agent's meta-data, or 20.",
     ),
     (
         "vrrp_service",
@@ -93,37 +102,41 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     (
         "vrrp_service",
         "stop_timeout",
-        "A stop that takes longer has failed. Default: the agent's advice, else 20.",
+        "Timeout of the stop action in seconds. Default: the value in the agent's meta-data, or 20.",
     ),
     (
         "vrrp_service",
         "interval",
-        "Time between two looks whether it runs; 0 for none. Default: the agent's advice, else 20.",
+        "Interval of the monitor action in seconds; 0 disables monitoring. Default: the value in the agent's \
+         meta-data, or 20.",
     ),
     (
         "vrrp_service",
         "timeout",
-        "Such a look that takes longer has failed. Default: the agent's advice, else 20.",
+        "Timeout of the monitor action in seconds. Default: the value in the agent's meta-data, or 20.",
     ),
     (
         "vrrp_takeover",
         "services",
-        "From top to bottom at a takeover, from bottom to top when given up. The word address stands for the addresses, which come first if it is missing.",
+        "The services in start order; they stop in reverse order. The entry address marks when the VIPs are \
+         added. Without it, they are added first.",
     ),
     (
         "vrrp_takeover",
         "fail_limit",
-        "So many failures in so many seconds are too many: another node is to serve. Default: 3 600.",
+        "The number of service failures, and the period in seconds, after which the node fails over. Default: \
+         3 600.",
     ),
     (
         "vrrp_takeover",
         "lease",
-        "The addresses are here only while a store permits it, so never on two nodes.",
+        "The node holds the VIPs only while it holds a lease in etcd, which prevents split brain.",
     ),
     (
         "vrrp_takeover/lease",
         "etcd",
-        "Members of one etcd cluster, the same on all nodes, by IP addresses or host names: all by https or all by http.",
+        "The endpoints of one etcd cluster, by IP address or host name. Use the same list on all nodes, and \
+         either https or http for all endpoints.",
     ),
     (
         "vrrp_takeover/lease",
@@ -134,7 +147,7 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     (
         "vrrp_takeover/lease",
         "ttl",
-        "How long after the last sign of a node another one may serve, 4 to 60 seconds. Default: 6.",
+        "Time from a node's last lease renewal until another node may take over, 4 to 60 seconds. Default: 6.",
     ),
     (
         "vrrp_takeover/lease",
@@ -144,31 +157,39 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     (
         "vrrp_takeover/lease",
         "cert_file",
-        "What this node shows to servers of https that ask for it. Without a CommonName.",
+        "The client certificate for https endpoints. It must not have a Common Name.",
     ),
     (
         "vrrp_takeover/lease",
         "key_file",
-        "The key of cert_file. Like all of these files only root need be able to read it.",
+        "The private key for cert_file. Like the other credential files, it needs to be readable only by \
+         root.",
     ),
-    ("vrrp_takeover/lease", "user", "A user of etcd that may read and write what begins with /vrrpd/."),
-    ("vrrp_takeover/lease", "password_file", "A file with the password of user."),
+    ("vrrp_takeover/lease", "user", "An etcd user with read and write access to the key prefix /vrrpd/."),
+    ("vrrp_takeover/lease", "password_file", "The file that contains the password of the etcd user."),
     (
         "vrrp_takeover",
         "fence",
-        "How a node is switched off that may still run its services, before they start here. One block for each node, the same in all files; needs a lease.",
+        "How to fence a node that may still be running its services, before they start elsewhere. Define one \
+         block per node, identical on all nodes. Requires a lease.",
     ),
     (
         "vrrp_takeover/fence",
         "agent",
-        "A fence agent, whose options are checked against its metadata. A name stands for a file in /usr/sbin.",
+        "The fence agent. Its parameters are checked against its metadata. A name without a path refers to \
+         /usr/sbin.",
     ),
-    ("vrrp_takeover/fence", "action", "Whether the node is switched on again or stays off. Default: reboot."),
-    ("vrrp_takeover/fence", "params", "Options of the agent for this node."),
+    (
+        "vrrp_takeover/fence",
+        "action",
+        "Whether a fenced node is rebooted or stays powered off. Default: reboot.",
+    ),
+    ("vrrp_takeover/fence", "params", "The fence agent's parameters for this node."),
     (
         "vrrp_takeover/fence",
         "timeout",
-        "A try that takes longer has failed, 5 to 3600 seconds. After two of them another node may try. Default: 60.",
+        "Timeout of one fence attempt, 5 to 3600 seconds. After two failed attempts another node may try. \
+         Default: 60.",
     ),
 ];
 

@@ -35,14 +35,14 @@ pub(crate) fn page(rows: &[Listed]) -> String {
 const HEAD: &str = "\
 # Keywords
 
-Made from the keyword tables in `src/config/keyword/` by `UPDATE=1 cargo test --release --test keywords`; `vrrpd
---list-keywords json` prints the same. Every keyword is understood and its value checked. A block that is not listed by
-itself is only checked for its braces and quotes.
+The keywords that vrrpd accepts, with their syntax. `vrrpd --list-keywords json` prints the same list. The content of a block
+that has no section here is checked only for balanced braces and quotes.
 
-- **works**: it does what it does in keepalived; see [differences.md](differences.md).
-- **no effect yet**: a daemon runs and warns once; elections, packets and traffic are the same without it.
-- **refused**: a daemon does not start with it and says so; the reason is what would happen without it. `-t` and
-  `--check-config` name it too, and keep keepalived's exit status.
+- **works**: the keyword has the same effect as in keepalived, except as described in [differences.md](differences.md).
+- **no effect yet**: vrrpd logs a warning and ignores the keyword, which does not affect elections, packets or traffic.
+- **refused**: vrrpd does not start, because ignoring the keyword would be unsafe. `-t` and `vrrpd check` report it too.
+
+This page is generated from `src/config/keyword/` by `UPDATE=1 cargo test --release --test keywords`.
 
 ";
 

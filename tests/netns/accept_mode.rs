@@ -187,7 +187,9 @@ fn iptables_and_ipsets_use_nftables_and_that_is_logged_once() {
         let node = lab.host(1).start(Program::Subject, &text.replacen("global_defs {", lines, 1));
         wait_for_vip(&lab, &node, Protocol::V3);
         assert!(!is_answered(&lab, "10.0.0.100"));
-        for keyword in ["`vrrp_iptables` is served by nftables", "`vrrp_ipsets` is served by nftables"] {
+        for keyword in
+            ["`vrrp_iptables` is implemented with nftables", "`vrrp_ipsets` is implemented with nftables"]
+        {
             node.assert_logged(keyword, 1);
         }
     });

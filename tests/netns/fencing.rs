@@ -231,8 +231,8 @@ fn an_unknown_fence_agent_option_fails_a_start_and_a_reload() {
     let wrong = good.replace(&switch, "fence_dummy").replace("status_file", "status_flie");
     let wrong: String =
         wrong.lines().filter(|line| !line.contains("netns")).map(|line| line.to_owned() + "\n").collect();
-    let expected = "fence `node1` has the parameter `status_flie`, which its agent does not know, so no daemon starts; did you \
-                mean `status_file`?";
+    let expected = "fence `node1` has the parameter `status_flie`, which its agent does not support; vrrpd will not \
+             start; did you mean `status_file`?";
     node.write_configuration(&wrong);
     node.signal(Signal::SIGHUP);
     cluster.lab.wait(LIMIT, "the error is logged", || node.count_log(expected) > 0);

@@ -50,7 +50,7 @@ fn a_check_that_keepalived_ignores_takes_effect_after_its_first_success() {
         let node = lab.host(1).start(Program::Subject, &text);
         lab.wait(LIMIT, "the script fails", || node.count_log("is ignored until it first succeeds") == 1);
         wait_for_vip(&lab, &node, "it serves all the same");
-        node.wait_for_log("`check` counts from its first success on");
+        node.wait_for_log("`check` takes effect only after its first success");
 
         fs::write(&file, "").unwrap();
         lab.wait(LIMIT, "the script succeeds", || node.count_log("VRRP_Script(check) succeeded") == 1);

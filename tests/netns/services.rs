@@ -218,7 +218,7 @@ fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
         node.signal(Signal::SIGHUP);
     };
     reload(&good.replace("  directory ", "  directroy "));
-    let reported = || node.count_log("has the parameter `directroy`, which its agent does not know") > 0;
+    let reported = || node.count_log("has the parameter `directroy`, which its agent does not support") > 0;
     lab.wait(LIMIT, "the error is logged", reported);
     lab.assert_holds(Duration::from_secs(1), "the node keeps the VIP", || agents.is_active(&node, 1));
     reload(&good.replace("stop_timeout 2", "stop_timeout 3"));
@@ -228,7 +228,9 @@ fn an_invalid_reload_or_a_new_timeout_restarts_no_service() {
     lab.assert_holds(Duration::from_secs(1), "the node keeps the VIP", || agents.is_active(&node, 1));
     assert_eq!(agents.calls(1), "");
     reload(&good.replace("  app\n", "").replacen("vrrp_service app", "vrrp_service unused", 1));
-    lab.wait(LIMIT, "an unused service is an error", || node.count_log("is never started") > 0);
+    lab.wait(LIMIT, "an unused service is an error", || {
+        node.count_log("is not listed in any vrrp_takeover") > 0
+    });
     assert!(agents.is_active(&node, 1));
 }
 

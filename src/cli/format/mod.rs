@@ -172,7 +172,7 @@ mod tests {
         let file = directory.path().join("a.conf");
         fs::write(&file, "a {\n  b {\n}\n").unwrap();
         let outcome = run(&["--write"], &file);
-        let reason = format!("{}: a block that begins in line 1 is never closed\n", file.display());
+        let reason = format!("{}: the block that starts on line 1 is never closed\n", file.display());
         assert_eq!((outcome.status.code(), outcome.err), (5, reason));
         assert_eq!(fs::read_to_string(&file).unwrap(), "a {\n  b {\n}\n");
         assert_eq!(run(&[], &directory.path().join("none")).status.code(), 4);

@@ -21,7 +21,7 @@ pub(super) fn listed(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Line
     let parsed = of_instance(draft, line)?;
     let address = parsed.prefix.address();
     if !draft.accepts(parsed.prefix.family()) {
-        let what = "is of another family than what stands before it; the line is left out";
+        let what = "entry has a different address family than the rest of the instance; the line is ignored";
         return Err(line.ignored(line.position(), what));
     }
     let listed = draft.listed();
@@ -173,8 +173,11 @@ pub(super) fn prefix(word: &Word, line: &mut Line<'_, '_>) -> Result<(Prefix, bo
     let prefix = made.unwrap_or_else(|| {
         let (host, leading) = (Prefix::host(address), leading_length(address, length));
         let want = format!("a prefix length of 0 to {}", host.length());
-        let instead =
-            if leading.is_some() { "what stands before is used" } else { "the full length is used" };
+        let instead = if leading.is_some() {
+            "the leading number is used"
+        } else {
+            "a host prefix (/32 or /128) is used"
+        };
         let problem = ProblemKind::Expected { want, found: length.to_owned(), instead };
         line.report(word.position.plus(text.len() + 1), problem);
         leading.unwrap_or(host)
@@ -196,7 +199,7 @@ fn scope(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {
         return line.reject(expected(word, "global, site, link, host, nowhere or 0 to 255"));
     };
     if address.prefix.family() == Family::V6 {
-        let what = "ignores `scope` on an IPv6 address: the address determines its scope";
+        let what = "ignores `scope` on an IPv6 address, because the address determines its scope";
         return line.redundant(word.position, what);
     }
     address.scope = scope;
@@ -207,7 +210,7 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
         return Err(expected(word, "a label of 1 to 15 characters"));
     }
     if address.prefix.family() == Family::V6 {
-        line.adjusted(word.position, "has no label for IPv6; it is left out");
+        line.adjusted(word.position, "ignores `label` on an IPv6 address");
         return Ok(());
     }
     address.label = Some(word.to_string());
@@ -225,10 +228,13 @@ fn peer(
     }
     let peer: IpAddr = word.parse().map_err(|_| expected(word, "the peer's IP address, without /prefix"))?;
     if Family::of(peer) != address.prefix.family() {
-        return Err(expected(word, "a peer of the address's family"));
+        return Err(expected(word, "a peer of the same address family"));
     }
     if prefix_given {
-        line.adjusted(line.position(), "takes no prefix length beside `peer`; the full length is used");
+        line.adjusted(
+            line.position(),
+            "ignores the prefix length of an address with `peer`; a host prefix is used",
+        );
         address.prefix = Prefix::host(address.prefix.address());
     }
     address.peer = Some(peer);
@@ -242,23 +248,23 @@ fn lifetime(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) 
     }
     match number(word, 0, i64::from(u32::MAX)) {
         Ok(seconds) => address.preferred_lifetime = seconds,
-        Err(_) => line.reject(expected(word, "seconds or forever")),
+        Err(_) => line.reject(expected(word, "a number of seconds or `forever`")),
     }
 }
 
 fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> LineResult {
     let IpAddr::V4(own) = address.prefix.address() else {
-        return Err(expected(word, "no broadcast address with IPv6"));
+        return Err(expected(word, "no broadcast address on an IPv6 address"));
     };
     if address.peer.is_some() {
-        line.adjusted(word.position, "has no broadcast address beside `peer`; it is left out");
+        line.adjusted(word.position, "ignores the broadcast address of an address with `peer`");
         return Ok(());
     }
     let length = address.prefix.length();
     let hosts = u32::MAX.checked_shr(u32::from(length)).unwrap_or(0);
     address.broadcast = match &**word {
         "+" | "-" if length > 30 => {
-            line.adjusted(word.position, "has no broadcast address with a prefix longer than 30");
+            line.adjusted(word.position, "ignores the broadcast address if the prefix length is above 30");
             None
         }
         "+" => Some(Ipv4Addr::from_bits(own.to_bits() | hosts)),

@@ -47,7 +47,7 @@ fn hmac<'d>(draft: &'d mut InstanceDraft, line: &Line<'_, '_>) -> &'d mut HmacDr
 
 /// Parses a `key` line. The secret must never appear in an error message.
 fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let [id, word, ..] = line.arguments() else { return Err(line.missing("an id and a secret")) };
+    let [id, word, ..] = line.arguments() else { return Err(line.missing("a key ID and a secret")) };
     let (number, position): (u8, Position) = (number(id, 1, 255)?, word.position);
     if hmac(draft, line).has_key(number) {
         let problem = ProblemKind::ListedTwice { kind: "key", name: number.to_string() };
@@ -60,7 +60,7 @@ fn key(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     match secret {
         Ok(secret) => hmac(draft, line).keys.push(HmacKey { id: number, secret }),
         Err(why) => line
-            .adjusted(position, format!("takes a secret of 32 to 64 bytes, but {why}; the key is left out")),
+            .adjusted(position, format!("needs a secret of 32 to 64 bytes, but {why}; the key is ignored")),
     }
     Ok(())
 }
@@ -72,7 +72,7 @@ enum KeyError {
     Unreadable(String),
     #[error("`hex:` is followed by a character that is not a hexadecimal digit")]
     NotHexadecimal,
-    #[error("this one has {0}")]
+    #[error("this secret has {0} bytes")]
     Length(usize),
 }
 

@@ -111,7 +111,7 @@ pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Conte
         same_session(known, &made) && draft.bfd_interfaces.get(&known.name) == interface.as_ref()
     };
     if let Some(twin) = draft.bfd_instances.iter().find(is_twin) {
-        let what = format!("`{}` watches what `{}` watches and is left out", made.name, twin.name);
+        let what = format!("`{}` duplicates the session of `{}` and is ignored", made.name, twin.name);
         return context.adjusted(name.position, "bfd_instance", what);
     }
     draft.bfd_interfaces.extend(interface.map(|interface| (made.name.clone(), interface)));
@@ -140,7 +140,7 @@ impl BfdDraft {
         let properties = self.properties();
         let Some(neighbor) = self.neighbor else {
             if !self.neighbor_given {
-                let what = format!("`{name}` has no `neighbor_ip` and is left out");
+                let what = format!("`{name}` has no `neighbor_ip` and is ignored");
                 context.adjusted(position, "bfd_instance", what);
             }
             return None;
@@ -148,7 +148,7 @@ impl BfdDraft {
         if let Some(source) =
             self.source.as_ref().filter(|source| source.value.is_ipv4() != neighbor.is_ipv4())
         {
-            let what = "is not of the neighbour's family; the block is left out";
+            let what = "has a different address family than `neighbor_ip`; the bfd_instance is ignored";
             context.adjusted(source.position, "source_ip", what);
             return None;
         }
@@ -158,7 +158,11 @@ impl BfdDraft {
             if self.ttl.is_none() && neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { ttl.get() };
         let mut max_hops = self.max_hops.as_ref().map_or(0, |hops| hops.value);
         if let Some(hops) = self.max_hops.filter(|hops| hops.value > expected) {
-            context.adjusted(hops.position, "max_hops", format!("is more than the ttl; {expected} is used"));
+            context.adjusted(
+                hops.position,
+                "max_hops",
+                format!("is greater than the TTL; {expected} is used"),
+            );
             max_hops = expected;
         }
         let ms = Duration::from_millis;
@@ -215,7 +219,7 @@ fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected>
     let read = decimal(word, 3).filter(|read| fits(read.micros));
     let read = read.ok_or_else(|| expected(word, format!("{low} to {HIGH} milliseconds")))?;
     if read.rounded {
-        line.adjusted(word.position, "takes 3 decimal places; the value is rounded");
+        line.adjusted(word.position, "has more than 3 decimal places; the value is rounded");
     }
     Ok(Duration::from_nanos(read.micros.unsigned_abs()))
 }
@@ -246,7 +250,7 @@ mod tests {
     fn a_neighbor_may_be_watched_once_on_each_interface() {
         let (found, problems) = interfaces(&["fe80::1%eth0", "fe80::1%vrf-blue", "fe80::1", "fe80::1%eth0"]);
         assert_eq!(found, [Some("eth0".to_owned()), Some("vrf-blue".to_owned()), None]);
-        assert!(problems.contains("`s3` watches what `s0` watches"), "{problems}");
+        assert!(problems.contains("`s3` duplicates the session of `s0`"), "{problems}");
     }
 
     #[test]

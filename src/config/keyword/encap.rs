@@ -70,7 +70,11 @@ fn is_option(word: &str, family: Family) -> bool {
 
 fn end(word: &Word, family: Family) -> Result<IpAddr, Rejected> {
     let end = address(word)?;
-    if Family::of(end) == family { Ok(end) } else { Err(expected(word, "an address of the tunnel's family")) }
+    if Family::of(end) == family {
+        Ok(end)
+    } else {
+        Err(expected(word, "an address of the tunnel's address family"))
+    }
 }
 
 fn labels(word: &Word) -> Result<Vec<u32>, Rejected> {
@@ -80,14 +84,13 @@ fn labels(word: &Word) -> Result<Vec<u32>, Rejected> {
     };
     let labels: Option<Vec<u32>> = word.split('/').map(label).collect();
     let fits = labels.filter(|labels| labels.len() <= MAX_LABELS);
-    fits.ok_or_else(|| expected(word, "MPLS labels of 0 to 1048575, with / between them"))
+    fits.ok_or_else(|| expected(word, "MPLS labels from 0 to 1048575, separated by /"))
 }
 
 fn locator(word: &Word) -> Result<u64, Rejected> {
     let group = |text: &str| u16::from_str_radix(text, 16).ok().filter(|_| !text.is_empty());
     let groups: Option<Vec<u16>> = word.split(':').map(group).collect();
     let groups = groups.filter(|groups| groups.len() == LOCATOR_GROUPS);
-    let groups =
-        groups.ok_or_else(|| expected(word, "four groups of hexadecimal digits with : between them"))?;
+    let groups = groups.ok_or_else(|| expected(word, "four groups of hexadecimal digits, separated by :"))?;
     Ok(groups.iter().fold(0, |locator, group| locator << 16 | u64::from(*group)))
 }

@@ -47,7 +47,7 @@ fn agent(draft: &mut FenceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.only()?;
     let is_name = word.starts_with("fence_") && !word.contains('/');
     if !is_name && !word.starts_with('/') {
-        return Err(expected(word, "the name of a fence agent, as fence_ipmilan, or a path from /"));
+        return Err(expected(word, "the name of a fence agent, such as fence_ipmilan, or an absolute path"));
     }
     draft.agent = Some(Located::new(word.to_string(), word.position));
     Ok(())

@@ -24,14 +24,14 @@ pub(super) const TABLES: NameList = NameList {
     file: "rt_tables",
     builtin: &[("unspec", 0), ("default", 253), ("main", 254), ("local", 255)],
     max: U32,
-    want: "a routing table by number or name",
+    want: "a routing table number or name",
 };
 
 pub(super) const SCOPES: NameList = NameList {
     file: "rt_scopes",
     builtin: &[("global", 0), ("site", 200), ("link", 253), ("host", 254), ("nowhere", 255)],
     max: 255,
-    want: "a scope by name or 0 to 255",
+    want: "a scope name or 0 to 255",
 };
 
 pub(super) const PROTOCOLS: NameList = NameList {
@@ -55,14 +55,18 @@ pub(super) const PROTOCOLS: NameList = NameList {
         ("babel", 42),
     ],
     max: 255,
-    want: "a routing protocol by name or 0 to 255",
+    want: "a routing protocol name or 0 to 255",
 };
 
 pub(super) const TOS: NameList =
-    NameList { file: "rt_dsfield", builtin: &[], max: 255, want: "a TOS by name or 0 to 255" };
+    NameList { file: "rt_dsfield", builtin: &[], max: 255, want: "a TOS name or 0 to 255" };
 
-pub(super) const REALMS: NameList =
-    NameList { file: "rt_realms", builtin: &[], max: 255, want: "[from/]to, realms by name or 0 to 255" };
+pub(super) const REALMS: NameList = NameList {
+    file: "rt_realms",
+    builtin: &[],
+    max: 255,
+    want: "realms as [FROM/]TO, each a name or 0 to 255",
+};
 
 pub(super) const GROUPS: NameList =
     NameList { file: "group", builtin: &[("default", 0)], max: U32, want: "an interface group" };

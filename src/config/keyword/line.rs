@@ -85,7 +85,7 @@ impl<'l, 'c> Line<'l, 'c> {
 
     /// Reports a problem without rejecting the line.
     pub(super) fn report(&mut self, position: Position, problem: ProblemKind) {
-        self.context.problems.add(position, problem);
+        self.context.problems.add_for_keyword(position, problem, self.keyword);
     }
 
     pub(super) fn reject(&mut self, rejected: Rejected) {
@@ -153,7 +153,7 @@ impl<'l, 'c> Line<'l, 'c> {
             return number(word, low, high);
         };
         let (want, found) = (format!("{low} to {high}"), word.to_string());
-        let instead = "what stands before is used";
+        let instead = "the leading number is used";
         self.report(word.position, ProblemKind::Expected { want, found, instead });
         Ok(value)
     }
@@ -164,7 +164,7 @@ impl<'l, 'c> Line<'l, 'c> {
         let word = self.first()?;
         let value: u32 = self.leading_number(word, 0, high)?;
         if value == 0 {
-            self.adjusted(word.position, "is at least 1, which is used instead of 0");
+            self.adjusted(word.position, "must be at least 1; 1 is used instead of 0");
         }
         Ok(value.max(1))
     }
@@ -189,7 +189,10 @@ impl<'l, 'c> Line<'l, 'c> {
             return Err(expected(word, want()));
         }
         if read.rounded {
-            self.adjusted(word.position, format!("takes {places} decimal places; the value is rounded"));
+            self.adjusted(
+                word.position,
+                format!("has more than {places} decimal places; the value is rounded"),
+            );
         }
         Ok(Duration::from_micros(read.micros.unsigned_abs()))
     }
@@ -232,13 +235,13 @@ impl<'l, 'c> Line<'l, 'c> {
             return Err(Rejected { position: rest.position, problem: ProblemKind::UnclosedQuote });
         }
         let Lexed::Words(made) = command(rest) else {
-            return Err(expected(rest, "a script with its quotes closed"));
+            return Err(expected(rest, "a command with balanced quotes"));
         };
         let Some(made) = made else { return Err(self.missing("a script")) };
         if let Some(account) = &made.account
             && !self.context.host.account(&account.user, account.group.as_deref())
         {
-            let why = format!("runs as {} that does not exist", account_name(account));
+            let why = format!("runs as {}, which does not exist", account_name(account));
             let path = made.argv.first().cloned().unwrap_or_default();
             let noted = !matches!(self.keyword, "startup_script" | "shutdown_script");
             self.report(rest.position, ProblemKind::Script { path, why, noted });
@@ -267,7 +270,7 @@ impl<'l, 'c> Line<'l, 'c> {
     }
 
     /// Parses `<user> [<group>]`. If the account does not exist, the error message says that `what` (such as
-    /// "the script is") is left out.
+    /// "the script is") is disabled.
     pub(super) fn account(&self, what: &'static str) -> Result<Account, Rejected> {
         let user = self.first()?;
         let group = self.arguments().get(1).map(|word| word.to_string());
@@ -294,7 +297,7 @@ impl<'l, 'c> Line<'l, 'c> {
 /// Describes an account for error messages.
 pub(super) fn account_name(account: &Account) -> String {
     match &account.group {
-        Some(group) => format!("user `{}` and group `{group}`, one", account.user),
+        Some(group) => format!("user `{}` or group `{group}`", account.user),
         None => format!("user `{}`", account.user),
     }
 }

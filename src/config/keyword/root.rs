@@ -108,7 +108,7 @@ pub(crate) fn block_of_keyword(word: &str) -> Option<&'static str> {
         (GLOBAL_DEFS.contains(word), "global_defs"),
         (VRRP_SCRIPT.contains(word), "vrrp_script"),
         (AUTHENTICATION.contains(word), "authentication"),
-        (ROOT.contains(word), "the file's root level"),
+        (ROOT.contains(word), "the top level"),
     ];
     let found = tables.into_iter().find(|(contains, _)| *contains).map(|(_, block)| block);
     found.or_else(|| virtual_server::block_of_keyword(word))
@@ -157,7 +157,7 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     // The `-s` option overrides `net_namespace`. A failure to enter that namespace has already been reported.
     if !line.context.namespace_unavailable && (!usable || !line.context.host.enter(name)) {
         line.context.namespace_unavailable = true;
-        let what = format!("names `{}`, which cannot be entered; interfaces are not looked up", &**name);
+        let what = format!("`{}` cannot be entered, so interfaces are not checked", &**name);
         line.warn(name.position, what);
     }
     Ok(())
@@ -188,7 +188,7 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     VRRP_SCRIPT.parse(statement, &mut script, context);
     if !script.has_test() {
         context.defined.omitted_scripts.add_block(name, "its vrrp_script block has no valid `script` line");
-        let what = format!("`{}` has no script to run and is left out", &**name);
+        let what = format!("`{}` has no `script` and is ignored", &**name);
         return context.adjusted(statement.position(), "vrrp_script", what);
     }
     let Some(script) = script.finish(name.to_string()) else {
@@ -222,7 +222,7 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     let mut group = SyncGroupDraft::new(name);
     VRRP_SYNC_GROUP.parse(statement, &mut group, context);
     if group.members.names.is_empty() {
-        let (name, what) = (group.name.value, "has no members and is left out".to_owned());
+        let (name, what) = (group.name.value, "has no members and is ignored".to_owned());
         return context.problems.add(group.name.position, ProblemKind::SyncGroup { name, what });
     }
     draft.sync_groups.push(group);
@@ -236,7 +236,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     let mut members = MembersDraft::default();
     TRACK_GROUP.parse(statement, &mut members, context);
     if members.names.is_empty() {
-        let what = format!("`{}` has no members and is left out", name.value);
+        let what = format!("`{}` has no members and is ignored", name.value);
         return context.adjusted(name.position, "track_group", what);
     }
     context.defined.track_groups.insert(name.value.clone(), name.position);
@@ -271,7 +271,7 @@ fn track_process(draft: &mut Draft, statement: &Statement, context: &mut Context
             draft.track_processes.push(process);
         }
         None => {
-            let what = format!("`{}` has no `process` and is left out", &**name);
+            let what = format!("`{}` has no `process` and is ignored", &**name);
             context.adjusted(name.position, "vrrp_track_process", what);
         }
     }
@@ -283,14 +283,14 @@ fn garp_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     if group.has_interval {
         draft.garp_groups.push(group.group);
     } else {
-        let what = "has neither `garp_interval` nor `gna_interval` and is left out";
+        let what = "has neither `garp_interval` nor `gna_interval` and is ignored";
         context.adjusted(statement.position(), "garp_group", what);
     }
 }
 
 fn redefined(kind: &'static str, name: Located<String>, first: Position, context: &mut Context<'_>) {
     let problem = ProblemKind::Redefined { kind, name: name.value };
-    context.problems.add_related(name.position, problem, Some((first, "this one counts")));
+    context.problems.add_related(name.position, problem, Some((first, "first defined here")));
 }
 
 /// Parses an entry of `linkbeat_interfaces`: `IF [MII|ETHTOOL|IOCTL]`.
@@ -315,7 +315,7 @@ fn linkbeat(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
 fn up_down_delay(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
     let name = existing_interface(line)?;
     if line.arguments().is_empty() {
-        line.warn(line.position(), "has no delay for this interface; the line is left out");
+        line.warn(line.position(), "entry has no delay; the line is ignored");
         return Ok(());
     }
     let mut delays = [Duration::ZERO; 2];

@@ -62,7 +62,7 @@ fn route(line: &mut Line<'_, '_>, of_static: bool) -> Result<(Route, Option<Loca
     while let Some(word) = words.next() {
         if &**word == "nexthop" {
             if route.second_gateway.is_some() {
-                return Err(expected(word, "no `nexthop` beside `or`"));
+                return Err(expected(word, "either `nexthop` or `or`, not both"));
             }
             next_hops(&mut route.model.next_hops, &mut route.family, word, &mut words, line)?;
             break;
@@ -84,7 +84,11 @@ impl RouteLine {
             self.model.destination = DEFAULT6;
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.adjusted(position, "are tracked with protocol 18 only, which is used; or write `no_track`");
+            line.adjusted(
+                position,
+                "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
+                 keep another protocol",
+            );
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(second) = self.second_gateway {
@@ -94,7 +98,7 @@ impl RouteLine {
         }
         match &self.track_group {
             Some(group) if self.model.dev.is_none() => {
-                Err(without_interface(group.position, "`dev` beside `track_group`"))
+                Err(without_interface(group.position, "an entry with `dev`"))
             }
             _ => Ok((self.model, self.track_group)),
         }
@@ -120,11 +124,11 @@ impl RouteLine {
                 if &**words.value(word)? == "to" {
                     words.next();
                 }
-                line.adjusted(word.position, "take `as` for MPLS only; it is left out");
+                line.adjusted(word.position, "entries support `as` only for MPLS; the option is ignored");
             }
             "via" => self.model.gateway = Some(self.family.gateway(word, words)?),
             "gw" => {
-                let problem = ProblemKind::Deprecated { keyword: "gw", what: "write `via`" };
+                let problem = ProblemKind::Deprecated { keyword: "gw", what: "use `via`" };
                 line.report(word.position, problem);
                 self.model.gateway = Some(self.family.gateway(word, words)?);
             }
@@ -188,7 +192,7 @@ impl RouteLine {
             ("default6", _) => {
                 self.family.require(Family::V6, word)?;
                 self.is_default = true;
-                line.warn(word.position, "of `default6` is an old spelling of `::/0`");
+                line.warn(word.position, "destination `default6` is deprecated; use `::/0`");
             }
             _ => {
                 let (prefix, _) = super::address::prefix(word, line)?;
@@ -202,7 +206,7 @@ impl RouteLine {
     }
 
     fn second_gateway(&mut self, word: &Word, words: &mut Words<'_>, line: &mut Line<'_, '_>) -> LineResult {
-        let problem = ProblemKind::Deprecated { keyword: "or", what: "write `nexthop`" };
+        let problem = ProblemKind::Deprecated { keyword: "or", what: "use `nexthop`" };
         line.report(word.position, problem);
         let value = words.value(word)?;
         if self.second_gateway.is_some() {
@@ -324,7 +328,7 @@ impl RouteFamily {
 
 /// Creates the error for an argument whose address family differs from that of the arguments before it.
 pub(super) fn mixed(word: &Word) -> Rejected {
-    expected(word, "what is of one family with the words before it")
+    expected(word, "the same address family as the rest of the line")
 }
 
 /// Parses `nexthop ...` to the end of the line. An error drops that next hop and the following ones, but not
@@ -376,7 +380,7 @@ fn next_hop(
                 family.require(Family::V4, word)?;
                 hop.realms = Some(realms(value, line)?);
             }
-            _ => return Err(expected(word, "no `as`, which is not supported")),
+            _ => return Err(expected(word, "a supported option (`as` is not supported)")),
         }
     }
     Ok(hop)

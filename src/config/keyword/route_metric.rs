@@ -99,10 +99,10 @@ fn time(word: &Word, per_ms: u32, line: &mut Line<'_, '_>) -> Result<u32, Reject
         return Err(expected(word, want));
     }
     if read.rounded {
-        line.adjusted(word.position, format!("take {places} decimal places here; the value is rounded"));
+        line.adjusted(word.position, format!("value has more than {places} decimal places and is rounded"));
     }
     if micros < MIN_MICROS {
-        line.adjusted(word.position, format!("have {want} here; 0.2 seconds are used"));
+        line.adjusted(word.position, format!("value must be {want}; 0.2 seconds is used"));
     }
     u32::try_from(micros.max(MIN_MICROS) * i64::from(per_ms) / 1000).map_err(|_| expected(word, want))
 }

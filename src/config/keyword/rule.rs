@@ -121,7 +121,7 @@ impl RuleLine {
             "table" | "lookup" => {
                 let value = words.value(word)?;
                 match named(value, &TABLES, line)? {
-                    0 => return Err(expected(value, "a table that is not 0")),
+                    0 => return Err(expected(value, "a table other than 0")),
                     table => RuleAction::Table(table),
                 }
             }
@@ -140,7 +140,7 @@ impl RuleLine {
         };
         match self.action.replace(action) {
             None => Ok(()),
-            Some(_) => Err(expected(word, "one action for each rule")),
+            Some(_) => Err(expected(word, "only one action per rule")),
         }
     }
 
@@ -161,15 +161,19 @@ impl RuleLine {
         let Some(action) = self.action else { return Err(line.missing("an action")) };
         let looks_up = matches!(action, RuleAction::Table(_) | RuleAction::L3mdev);
         if let Some(position) = self.table_option.filter(|_| !looks_up) {
-            let what = "take `suppress_*` and `realms` with a table only; the line is left out";
+            let what = "entries support `suppress_*` and `realms` only with a table; the line is ignored";
             return Err(line.ignored(position, what));
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.adjusted(position, "are tracked with protocol 18 only, which is used; or write `no_track`");
+            line.adjusted(
+                position,
+                "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
+                 keep another protocol",
+            );
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(group) = self.track_group.as_ref().filter(|_| self.model.incoming.is_none()) {
-            return Err(without_interface(group.position, "`dev` or `iif` beside it"));
+            return Err(without_interface(group.position, "an entry with `dev` or `iif`"));
         }
         let family = self.family.known().unwrap_or(Family::V4);
         let priority = self.priority(action, family, line)?;
@@ -179,13 +183,15 @@ impl RuleLine {
     fn priority(&self, action: RuleAction, family: Family, line: &mut Line<'_, '_>) -> Result<u32, Rejected> {
         match (action, self.preference) {
             (RuleAction::Goto(target), Some(own)) if target <= own => {
-                Err(line.missing("a `goto` beyond its own preference"))
+                Err(line.missing("a `goto` target greater than the rule's preference"))
             }
-            (RuleAction::Goto(_), None) => Err(line.missing("a `preference` beside `goto`")),
+            (RuleAction::Goto(_), None) => Err(line.missing("a `preference` in a rule with `goto`")),
             (_, Some(own)) => Ok(own),
             (_, None) => {
                 let next = line.context.defined.rule_preferences.next(family);
-                let what = format!("need a `preference`; {next} is used, and one less for each further rule");
+                let what = format!(
+                    "entry has no `preference`; {next} is used, decreasing by one for each further rule"
+                );
                 line.adjusted(line.position(), what);
                 Ok(next)
             }
@@ -204,7 +210,7 @@ fn fwmark(word: &Word) -> Result<(Option<u32>, Option<u32>), Rejected> {
         "" => Some(0),
         _ => c_number(text).and_then(|mark| u32::try_from(mark).ok()),
     };
-    let wrong = || expected(word, "a mark of 32 bits, with or without /mask");
+    let wrong = || expected(word, "a 32-bit mark, with or without /mask");
     let (mark, mask) = match word.split_once('/') {
         Some((mark, mask)) => (mark, (!mask.is_empty()).then_some(mask)),
         None => (&**word, None),
@@ -223,7 +229,7 @@ fn range(word: &Word) -> Result<(u32, u32), Rejected> {
         let whole = low.bytes().all(|byte| byte.is_ascii_digit());
         Some((digits(low).filter(|_| whole)?, digits(high)?))
     });
-    read.ok_or_else(|| expected(word, "a range, as 1000-2000"))
+    read.ok_or_else(|| expected(word, "a range such as 1000-2000"))
 }
 
 /// Parses a port range `A-B`, truncating both ends to 16 bits as keepalived does.
@@ -235,7 +241,7 @@ fn ip_protocol(word: &Word, line: &mut Line<'_, '_>) -> Option<u8> {
     let number = c_number(word).and_then(|number| u8::try_from(number).ok());
     let protocol = number.or_else(|| line.context.host.ip_protocol(word));
     if protocol.is_none() {
-        line.reject(expected(word, "an IP protocol by name or 0 to 255"));
+        line.reject(expected(word, "an IP protocol name or 0 to 255"));
     }
     protocol
 }

@@ -13,8 +13,11 @@ pub(super) struct ShellSyntax {
 impl ShellSyntax {
     pub(super) fn warning(&self) -> String {
         let found = if self.found == "`" { "a backquote".to_owned() } else { format!("`{}`", self.found) };
-        let instead = "run a script, or `/bin/sh -c '...'`";
-        format!("has {found}, but no shell reads it: the program gets it as a word; {instead}")
+        let instead = "move the command into a script, or use `/bin/sh -c '...'`";
+        format!(
+            "contains {found}, but is run without a shell, so the program receives it as an argument; \
+             {instead}"
+        )
     }
 }
 

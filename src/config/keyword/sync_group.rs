@@ -38,6 +38,6 @@ pub(super) static VRRP_SYNC_GROUP: Table<SyncGroupDraft> = Table::new(
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         Row::flag("sync_group_tracking_weight", |d| d.tracking_weight = true),
         Row::flag("global_tracking", |d| d.tracking_weight = true)
-            .deprecated("put what is tracked into the sync group"),
+            .deprecated("move the tracking blocks into the sync group"),
     ],
 );

@@ -259,7 +259,7 @@ impl<D> Table<D> {
 
     /// Returns the name of the configuration block type, for use in error messages.
     fn display_name(&self) -> &'static str {
-        if self.block == "/" { "the file's root level" } else { self.block }
+        if self.block == "/" { "the top level" } else { self.block }
     }
 
     /// Parses the body of the configuration block that `statement` opens, and stores its settings in `draft`.
@@ -301,7 +301,7 @@ impl<D> Table<D> {
             let first = *seen.entry(row.name).or_insert(position);
             if first != position {
                 let problem = ProblemKind::Repeated { keyword: word.to_owned() };
-                return context.problems.add_related(position, problem, Some((first, "this one counts")));
+                return context.problems.add_related(position, problem, Some((first, "first set here")));
             }
         }
         self.row(row, statement, draft, seen, context);

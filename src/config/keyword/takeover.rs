@@ -71,7 +71,7 @@ fn single_argument(setting: &mut Option<String>, line: &Line<'_, '_>) -> LineRes
 
 /// Adds one URL of an `etcd` line. Host names are not resolved here, so that reading a configuration never needs DNS.
 fn add_endpoint(lease: &mut LeaseDraft, word: &Word) -> LineResult {
-    let invalid = || expected(word, "https://HOST:PORT or http://HOST:PORT, as https://10.0.0.11:2379");
+    let invalid = || expected(word, "https://HOST:PORT or http://HOST:PORT, such as https://10.0.0.11:2379");
     let (scheme, authority) = word.split_once("://").ok_or_else(invalid)?;
     if !matches!(scheme, "http" | "https") {
         return Err(invalid());
@@ -124,7 +124,9 @@ fn fail_limit(draft: &mut TakeoverDraft, line: &mut Line<'_, '_>) -> LineResult 
     const MAX_MICROS: i64 = 86_400_000_000;
     const MAX_FAILURES: i64 = 1_000;
     line.at_most(2)?;
-    let [count, seconds] = line.arguments() else { return Err(line.missing("a number and seconds")) };
+    let [count, seconds] = line.arguments() else {
+        return Err(line.missing("a count and a number of seconds"));
+    };
     draft.fail_limit = (number(count, 1, MAX_FAILURES)?, line.seconds_of(seconds, 0, 1_000_000, MAX_MICROS)?);
     Ok(())
 }

@@ -143,7 +143,11 @@ pub(super) fn report_listed_twice(
     line: &mut Line<'_, '_>,
 ) {
     let problem = ProblemKind::ListedTwice { kind, name: word.to_string() };
-    line.context.problems.add_related(word.position, problem, first.map(|first| (first, "this one counts")));
+    line.context.problems.add_related(
+        word.position,
+        problem,
+        first.map(|first| (first, "first listed here")),
+    );
 }
 
 fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options, Rejected> {
@@ -178,7 +182,7 @@ fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     };
     let limited = value.clamp(-max, max);
     if value.abs() > max {
-        let what = format!("has a weight of at most {max}; {limited} is used instead of {value}");
+        let what = format!("weight must be -{max} to {max}; {limited} is used instead of {value}");
         line.adjusted(word.position, what);
     }
     Weight::new(limited)

@@ -63,7 +63,7 @@ impl FileDraft {
         context: &Context<'_>,
     ) -> Result<(TrackFile, TrackDefaults), (Option<Position>, String)> {
         let Some((path, position)) = self.path else {
-            return Err((None, "has no `file` and is left out".to_owned()));
+            return Err((None, "has no `file` and is ignored".to_owned()));
         };
         let named = path_of(&path);
         let directory = match named.parent() {
@@ -85,7 +85,7 @@ impl FileDraft {
             }
             _ => Err((
                 Some(position),
-                format!("`{path}` is not in a directory that can be watched; it is left out"),
+                format!("is ignored, because the directory of `{path}` cannot be watched"),
             )),
         }
     }
@@ -114,11 +114,14 @@ fn init_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
     let mut initial = InitialContent { value: 0, overwrite };
     for word in line.arguments().iter().filter(|word| &***word != "overwrite") {
         let Some(value) = integer(word).and_then(|value| i32::try_from(value).ok()) else {
-            return Err(expected(word, "a number or overwrite"));
+            return Err(expected(word, "a number or `overwrite`"));
         };
         initial.value = value;
         if i64::from(value).abs() > MAX_WEIGHT {
-            line.adjusted(word.position, format!("is {value}, beyond what moves a priority"));
+            line.adjusted(
+                word.position,
+                format!("value {value} is outside the range that can change a priority"),
+            );
         }
     }
     draft.initial = Some(initial);

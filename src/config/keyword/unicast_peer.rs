@@ -12,7 +12,7 @@ pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineRe
     let first = words.first().ok_or_else(|| line.missing("an address"))?;
     let address = plain_address(first)?;
     if !draft.accepts(Family::of(address)) {
-        return Err(expected(first, "a peer of the instance's family"));
+        return Err(expected(first, "a peer of the instance's address family"));
     }
     if draft.listed().peers.contains(&address) {
         return Err(Rejected::listed_twice("peer", first));
@@ -20,7 +20,10 @@ pub(super) fn peer(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineRe
     let mut peer = UnicastPeer { address, min_ttl: 0, max_ttl: 255 };
     line.parse(|line| options(&mut peer, draft, line));
     if peer.min_ttl > peer.max_ttl {
-        line.adjusted(line.position(), "has a `min_ttl` above its `max_ttl`: nothing will be heard from it");
+        line.adjusted(
+            line.position(),
+            "has a `min_ttl` above its `max_ttl`, so every advert from this peer is dropped",
+        );
     }
     draft.listed().peers.insert(address);
     draft.peers.push(peer);

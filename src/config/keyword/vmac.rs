@@ -26,7 +26,7 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Li
             text if text.contains(':') => {
                 once(word, &mut mac)?;
                 draft.own_options().mac =
-                    Some(bytes(text).ok_or_else(|| expected(word, "a unicast Ethernet address"))?);
+                    Some(bytes(text).ok_or_else(|| expected(word, "a unicast MAC address"))?);
                 draft.vmac_mac = Some(word.position);
             }
             _ => draft.own_options().name = Some(interface(word, &mut name, line)?),
@@ -57,7 +57,7 @@ pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> 
             (_, Some(prefix)) => {
                 once(word, &mut address)?;
                 if !draft.accepts(prefix.family()) {
-                    return Err(expected(word, "an address of the instance's family"));
+                    return Err(expected(word, "an address of the instance's address family"));
                 }
                 draft.own_options().address = Some(prefix);
                 draft.ipvlan = Some(Located::new(true, line.position()));
@@ -124,14 +124,15 @@ fn bytes(text: &str) -> Option<Vec<u8>> {
 /// Such an interface is left over from an earlier run and is reused.
 fn reject_foreign_interface(word: &Word, name: &IfName, line: &Line<'_, '_>) -> Result<(), Rejected> {
     let (ours, description) = match line.keyword {
-        "use_ipvlan" => (Kind::L2Ipvlan, "an ipvlan of mode l2"),
+        "use_ipvlan" => (Kind::L2Ipvlan, "an ipvlan in l2 mode"),
         _ => (Kind::PrivateMacvlan, "a private macvlan"),
     };
     let host = line.context.host;
     match host.link(name).filter(|link| host.is_real() && link.kind != ours) {
         None => Ok(()),
         Some(_) => {
-            let what = format!("names `{name}`, which exists and is not {description}; the name is left out");
+            let what =
+                format!("interface `{name}` already exists and is not {description}; the name is ignored");
             Err(line.ignored(word.position, what))
         }
     }

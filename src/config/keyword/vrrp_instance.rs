@@ -75,7 +75,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("timer_expired_backup", "[<1-254>]", timer_expired).bare_is_allowed(),
         Row::words("thread_timer_expired", "[<1-254>]", timer_expired)
             .bare_is_error()
-            .deprecated("write `timer_expired_backup`"),
+            .deprecated("use `timer_expired_backup`"),
         Row::words("strict_mode", "[<bool>]", |d, l| {
             let value = l.boolean()?;
             d.strict = Some(Located::new(value, l.position()));
@@ -203,7 +203,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::words("garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vmac_garp_intvl", "[all] <seconds>", extra_interval)
             .bare_is_error()
-            .deprecated("write `garp_extra_if`"),
+            .deprecated("use `garp_extra_if`"),
         // Obsolete keywords. `debug` has no effect in keepalived either.
         Row::words("debug", "<0-4>", |_, l| l.number::<u8>(0, 4).map(drop)),
         Row::words("lvs_sync_daemon_interface", "<interface>", |d, l| {
@@ -211,7 +211,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.sync_interface = name.map(|name| Box::new(Located::new(name, l.position())));
             Ok(())
         })
-        .deprecated("write `lvs_sync_daemon` in `global_defs`")
+        .deprecated("use `lvs_sync_daemon` in `global_defs`")
         .non_repeatable(),
     ],
 );
@@ -225,7 +225,7 @@ fn interface(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let name = line.interface(word)?;
     if line.context.host.link(&name).is_some_and(|link| link.loopback) {
-        return Err(expected(word, "an interface that is not the loopback"));
+        return Err(expected(word, "an interface other than the loopback"));
     }
     draft.interface = Some(Located::new(name, word.position));
     Ok(())
@@ -236,7 +236,7 @@ fn state(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let master = draft.state.as_ref().is_some_and(|state| state.value == InitialState::Master);
     match &**word {
         "MASTER" => draft.state = Some(Located::new(InitialState::Master, word.position)),
-        "BACKUP" if master => line.adjusted(word.position, "is MASTER already; BACKUP is left out"),
+        "BACKUP" if master => line.adjusted(word.position, "is already set to MASTER; BACKUP is ignored"),
         "BACKUP" => draft.state = Some(Located::new(InitialState::Backup, word.position)),
         other => {
             draft.state = Some(Located::new(InitialState::Backup, word.position));
@@ -254,7 +254,7 @@ fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let known = draft.version.as_ref().map(|known| known.value).or(implied);
     match known {
         Some(known) if known != version => {
-            let what = format!("is {} already; {} is left out", known.number(), version.number());
+            let what = format!("is already set to {}; {} is ignored", known.number(), version.number());
             line.adjusted(word.position, what);
         }
         _ => draft.version = Some(Located::new(version, word.position)),
@@ -264,7 +264,7 @@ fn version(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
 
 fn native_ipv6(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     if !draft.accepts(Family::V6) {
-        line.adjusted(line.position(), "comes after IPv4 addresses and is left out");
+        line.adjusted(line.position(), "conflicts with the instance's IPv4 addresses and is ignored");
     }
     Ok(())
 }
@@ -284,7 +284,7 @@ fn source(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let source = plain_address(word)?;
     if !draft.accepts(Family::of(source)) {
-        return Err(expected(word, "an address of the instance's family"));
+        return Err(expected(word, "an address of the instance's address family"));
     }
     draft.source = Some(Located::new(source, word.position));
     Ok(())
@@ -299,10 +299,10 @@ fn mcast_dst_ip(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResul
         IpAddr::V6(group) => link_local(group),
     };
     if !fits {
-        return Err(expected(word, "an IPv4 multicast address or an IPv6 one of link-local scope"));
+        return Err(expected(word, "an IPv4 multicast address or a link-local IPv6 multicast address"));
     }
     if !draft.accepts(Family::of(group)) {
-        return Err(expected(word, "a group of the instance's family"));
+        return Err(expected(word, "a multicast group of the instance's address family"));
     }
     draft.mcast_dst_ip = Some(Located::new(group, word.position));
     Ok(())
@@ -322,10 +322,10 @@ fn vrf(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let name = line.interface(word)?;
     if line.context.host.link(&name).is_some_and(|link| link.loopback) {
-        return Err(expected(word, "an interface that is not the loopback"));
+        return Err(expected(word, "an interface other than the loopback"));
     }
     if draft.interface.is_some() {
-        line.adjusted(word.position, "cannot stand beside `interface` and is left out");
+        line.adjusted(word.position, "cannot be combined with `interface` and is ignored");
         return Ok(());
     }
     draft.vrf = Some(Located::new(name, word.position));
@@ -350,7 +350,10 @@ fn auth_pass(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     let secret = bytes_of(word);
     // The password must never appear in an error message.
     if secret.len() > MAX_LEN {
-        line.redundant(word.position, format!("takes at most {MAX_LEN} characters; the others are left out"));
+        line.redundant(
+            word.position,
+            format!("is longer than {MAX_LEN} characters; only the first {MAX_LEN} are used"),
+        );
     }
     draft.auth_pass = Password::new(&secret).map(|password| Located::new(password, word.position));
     Ok(())

@@ -101,15 +101,18 @@ impl ScriptDraft {
 fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
-        return Err(expected(rest, "a script with its quotes closed"));
+        return Err(expected(rest, "a command with balanced quotes"));
     };
     let Some(made) = made else {
-        line.warn(line.position(), "needs a command; the line is left out");
+        line.warn(line.position(), "needs a command; the line is ignored");
         return Ok(());
     };
     let dropped = line.arguments().get(1).filter(|_| made.account.is_some());
     if let Some(word) = dropped {
-        line.warn(word.position, "is one word; quote it when it has arguments: what follows is left out");
+        line.warn(
+            word.position,
+            "takes one argument and ignores the rest; put a command with arguments in double quotes",
+        );
     }
     let file = line.first()?.strip_prefix('<').map(str::trim);
     let needs_shell = file.is_none() && line.warn_of_shell_syntax();
@@ -125,7 +128,7 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     const FALLBACK: Duration = Duration::from_secs(1);
     let period = line.seconds(3, 0, MAX_MICROS)?;
     if period.is_zero() {
-        line.adjusted(line.first()?.position, "is more than 0; 1 second is used");
+        line.adjusted(line.first()?.position, "must be greater than 0; 1 second is used");
         return Ok(FALLBACK);
     }
     Ok(period)
@@ -148,7 +151,7 @@ fn checked_weight(word: &Word, line: &mut Line<'_, '_>) -> Result<Weight, Reject
     let value = integer(word).ok_or_else(|| expected(word, "-253 to 253"))?;
     let limited = value.clamp(-MAX_WEIGHT, MAX_WEIGHT);
     if limited != value {
-        let what = format!("goes from -253 to 253; {limited} is used instead of {value}");
+        let what = format!("must be -253 to 253; {limited} is used instead of {value}");
         line.adjusted(word.position, what);
     }
     Ok(i16::try_from(limited).ok().and_then(Weight::new).unwrap_or_default())

@@ -33,7 +33,7 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
             l.at_most(1)?;
             let interval = l.seconds(3, 0, MAX_MICROS)?;
             if !interval.is_zero() && interval < MIN_INTERVAL {
-                return Err(expected(l.first()?, "0, or 0.1 seconds and more"));
+                return Err(expected(l.first()?, "0, or at least 0.1 seconds"));
             }
             d.interval = Some(interval);
             Ok(())
@@ -89,7 +89,7 @@ pub(super) fn read<D>(
 /// otherwise run on two nodes or on none.
 fn refuse(kind: &'static str, statement: &Statement, context: &mut Context<'_>) {
     let name = statement.words.get(1).map(|word| word.to_string()).unwrap_or_default();
-    let what = "is not right".to_owned();
+    let what = "contains errors".to_owned();
     context.problems.add(statement.position(), ProblemKind::Takeover { kind, name, what, suggestion: None });
 }
 
@@ -119,7 +119,7 @@ fn agent(draft: &mut ServiceDraft, line: &mut Line<'_, '_>) -> LineResult {
         _ if word.starts_with('/') => Some(Agent::Program(word.to_string())),
         _ => None,
     };
-    let agent = agent.ok_or_else(|| expected(word, "ocf:PROVIDER:TYPE, systemd:UNIT or a path from /"))?;
+    let agent = agent.ok_or_else(|| expected(word, "ocf:PROVIDER:TYPE, systemd:UNIT or an absolute path"))?;
     draft.agent = Some(Located::new(agent, word.position));
     Ok(())
 }
@@ -131,11 +131,11 @@ const UNIT_TYPES: [&str; 7] = ["service", "mount", "target", "socket", "timer", 
 pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line<'_, '_>) -> LineResult {
     let [name, rest @ ..] = line.all() else { return Err(line.missing("a name and a value")) };
     let [value] = rest else {
-        let want = "a name and one value, quoted when it has blanks";
+        let want = "a name and one value, quoted if it contains spaces";
         return Err(expected(rest.get(1).unwrap_or(name), want));
     };
     if !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
-        return Err(expected(name, "the name of a parameter"));
+        return Err(expected(name, "a parameter name"));
     }
     if params.iter().any(|known| known.value.0 == **name) {
         return Err(Rejected::listed_twice("parameter", name));

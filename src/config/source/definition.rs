@@ -53,9 +53,9 @@ pub(super) struct Builtins<'a> {
 /// An error while substituting `$NAME` references.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(super) enum SubstitutionError {
-    #[error("the line grows beyond {MAX_LINE_BYTES} characters by substitution")]
+    #[error("the line exceeds {MAX_LINE_BYTES} characters after substitution")]
     TooLong,
-    #[error("the value of `${0}` leads back to itself")]
+    #[error("the definition of `${0}` refers to itself")]
     Endless(Box<str>),
     #[error("`${0}` takes {1}")]
     Parameters(&'static str, &'static str),

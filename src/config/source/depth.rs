@@ -24,11 +24,11 @@ const NAME: &str = "file";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Unbalanced {
     /// A block is never closed. The number is the line that opens it.
-    #[error("a block that begins in line {0} is never closed")]
+    #[error("the block that starts on line {0} is never closed")]
     Open(u32),
-    #[error("the `}}` in line {0} closes nothing")]
+    #[error("unmatched `}}` on line {0}")]
     Close(u32),
-    #[error("it cannot be read to its end")]
+    #[error("the file exceeds a limit of the configuration reader; run `vrrpd check` on it for details")]
     Endless,
 }
 

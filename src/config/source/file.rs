@@ -85,19 +85,19 @@ pub enum Unreadable {
     /// The file exists, but reading it failed.
     #[error("{0}")]
     Failed(io::Error),
-    #[error("it is a directory")]
+    #[error("is a directory")]
     Directory,
-    #[error("it is not a regular file")]
+    #[error("not a regular file")]
     NotRegular,
-    #[error("it is executable")]
+    #[error("the file is executable")]
     Executable,
-    #[error("it has {0} bytes, more than {MAX_FILE_BYTES}")]
+    #[error("the file is too large ({0} bytes; the limit is {MAX_FILE_BYTES})")]
     TooLarge(u64),
-    #[error("all files together have more than {0} bytes")]
+    #[error("the configuration files exceed {0} bytes in total")]
     TooMuch(u64),
-    #[error("there are more than {0} files")]
+    #[error("the configuration has more than {0} files")]
     TooMany(usize),
-    #[error("it is being written at this moment")]
+    #[error("the file is still being written")]
     Changing,
 }
 

@@ -81,17 +81,22 @@ impl Scanner {
                 shows_blank = !in_secret;
                 if shows_blank {
                     self.blank(text, start + at, character);
-                    self.note(start + at, character, name, "is read as a blank, here and elsewhere");
-                } else {
                     self.note(
                         start + at,
                         character,
                         name,
-                        "counts as a part of the secret, as in keepalived",
+                        "is treated as a space, here and elsewhere; replace it with an ASCII space",
                     );
+                } else {
+                    self.note(start + at, character, name, "is part of the secret, as in keepalived");
                 }
             } else if begins && is_quote(character) {
-                self.note(start + at, character, "a typographic quote", "quotes nothing; only `\"` does");
+                self.note(
+                    start + at,
+                    character,
+                    "a typographic quote",
+                    "does not start or end a string; use `\"`",
+                );
             }
             before = if shows_blank { ' ' } else { character };
             words += usize::from(begins && !shows_blank);
@@ -142,9 +147,9 @@ fn blank(character: char) -> Option<&'static str> {
         '\u{200c}' | '\u{200d}' | '\u{2060}' => "a zero-width joiner",
         '\u{3000}' => "a full-width space",
         '\u{ad}' => "a soft hyphen",
-        '\u{85}' | '\u{2028}' | '\u{2029}' => "a Unicode line end",
+        '\u{85}' | '\u{2028}' | '\u{2029}' => "a Unicode line separator",
         '\u{200e}' | '\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}' => {
-            "a mark of writing direction"
+            "a bidirectional control character"
         }
         '\u{1680}' | '\u{180e}' | '\u{2000}'..='\u{200a}' | '\u{205f}' | '\u{2800}' | '\u{3164}' => {
             "a typographic space"
@@ -189,7 +194,10 @@ mod tests {
                 replaced(&format!("priority{character}150\n{character}state MASTER{character}\n"));
             let words: Vec<&str> = text.split_ascii_whitespace().collect();
             assert_eq!(words, ["priority", "150", "state", "MASTER"], "{name}");
-            assert_eq!(found, [format!("{name} is read as a blank, here and elsewhere")]);
+            assert_eq!(
+                found,
+                [format!("{name} is treated as a space, here and elsewhere; replace it with an ASCII space")]
+            );
         }
         let (text, found) = replaced(&text_of(b"priority\xa0150".to_vec()));
         assert_eq!((text.split_ascii_whitespace().count(), found.len()), (2, 1));
@@ -226,6 +234,6 @@ mod tests {
     fn a_typographic_quote_is_reported() {
         let (text, found) = replaced("notify “/x/y a”\nrouter_id Bob’s");
         assert_eq!(text, "notify “/x/y a”\nrouter_id Bob’s");
-        assert_eq!(found, ["a typographic quote (U+201C) quotes nothing; only `\"` does"]);
+        assert_eq!(found, ["a typographic quote (U+201C) does not start or end a string; use `\"`"]);
     }
 }

@@ -121,7 +121,7 @@ impl Reader<'_> {
             vec![file.to_owned()]
         };
         if paths.is_empty() {
-            self.report_file(file, ProblemKind::NoMainFile { why: "no file matches".into() });
+            self.report_file(file, ProblemKind::NoMainFile { why: "no file matches the pattern".into() });
         }
         if paths.len() > 1 {
             self.report_file(file, ProblemKind::SeveralMainFiles { count: paths.len() });

@@ -25,21 +25,21 @@ enum Rounds {
 /// Why a `~SEQ` or `~LST` loop is malformed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum LoopError {
-    #[error("its `)` is missing")]
+    #[error("missing `)`")]
     Unclosed,
-    #[error("it names no variable")]
+    #[error("missing variable name")]
     NoVariable,
-    #[error("one of its arguments is not a number")]
+    #[error("an argument is not a number")]
     Number,
-    #[error("it takes one to three numbers")]
+    #[error("expected one to three numbers")]
     Count,
-    #[error("its step never reaches the end")]
+    #[error("the step does not lead from the start to the end")]
     Step,
-    #[error("it has no value")]
+    #[error("missing values")]
     NoValue,
-    #[error("it has more values than variables")]
+    #[error("more values than variables")]
     TooManyValues,
-    #[error("it has more than {MAX_ROUNDS} rounds")]
+    #[error("the loop has more than {MAX_ROUNDS} iterations")]
     TooManyRounds,
 }
 

@@ -404,7 +404,8 @@ impl<'l> Tree<'l> {
             depth: frame.depth,
         });
         if let Some(Opened { keyword, position, .. }) = suspect.or(innermost) {
-            let noticed = noticed.map(|position| (position, "this cannot stand inside of it"));
+            let noticed = noticed
+                .map(|position| (position, "not allowed inside that block; a `}` is probably missing above"));
             self.problems.add_related(position, ProblemKind::Unclosed { keyword }, noticed);
         }
     }

@@ -25,11 +25,11 @@ pub(super) fn complete(
     ];
     let mut wrong = |what: &str| report(lease, what, None, context);
     if is_encrypted && *encrypted < servers.len() + hosts.len() {
-        wrong("has a `lease` that asks some servers by https:// and others by http://");
+        wrong("has a `lease` that mixes https:// and http:// etcd endpoints");
     }
     let needless = files.iter().find(|(_, path, _)| path.is_some()).filter(|_| !is_encrypted);
     if let Some((keyword, ..)) = needless {
-        wrong(&format!("has a `lease` with `{keyword}`, which counts for https:// alone"));
+        wrong(&format!("has a `lease` with `{keyword}`, which requires https:// endpoints"));
     }
     let pairs = [
         (tls.certificate.is_some(), "cert_file", tls.key.is_some(), "key_file"),
@@ -38,7 +38,7 @@ pub(super) fn complete(
     for (has_one, one, has_other, other) in pairs {
         let (there, missing) = if has_one { (one, other) } else { (other, one) };
         if has_one != has_other {
-            wrong(&format!("has a `lease` with `{there}`, which needs `{missing}`"));
+            wrong(&format!("has a `lease` with `{there}` but without `{missing}`"));
         }
     }
     for (keyword, path, kind) in files {
@@ -58,8 +58,10 @@ pub(super) fn complete(
             context.problems.add(file.position, ProblemKind::ExposedSecret { path: file.value.clone() });
         }
         if secret.bytes.and_then(decode_password).is_none() {
-            let what =
-                format!("has a `lease` whose `password_file` names `{}`, which has no password", file.value);
+            let what = format!(
+                "has a `lease` whose `password_file` `{}` is unreadable or contains no password",
+                file.value
+            );
             report(lease, &what, None, context);
         }
         StoreUser { name, password_file: file.value.clone() }

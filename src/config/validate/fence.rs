@@ -20,20 +20,26 @@ pub(super) fn complete(
 ) -> Option<Arc<Fences>> {
     let here = Located::new(takeover.value.clone(), drafts.first()?.name.position);
     if !has_lease {
-        report(&here, "has a `fence` without a `lease`, which lets only one node fence", None, context);
+        report(
+            &here,
+            "has a `fence` but no `lease`, which is required so that only one node fences",
+            None,
+            context,
+        );
     }
     if !has_services {
-        report(&here, "has a `fence` without `services`: an address alone needs none", None, context);
+        report(&here, "has a `fence` but no `services`; a VIP alone needs no fencing", None, context);
     }
     if drafts.len() == 1 {
-        report(&here, "has a `fence` for one node alone, and needs one for each", None, context);
+        report(&here, "has a `fence` block for only one node, but needs one for each node", None, context);
     }
     let own = context.config_id.to_owned();
     // Offline validation does not know which node the file is for.
     if context.host.is_real() && !drafts.iter().any(|draft| draft.name.value == own) {
         let near = nearest(&own, drafts.iter().map(|draft| draft.name.value.as_str())).map(str::to_owned);
         let what = format!(
-            "has no `fence {own}`, by which others could switch this node off (its name is that of `-i`)"
+            "has no `fence {own}` block, so the other nodes cannot fence this node (the node name is set \
+             with `-i`)"
         );
         report(&here, &what, near, context);
     }
@@ -44,10 +50,8 @@ pub(super) fn complete(
         // This `fence` block is probably an unedited copy of another, so fencing its node would power off the
         // wrong machine.
         if let Some(other) = nodes.iter().find(|other| other.is_same_machine(&node)) {
-            let what = format!(
-                "switches off the machine of `{}`, whose agent and `params` are the same",
-                other.name
-            );
+            let what =
+                format!("has the same agent and `params` as `{}`, so it would fence that node", other.name);
             report_block("fence", &node.name, position, &what, None, context);
         }
         nodes.push(Arc::new(node));
@@ -60,7 +64,7 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     let mut wrong =
         |position, what: &str, near| report_block("fence", &name.value, position, what, near, context);
     if name.value.contains('/') {
-        wrong(name.position, "has a name with a `/`, which no node has", None);
+        wrong(name.position, "has an invalid node name, which must not contain `/`", None);
     }
     let Some(Located { value: agent, position }) = agent else {
         wrong(name.position, "has no `agent`", None);
@@ -95,15 +99,15 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
         |position, what: &str, near| report_block("fence", &node.name, position, what, near, context);
     for Located { value: (param, _), position } in &params {
         if param == "action" {
-            wrong(*position, "has `action` among its parameters; it stands beside them", None);
+            wrong(*position, "has `action` in `params`; set it directly in the `fence` block", None);
         } else if !metadata.params.contains(param) {
             let near = nearest(param, metadata.params.iter().map(String::as_str)).map(str::to_owned);
-            wrong(*position, &format!("has the parameter `{param}`, which its agent does not know"), near);
+            wrong(*position, &format!("has the parameter `{param}`, which its agent does not support"), near);
         }
     }
     let is_missing = |names: &&Vec<String>| !params.iter().any(|param| names.contains(&param.value.0));
     if let Some(missing) = metadata.required.iter().find(is_missing).and_then(|names| names.first()) {
-        wrong(name.position, &format!("lacks the parameter `{missing}`, which its agent needs"), None);
+        wrong(name.position, &format!("lacks the parameter `{missing}`, which its agent requires"), None);
     }
     let (wanted, other) = match action {
         FenceAction::Reboot => ("reboot", "off"),
@@ -111,7 +115,7 @@ fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     };
     for (task, near) in [(wanted, Some(format!("action {other}"))), ("status", None)] {
         if !metadata.actions.iter().any(|known| known == task) {
-            wrong(position, &format!("has an agent that does not know `{task}`"), near);
+            wrong(position, &format!("has an agent that does not support the action `{task}`"), near);
         }
     }
     Some(node)

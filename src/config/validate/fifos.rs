@@ -18,13 +18,13 @@ pub(super) fn complete(global: &mut GlobalDraft, context: &mut Context<'_>) -> V
         if same(&all, second)
             && let Some(path) = second.path.take()
         {
-            context.warn(path.position, keyword, "has the path of `notify_fifo` and is left out");
+            context.warn(path.position, keyword, "has the same path as `notify_fifo` and is ignored");
         }
     }
     let is_shared = same(&vrrp, &lvs);
     if is_shared {
         if let (Some(_), Some(second)) = (&vrrp.reader, &lvs.reader) {
-            let what = "has the FIFO of `vrrp_notify_fifo_script` and is left out";
+            let what = "reads the same FIFO as `vrrp_notify_fifo_script` and is ignored";
             context.warn(second.position, "lvs_notify_fifo_script", what);
         }
         vrrp.reader = vrrp.reader.or(lvs.reader.take());

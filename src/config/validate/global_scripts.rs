@@ -33,7 +33,7 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
             removed.push(script.keyword);
             // keepalived reports this problem only once for all FIFO scripts.
             if !script.keyword.ends_with("fifo_script") || !std::mem::replace(&mut reported_no_user, true) {
-                let what = "has no user to run as and is left out: name one in `script_user`";
+                let what = "is disabled, because it has no user to run as; set `script_user`";
                 context.adjusted(position, script.keyword, what);
             }
             continue;

@@ -19,7 +19,10 @@ pub(super) fn delays(
         let name = delay.name.clone();
         for instance in instances.iter().filter(|one| one.interface.as_ref() == Some(&name)) {
             if cap_delay(&mut delay, instance) {
-                let what = format!("is shortened: `{}` may not be silent for so long", instance.name);
+                let what = format!(
+                    "delay is reduced, because it is too long for the advert interval of `{}`",
+                    instance.name
+                );
                 context.warn(position, "interface_up_down_delays", what);
             }
         }

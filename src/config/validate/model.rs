@@ -107,15 +107,15 @@ fn remove_conflicts(
             (instances.get(later), instances.get(earlier), positions.get(later))
         {
             let (name, vrid, other) = (&instance.name, instance.vrid, &other.name);
-            let what = format!("has the virtual_router_id {vrid} of `{other}` on the same link");
+            let what = format!("has the same virtual_router_id {vrid} as `{other}` on the same link");
             let problem = if waits {
                 left_out.insert(later);
-                let what = format!("`{name}` {what} and is left out");
+                let what = format!("`{name}` {what} and is ignored");
                 ProblemKind::Remark { keyword: "vrrp_instance", what }
             } else {
                 ProblemKind::Unusable { name: name.clone(), what }
             };
-            let first = positions.get(earlier).map(|position| (*position, "the other one"));
+            let first = positions.get(earlier).map(|position| (*position, "first used here"));
             context.problems.add_related(*position, problem, first);
         }
     }
@@ -131,7 +131,7 @@ fn check_track_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], c
     let names: FxHashSet<&str> = instances.iter().map(|instance| instance.name.value.as_str()).collect();
     let members = groups.iter().flat_map(|group| &group.members.names);
     for name in members.filter(|name| !names.contains(name.value.as_str())) {
-        let what = format!("names `{}`, which is no vrrp_instance", name.value);
+        let what = format!("refers to `{}`, which is not a defined vrrp_instance", name.value);
         context.warn(name.position, "track_group", what);
     }
 }

@@ -77,7 +77,7 @@ fn check_script(
     };
     if lacks_user(command, global, context) {
         let what =
-            format!("`{}` has no user to run as and is left out: name one in `script_user`", script.name);
+            format!("`{}` is disabled, because it has no user to run as; set `script_user`", script.name);
         context.adjusted(position, "vrrp_script", what);
         let reason = "it has no user to run as; set `script_user` to an existing user";
         context.defined.omitted_scripts.add_block(&script.name, reason);
@@ -103,7 +103,8 @@ fn warn_if_disabled_by_keepalived(
 ) -> bool {
     let Test::Run(command) = &script.test else { return false };
     let Some(why) = disabled_by_keepalived(command, global, context) else { return false };
-    let what = format!("`{}` counts from its first success on: keepalived {why}", script.name);
+    let what =
+        format!("`{}` takes effect only after its first success, because keepalived {why}", script.name);
     context.warn(position, "vrrp_script", what);
     true
 }
@@ -139,7 +140,8 @@ fn check_notify_script(
     let problem = match check_program(command, context) {
         // A missing user takes precedence over a missing program.
         _ if lacks_user(command, global, context) => {
-            let what = "hooks have no user to run as and are left out: name one in `script_user`".to_owned();
+            let what =
+                "scripts are disabled, because they have no user to run as; set `script_user`".to_owned();
             // keepalived reports this only once.
             (!std::mem::replace(reported_no_user, true))
                 .then_some(ProblemKind::Adjusted { keyword: "notify", what })

@@ -26,7 +26,8 @@ pub(super) fn complete<'i>(
     let daemon = &mut global.model.balancing.sync_daemon;
     for (name, Located { value: interface, position }) in old {
         if let Some(known) = daemon {
-            let what = format!("comes after another one, for {}, and is left out", known.interface);
+            let what =
+                format!("is ignored, because the sync daemon is already configured on {}", known.interface);
             context.warn(position, "lvs_sync_daemon_interface", what);
             continue;
         }
@@ -38,7 +39,9 @@ pub(super) fn complete<'i>(
     match instances.find(|instance| instance.name == *name) {
         Some(instance) => *id = id.or(Some(instance.vrid.get())),
         None => {
-            let what = format!("names `{name}`, which is no vrrp_instance; connections are not synchronised");
+            let what = format!(
+                "refers to `{name}`, which is not a defined vrrp_instance; connections are not synchronized"
+            );
             context.warn(global.sync_daemon.unwrap_or_default(), "lvs_sync_daemon", what);
             *daemon = None;
         }

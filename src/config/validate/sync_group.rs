@@ -29,14 +29,15 @@ pub(super) fn resolve(
     for mut group in groups {
         let members = members(&mut group, instances, &known, context);
         let [first, rest @ ..] = &members[..] else {
-            report(&group, group.name.position, "has no members left and is left out", context);
+            report(&group, group.name.position, "has no valid members and is ignored", context);
             continue;
         };
         if rest.is_empty() {
             report(&group, group.name.position, "has only one member", context);
         }
         if owners_mixed(*first, rest, instances) {
-            let what = "has an address owner and others among its members, which cannot be MASTER together";
+            let what = "mixes an address owner (priority 255) with other members, which cannot always be MASTER \
+                 together";
             report(&group, group.name.position, what, context);
         }
         kept.push(group);
@@ -56,12 +57,12 @@ fn members(
     for name in take(&mut group.members.names) {
         let at = known.get(&name.value).copied();
         let Some((at, instance)) = at.and_then(|at| Some((at, instances.get_mut(at)?))) else {
-            let what = format!("names `{}`, which is no vrrp_instance", name.value);
+            let what = format!("lists `{}`, which is not a defined vrrp_instance", name.value);
             report(group, name.position, &what, context);
             continue;
         };
         if instance.grouped.is_some() {
-            let what = format!("names `{}`, which is in a group already", name.value);
+            let what = format!("lists `{}`, which is already in a sync group", name.value);
             report(group, name.position, &what, context);
             continue;
         }
@@ -147,7 +148,7 @@ fn clear_weights(group: &mut SyncGroupDraft, context: &mut Context<'_>) {
         cleared.push(position);
     }
     for position in cleared {
-        report(group, position, "has a member with priority 255; this weight is 0", context);
+        report(group, position, "has a member with priority 255, so this weight is treated as 0", context);
     }
 }
 
@@ -157,7 +158,7 @@ fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, con
         let name = &tracked.value.name;
         let own = member.interface.as_ref() == Some(name) && !member.dont_track_primary;
         if own || member.track_interfaces.iter().any(|known| known.name == *name) {
-            let what = format!("tracks `{name}`, which its member `{}` tracks already", member.name);
+            let what = format!("tracks `{name}`, which its member `{}` already tracks", member.name);
             report(group, tracked.position, &what, context);
         }
     }

@@ -67,13 +67,18 @@ pub(super) fn complete(
                 let here = Located::new(name.value.clone(), position);
                 match owners.get(&listed) {
                     Some(other) => {
-                        let what = format!("lists `{listed}`, which `{other}` has already");
+                        let what = format!("lists `{listed}`, which already belongs to `{other}`");
                         report(&here, &what, None, context);
                     }
                     None => {
                         let near = nearest(&listed, free.keys().map(String::as_str).chain(["address"]));
                         let near = near.map(str::to_owned);
-                        report(&here, &format!("lists `{listed}`, which is no vrrp_service"), near, context);
+                        report(
+                            &here,
+                            &format!("lists `{listed}`, which is not a defined vrrp_service"),
+                            near,
+                            context,
+                        );
                     }
                 }
             }
@@ -91,7 +96,7 @@ pub(super) fn complete(
         });
     }
     for (name, (position, _)) in free {
-        let what = "is never started: no vrrp_takeover lists it";
+        let what = "is not listed in any vrrp_takeover and would never be started";
         report_block("vrrp_service", &name, position, what, None, context);
     }
     done
@@ -109,12 +114,12 @@ fn members(
         return group.members.clone();
     }
     if let Some(group) = groups.iter().find(|group| group.members.contains(&name.value)) {
-        let what = format!("is for one member of `{}`", group.name);
+        let what = format!("names a member of sync group `{}` instead of the group", group.name);
         report(name, &what, Some(group.name.clone()), context);
     } else if !instances.iter().any(|instance| instance.name == name.value) {
         let names = instances.iter().map(|instance| instance.name.as_str());
         let near = nearest(&name.value, names.chain(groups.iter().map(|group| group.name.as_str())));
-        report(name, "is for no vrrp_instance or vrrp_sync_group", near.map(str::to_owned), context);
+        report(name, "does not name a vrrp_instance or vrrp_sync_group", near.map(str::to_owned), context);
     }
     vec![name.value.clone()]
 }
@@ -127,15 +132,16 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
     let access = etcd_access::complete(&here, &draft.value, context);
     let LeaseDraft { has_etcd, servers, hosts, has_on_store_loss, on_loss, ttl, .. } = draft.value;
     if !has_etcd {
-        report(&here, "has a `lease` without `etcd`, which says where", None, context);
+        report(&here, "has a `lease` without `etcd` endpoints", None, context);
     }
     if !has_on_store_loss {
-        let what = "has a `lease` without `on_store_loss`, which selects the behaviour while etcd is down: `release`, \
-                    `keep` or `vrrp`";
+        let what = "has a `lease` without `on_store_loss`, which selects the behavior while etcd is down: \
+             `release`, `keep` or `vrrp`";
         report(&here, what, None, context);
     }
     if let Some(short) = ttl.as_ref().filter(|ttl| ttl.value < DEFAULT_TTL) {
-        let what = "is short: while etcd elects a leader the addresses are given up";
+        let what =
+            "is shorter than the default, so an etcd leader election may cause the VIPs to be released";
         context.warn(short.position, "ttl", what);
     }
     let is_remote = servers.iter().any(|server| !server.ip().is_loopback())
@@ -162,7 +168,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         return None;
     };
     if let (Agent::Systemd(_), Some(param)) = (&agent, draft.params.first()) {
-        wrong(param.position, "has `params`, which no unit of systemd takes", None);
+        wrong(param.position, "has `params`, which systemd units do not support", None);
     }
     let metadata = match query_agent(&agent, context) {
         Ok(metadata) => metadata,
@@ -181,7 +187,8 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         }
     }
     if let Some(tool) = metadata.pacemaker_tool {
-        let what = format!("calls `{tool}`, which fails without Pacemaker: try whether it starts and stops");
+        let what =
+            format!("calls `{tool}`, which fails without Pacemaker; test that the service starts and stops");
         context.warn(position, "agent", what);
     }
     if metadata.is_init_script {
@@ -201,14 +208,14 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         {
             let near =
                 nearest(param, known.iter().map(String::as_str).chain(COMMON_PARAMS)).map(str::to_owned);
-            let what = format!("has the parameter `{param}`, which its agent does not know");
+            let what = format!("has the parameter `{param}`, which its agent does not support");
             report_block("vrrp_service", &name.value, *position, &what, near, context);
         }
     }
     let missing =
         metadata.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
     if let Some(missing) = missing {
-        let what = format!("lacks the parameter `{missing}`, which its agent needs");
+        let what = format!("lacks the parameter `{missing}`, which its agent requires");
         report_block("vrrp_service", &name.value, name.position, &what, None, context);
     }
     Some(VrrpService {
@@ -241,7 +248,7 @@ fn query_agent(agent: &Agent, context: &Context<'_>) -> Result<AgentMetadata, (S
                 Some(known) => {
                     let near = nearest(unit, known.iter().map(String::as_str));
                     let near = near.map(|near| format!("systemd:{near}"));
-                    Err((format!("is for the unit `{unit}`, which does not exist"), near))
+                    Err((format!("names the unit `{unit}`, which does not exist"), near))
                 }
             }
         }

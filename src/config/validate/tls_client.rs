@@ -81,11 +81,11 @@ mod tests {
         assert!(problems(&files("wide", "cert", "key"), page).2.contains("is saved as UTF-16"));
         let (statuses, starts, reported) = problems(&files("none", "key", "cert"), page);
         assert_eq!((statuses, starts), ((0, 5), false));
-        let rest = "no SSL_GET can begin without it, so no daemon starts";
+        let rest = "SSL_GET needs this file, so vrrpd will not start";
         let want = [
             "`ca` names `none`, which cannot be read: No such file or directory (os error 2)",
-            "`certificate` names `key`, which has no CERTIFICATE in PEM",
-            "`key` names `cert`, which has no PRIVATE KEY in PEM",
+            "`certificate` names `key`, which contains no CERTIFICATE in PEM format",
+            "`key` names `cert`, which contains no PRIVATE KEY in PEM format",
         ];
         for (reported, want) in reported.lines().zip(want) {
             assert!(reported.ends_with(&format!("{want}; {rest}")), "{reported}");

@@ -72,7 +72,10 @@ fn remove_checks(server: &mut VirtualServer, commands: &[(Command, Position)], c
                 let Some((_, position)) = missing else { return true };
                 let waits = check.schedule.alpha.unwrap_or(usual);
                 if waits {
-                    let what = format!("cannot run, and {} gets no traffic before it passes", real.address);
+                    let what = format!(
+                        "cannot run, so real server {} gets no traffic until the health check passes",
+                        real.address
+                    );
                     context.warn(*position, "MISC_CHECK", what);
                 }
                 waits
@@ -104,7 +107,7 @@ fn mark_unproven(
         let Some(why) = scripts::disabled_by_keepalived(&check.command, global, context) else { continue };
         check.unproven = true;
         if let Some(position) = usable.remove(&check.command) {
-            let what = format!("takes effect only after its first success: keepalived {why}");
+            let what = format!("takes effect only after its first success, because keepalived {why}");
             context.warn(position, "MISC_CHECK", what);
         }
     }
@@ -119,7 +122,7 @@ fn check_command(
     context: &mut Context<'_>,
 ) -> (bool, bool) {
     if scripts::lacks_user(command, global, context) {
-        let what = "has scripts without a user to run as: name one in `script_user`";
+        let what = "has scripts that are disabled, because they have no user to run as; set `script_user`";
         context.adjusted(position, "virtual_server", what);
         return (false, false);
     }
@@ -167,7 +170,7 @@ impl<'b> ServerValidator<'b, '_> {
         let group = groups.iter().find(|group| group.value.name == *name);
         let family = self.draft.server.family;
         let what = match group {
-            None => format!("names the group `{name}`, which is not defined, and is left out"),
+            None => format!("is ignored, because its group `{name}` is not defined"),
             Some(group) => {
                 let other =
                     |entry: &GroupEntry| entry.family().zip(family).is_some_and(|(one, two)| one != two);
@@ -175,7 +178,7 @@ impl<'b> ServerValidator<'b, '_> {
                     self.entries = &group.value.entries;
                     return true;
                 }
-                format!("names the group `{name}`, which is of another family, and is left out")
+                format!("is ignored, because its group `{name}` has a different address family")
             }
         };
         self.context.warn(self.draft.position, "virtual_server", what);
@@ -200,7 +203,7 @@ impl<'b> ServerValidator<'b, '_> {
         if self.draft.server.ha_suspend && self.has_marks() {
             self.draft.server.ha_suspend = false;
             let position = self.draft.position_of("ha_suspend");
-            self.context.adjusted(position, "ha_suspend", "needs addresses, not marks, and is left out");
+            self.context.adjusted(position, "ha_suspend", "does not apply to firewall marks and is ignored");
         }
     }
 
@@ -210,7 +213,11 @@ impl<'b> ServerValidator<'b, '_> {
         if ports.is_empty() {
             if self.draft.server.protocol.take().is_some() {
                 let position = self.draft.position_of("protocol");
-                self.context.adjusted(position, "protocol", "is not used with marks");
+                self.context.adjusted(
+                    position,
+                    "protocol",
+                    "does not apply to firewall marks and is ignored",
+                );
             }
         } else {
             if self.draft.server.protocol.is_none() {
@@ -220,11 +227,11 @@ impl<'b> ServerValidator<'b, '_> {
             if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
                 self.draft.server.one_packet = false;
                 let position = self.draft.position_of("ops");
-                self.context.adjusted(position, "ops", "needs `protocol UDP` and is left out");
+                self.context.adjusted(position, "ops", "needs `protocol UDP` and is ignored");
             }
             if ports.contains(&0) && self.draft.server.persistence.is_none() {
                 self.draft.server.persistence = Some(Duration::from_secs(360));
-                let what = "has no port, which needs persistence; `persistence_timeout 360` is used";
+                let what = "has no port and therefore needs persistence; `persistence_timeout 360` is used";
                 self.context.adjusted(position, "virtual_server", what);
             }
         }
@@ -239,7 +246,7 @@ impl<'b> ServerValidator<'b, '_> {
         let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
         let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
         for real in surplus {
-            let what = format!("{} is listed twice; the first one counts", real.value.address);
+            let what = format!("{} is listed twice; the first entry is used", real.value.address);
             self.context.adjusted(real.position, "real_server", what);
         }
     }
@@ -273,7 +280,7 @@ impl<'b> ServerValidator<'b, '_> {
         let inhibit = twin.value.defaults.inhibit.or(own).unwrap_or(false);
         if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
             let position = sorry.position;
-            let what = "is a real server too; that one's inhibition counts";
+            let what = "is also a real server, whose `inhibit_on_failure` setting is used for both";
             self.context.adjusted(position, "sorry_server", what);
         }
     }
@@ -285,7 +292,7 @@ impl<'b> ServerValidator<'b, '_> {
         if u64::from(self.draft.server.quorum) > sum {
             self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
             let position = self.draft.position_of("quorum");
-            let what = format!("is more than all real servers weigh; {sum} is used");
+            let what = format!("exceeds the total weight of the real servers; {sum} is used");
             self.context.adjusted(position, "quorum", what);
         }
         let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
@@ -294,7 +301,7 @@ impl<'b> ServerValidator<'b, '_> {
             self.draft.server.hysteresis = most;
             let position = self.draft.position_of("hysteresis");
             if quorum > 0 {
-                let what = format!("is less than the quorum; {most} is used");
+                let what = format!("must be less than `quorum`; {most} is used");
                 self.context.adjusted(position, "hysteresis", what);
             }
         }
@@ -333,7 +340,8 @@ impl<'b> ServerValidator<'b, '_> {
             self.context.adjusted(
                 position,
                 keyword,
-                "has the port of the virtual server without NAT; its own is left out",
+                "port differs from the virtual server's, which only NAT supports; the virtual server's \
+                 port is used",
             );
         }
     }
@@ -352,7 +360,7 @@ impl<'b> ServerValidator<'b, '_> {
             };
             if *port == 0 && service == 0 && checkers.iter_mut().any(needs_port) {
                 let what = format!(
-                    "{address} has a check without a port, which never passes: `connect_port` gives it one"
+                    "{address} has a health check without a port, which never passes; set `connect_port`"
                 );
                 self.context.warn(real.position, "real_server", what);
             }

@@ -27,7 +27,7 @@ pub fn parse(message: &[u8]) -> Option<NetlinkMessage<RouteNetlinkMessage>> {
     NetlinkMessage::deserialize(message).ok().or_else(|| {
         let rest = salvage::salvage(message);
         if rest.is_none() {
-            debug!("netlink message skipped");
+            debug!("Skipped a netlink message that cannot be decoded");
         }
         rest
     })

@@ -80,9 +80,9 @@ impl NetlinkDeserializable for RouteNetlinkMessage {
             libc::RTM_DELROUTE => RouteMessage::parse(payload).map(Self::DelRoute),
             libc::RTM_NEWRULE => RuleMessage::parse(payload).map(Self::NewRule),
             libc::RTM_DELRULE => RuleMessage::parse(payload).map(Self::DelRule),
-            other => {
-                Err(DecodeError::from(format!("no message about links, addresses, routes or rules: {other}")))
-            }
+            other => Err(DecodeError::from(format!(
+                "netlink message type {other} is not a link, address, route or rule message"
+            ))),
         }
     }
 }

@@ -72,7 +72,7 @@ impl<M: Message> RequestSocket<M> {
         // Kernels before 4.12 lack extended ACKs, and older ones echo the request. Only the error text is
         // lost.
         if let Err(error) = socket.set_cap_ack(true).and_then(|()| socket.set_ext_ack(true)) {
-            debug!(%error, "no error texts from netlink");
+            debug!(%error, "Cannot enable extended netlink error messages");
         }
         let (outgoing, incoming) = (Vec::new(), vec![0; BUFFER].into());
         Ok(Self { socket, port, sequence: 0, outgoing, incoming, has_lost: false, message_type: PhantomData })
@@ -88,7 +88,7 @@ impl<M: Message> RequestSocket<M> {
     /// everything.
     pub fn filter_dumps(&mut self) {
         if let Err(error) = self.socket.set_netlink_get_strict_chk(true) {
-            debug!(%error, "dumps are not filtered");
+            debug!(%error, "Cannot enable strict checking on the netlink socket; dumps are not filtered");
         }
     }
 

@@ -64,7 +64,7 @@ pub async fn run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -
 pub fn spawn_or_run<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Task<T> {
     let (job, task) = package(work);
     if let Err((job, error)) = submit(job) {
-        shortage::report("Cannot create a thread, continuing without it", &error);
+        shortage::report("Cannot create a thread, running the task on the calling thread", &error);
         job();
     }
     task

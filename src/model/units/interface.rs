@@ -45,7 +45,7 @@ impl IfName {
 impl TryFrom<String> for IfName {
     type Error = String;
     fn try_from(name: String) -> Result<Self, Self::Error> {
-        Self::new(&name).ok_or_else(|| format!("`{name}` is not an interface name"))
+        Self::new(&name).ok_or_else(|| format!("`{name}` is not a valid interface name"))
     }
 }
 

@@ -12,21 +12,21 @@ use crate::{KEEPALIVED, OWN_KEYWORDS};
 const LINES: &[(&str, &str)] = &[
     ("@ipaddress-line", "Addresses: virtual_ipaddress, virtual_ipaddress_excluded, static_ipaddress"),
     ("@route-line", "Routes: virtual_routes, static_routes"),
-    ("@nexthop-opts", "Routes, behind nexthop"),
-    ("@encap", "Routes, behind encap"),
+    ("@nexthop-opts", "Route options after nexthop"),
+    ("@encap", "Route options after encap"),
     ("@rule-line", "Rules: virtual_rules, static_rules"),
     ("@unicast_peer-line", "Peers: unicast_peer"),
     ("@track_interface-line", "Interfaces: track_interface"),
     ("@track_script-line", "Scripts: track_script"),
     ("@track_file-line", "Files: track_file of an instance or a group"),
     ("@track_process-line", "Processes: track_process"),
-    ("@use_vmac-opts", "Words behind use_vmac"),
-    ("@use_ipvlan-opts", "Words behind use_ipvlan"),
+    ("@use_vmac-opts", "Options of use_vmac"),
+    ("@use_ipvlan-opts", "Options of use_ipvlan"),
 ];
 
 /// Defaults that differ from keepalived's. docs/differences.md gives the reasons.
 const OUR_DEFAULTS: &[(&str, &str)] = &[
-    ("process_name", "the name that the program is called by"),
+    ("process_name", "the name under which the program was invoked"),
     ("vrrp_rlimit_rttime", "no limit"),
     ("vrrp_rlimit_rtime", "no limit"),
 ];
@@ -63,10 +63,10 @@ pub(super) fn page(rows: &[Listed]) -> String {
     let find: HashMap<_, _> = known.iter().map(|row| ((row.block, row.name), row)).collect();
     let mut roff = Roff::new();
     roff.control("TH", ["vrrpd.conf", "5", "", "vrrpd"]);
-    section(&mut roff, "NAME", &["vrrpd.conf - configuration of vrrpd, in the language of keepalived.conf"]);
+    section(&mut roff, "NAME", &["vrrpd.conf - configuration of vrrpd, in keepalived.conf syntax"]);
     section(&mut roff, "SYNOPSIS", &["/etc/keepalived/keepalived.conf"]);
     section(&mut roff, "DESCRIPTION", DESCRIPTION);
-    section(&mut roff, "EXAMPLE", &["Two nodes, one address; the other node has priority 100:"]);
+    section(&mut roff, "EXAMPLE", &["One VIP on two nodes. The other node has priority 100:"]);
     verbatim(&mut roff, EXAMPLE);
     roff.control("SH", ["KEYWORDS"]);
     for block in blocks(rows) {
@@ -80,7 +80,7 @@ pub(super) fn page(rows: &[Listed]) -> String {
             keyword(&mut roff, row.name, usage.trim_end(), &format!("{description}{}", effect(row)));
         }
     }
-    roff.control("SH", ["LINES IN BLOCKS"]);
+    roff.control("SH", ["BLOCK ENTRIES"]);
     for (grammar, title) in LINES {
         roff.control("SS", [*title]);
         for row in known.iter().filter(|row| row.block == *grammar) {
@@ -132,12 +132,12 @@ fn effect(row: &Listed) -> String {
 }
 
 const DESCRIPTION: &[&str] = &[
-    "One keyword a line, with its values behind it; braces hold what belongs to a block. What follows ! or # is a comment. \
-     Words with blanks stand in quotes.",
-    "include FILE reads another file; $NAME=TEXT defines what $NAME stands for; a line that begins with @ID counts only \
-     where -i says ID or the node is called so; ~SEQ(VAR, START, STEP, END) repeats what follows it.",
-    "Everything here is as in keepalived.conf. vrrpd --check-config FILE checks a file anywhere, vrrpd -t on the node \
-     that it is for.",
+    "Each line has one keyword followed by its arguments. Braces enclose the content of a block. A ! or # starts a comment. \
+     Arguments that contain spaces must be in double quotes.",
+    "include FILE reads another file. $NAME=TEXT defines the variable $NAME. A line that starts with @ID takes effect only on \
+     the node whose host name or -i option is ID. ~SEQ(VAR, START, STEP, END) repeats the rest of its line.",
+    "The syntax is that of keepalived.conf. vrrpd check FILE checks a file on any host; vrrpd -t also checks it against the \
+     interfaces, users and scripts of the local host.",
 ];
 
 const EXAMPLE: &str = "\

@@ -7,7 +7,7 @@ use super::super::line::{Line, LineResult};
 use super::value::names;
 use crate::draft::GlobalDraft;
 
-const USES_NFTABLES: &str = "is served by nftables, in a table of its own (`nftables`)";
+const USES_NFTABLES: &str = "is implemented with nftables; the rules are in the table that `nftables` names";
 
 /// Parses `nftables [<table>]`.
 pub(super) fn table(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {

@@ -100,7 +100,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("vrrp_garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", extra_interval)
             .bare_is_error()
-            .deprecated("write `vrrp_garp_extra_if`"),
+            .deprecated("use `vrrp_garp_extra_if`"),
         Row::boolean("vrrp_lower_prio_no_advert", |g, yes| g.lower_prio_no_advert = yes),
         Row::boolean("vrrp_higher_prio_send_advert", |g, yes| g.higher_prio_send_advert = yes),
         Row::boolean("vrrp_owner_ignore_adverts", |g, yes| g.owner_ignore_adverts = yes),

@@ -44,7 +44,7 @@ pub(super) fn process_name(setting: &mut Option<String>, line: &mut Line<'_, '_>
     let word = line.first()?;
     let mut name = word.to_string();
     if name.len() > MAX_PROCESS_NAME_LEN {
-        line.adjusted(word.position, "takes at most 15 characters; the name is cut");
+        line.adjusted(word.position, "is longer than 15 characters; the name is truncated");
         let end = (0..=MAX_PROCESS_NAME_LEN).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
@@ -85,7 +85,7 @@ pub(super) fn mcast_group6(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> 
         _ => return Err(expected(word, "an IPv6 multicast address")),
     };
     if group.segments()[0] & 0xf != 2 {
-        let what = "is no group of link-local scope".to_owned();
+        let what = "is not a link-local multicast group; use an address in ff02::/16".to_owned();
         line.report(word.position, ProblemKind::Doubtful { keyword: "vrrp_mcast_group6", what });
     }
     draft.vrrp.group6 = group;
@@ -106,7 +106,7 @@ pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> 
     let value = number::<i64>(word, i64::from(i32::MIN), i64::from(i32::MAX))?;
     let limited = value.clamp(1, 99);
     if limited != value {
-        line.adjusted(word.position, format!("goes from 1 to 99; {limited} is used instead of {value}"));
+        line.adjusted(word.position, format!("must be 1 to 99; {limited} is used instead of {value}"));
     }
     *setting = u8::try_from(limited).ok();
     Ok(())
@@ -145,7 +145,7 @@ pub(super) fn max_auto_priority(draft: &mut GlobalDraft, line: &mut Line<'_, '_>
 
 pub(super) fn script_user(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineResult {
     let position = line.first()?.position;
-    let overruled = match line.account("scripts without a user of their own are") {
+    let overruled = match line.account("scripts without their own `user` are") {
         Ok(account) => {
             draft.model.script_user = Some(account);
             draft.script_user = Some(position);
@@ -174,11 +174,14 @@ pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
         None => MailServer::PORT,
     };
     if !may_be_host(host) {
-        return Err(expected(host, "an address or a host's name"));
+        return Err(expected(host, "an IP address or a host name"));
     }
     if !line.context.host.resolves(host) {
         // The resolver may be temporarily unavailable, and the name is resolved again for each mail.
-        line.adjusted(host.position, format!("names `{}`, which cannot be resolved now", &**host));
+        line.adjusted(
+            host.position,
+            format!("host `{}` cannot be resolved; it is looked up again for each email", &**host),
+        );
     }
     draft.model.mail.server = Some(MailServer { host: host.to_string(), port });
     Ok(())
@@ -211,9 +214,9 @@ pub(super) fn fifo(line: &mut Line<'_, '_>) -> Result<Option<Located<FifoPath>>,
         .is_none_or(|account| line.context.host.account(&account.user, account.group.as_deref()));
     if path.is_empty() || !exists {
         let what = if exists {
-            "has no path and is left out"
+            "has no path and is ignored"
         } else {
-            "names no user or group of this host and is left out"
+            "names a user or group that does not exist, and is ignored"
         };
         line.warn(path.position, what);
         return Ok(None);
@@ -247,7 +250,7 @@ pub(super) fn include_check(_: &mut GlobalDraft, line: &mut Line<'_, '_>) -> Lin
     let checked = Strictness::default().checked(words.iter().map(|word| &**word)).map(drop);
     checked.map_err(|wrong| match words.iter().find(|word| &***word == wrong) {
         Some(word) => line.unknown_option(word),
-        None => line.missing("known flags"),
+        None => line.missing("a valid flag"),
     })
 }
 

@@ -31,7 +31,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     match name {
         Some(bfd_instance) => server.checkers.push(Checker::Bfd(BfdCheck { bfd_instance, alpha })),
         None if given => {}
-        None => context.adjusted(statement.position(), "BFD_CHECK", "has no `name` and is left out"),
+        None => context.adjusted(statement.position(), "BFD_CHECK", "has no `name` and is ignored"),
     }
 }
 

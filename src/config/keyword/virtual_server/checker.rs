@@ -111,7 +111,7 @@ fn same_family_address(
     let word = line.first()?;
     let address = plain_address(word)?;
     if other.is_some_and(|other| Family::of(other) != Family::of(address)) {
-        return Err(expected(word, format!("an address of the family of `{keyword}`")));
+        return Err(expected(word, format!("an address of the same address family as `{keyword}`")));
     }
     Ok(address)
 }
@@ -128,7 +128,7 @@ pub(super) fn reachable(
     let target = connection.address.unwrap_or(server);
     let is_link_local = matches!(target, IpAddr::V6(target) if target.is_unicast_link_local());
     if is_link_local && connection.interface.is_none() {
-        let what = format!("needs `bind_if` to reach {target} and is left out");
+        let what = format!("needs `bind_if` to reach {target} and is ignored");
         context.adjusted(statement.position(), keyword, what);
         return false;
     }

@@ -57,7 +57,7 @@ fn name(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> LineResult {
     }
     // keepalived mistakes a one-letter first label for an empty one.
     if word.find('.') == Some(1) {
-        return Err(expected(word, "a name whose first label has two letters or more"));
+        return Err(expected(word, "a name whose first label has at least two characters"));
     }
     draft.check.name = (!root).then(|| labels.to_owned());
     Ok(())

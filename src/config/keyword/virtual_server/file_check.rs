@@ -35,7 +35,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     match track_file {
         Some(track_file) => server.checkers.push(Checker::File(FileCheck { track_file, weight, reverse })),
         None if given => {}
-        None => context.adjusted(statement.position(), "FILE_CHECK", "has no `track_file` and is left out"),
+        None => context.adjusted(statement.position(), "FILE_CHECK", "has no `track_file` and is ignored"),
     }
 }
 

@@ -44,7 +44,11 @@ fn tunnel(line: &Line<'_, '_>) -> Result<Tunnel, Rejected> {
         ("ipip", None, Checksum::None) => Ok(Tunnel::Ipip),
         _ => {
             let word = line.arguments().get(1).unwrap_or(line.first()?);
-            Err(expected(word, "a port with gue and only there, no checksum with ipip, no remcsum with gre"))
+            Err(expected(
+                word,
+                "valid tunnel options (only gue has a port and needs one, ipip has no checksum, gre has \
+                 no remcsum)",
+            ))
         }
     }
 }

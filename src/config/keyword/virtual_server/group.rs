@@ -19,7 +19,7 @@ use crate::tree::Statement;
 pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     let keyword = "virtual_server_group";
     let (Some(name), None) = (statement.words.get(1), statement.words.get(2)) else {
-        let what = "one name and nothing else";
+        let what = "exactly one name";
         let problem = ProblemKind::MissingWord { keyword: keyword.to_owned(), what, early: false };
         return context.problems.add(statement.position(), problem);
     };
@@ -36,7 +36,7 @@ pub(in crate::keyword) fn group(draft: &mut Draft, statement: &Statement, contex
         }
     }
     if let Some(what) = unusable(&entries) {
-        let what = format!("`{}` {what} and is left out", &**name);
+        let what = format!("`{}` {what} and is ignored", &**name);
         return context.adjusted(name.position, keyword, what);
     }
     let made = VirtualServerGroup { name: name.to_string(), entries };
@@ -49,7 +49,7 @@ fn unusable(entries: &[GroupEntry]) -> Option<&'static str> {
         return Some("has no entries");
     }
     let mixed = has(Some(Family::V4)) && has(Some(Family::V6)) && has(None);
-    mixed.then_some("has IPv4, IPv6 and marks without a family")
+    mixed.then_some("mixes IPv4, IPv6 and firewall marks without an address family")
 }
 
 fn entry(line: &Line<'_, '_>) -> Result<GroupEntry, Rejected> {
@@ -83,7 +83,7 @@ fn fwmark(line: &Line<'_, '_>, first: &Word) -> Result<GroupEntry, Rejected> {
 
 /// Parses `BASE/LENGTH` into its first and last address. The host bits must be zero.
 fn network(word: &Word, base: &str, length: &str) -> Result<(IpAddr, IpAddr), Rejected> {
-    let bad = || expected(word, "a network whose address has no bits behind its prefix");
+    let bad = || expected(word, "a network address without host bits");
     let length: u32 = length.parse().map_err(|_| bad())?;
     match base.parse().map_err(|_| bad())? {
         IpAddr::V4(base) if (1..=32).contains(&length) => {
@@ -104,7 +104,7 @@ fn network(word: &Word, base: &str, length: &str) -> Result<(IpAddr, IpAddr), Re
 
 /// Parses `FIRST-LAST`. `LAST` is a full address, or only the last octet or 16-bit group.
 fn range(word: &Word, end: &str) -> Result<(IpAddr, IpAddr), Rejected> {
-    let bad = || expected(word, "a range whose end is behind its begin");
+    let bad = || expected(word, "a range whose end is after its start");
     let first = plain_address(word)?;
     if end.contains(['.', ':']) {
         let end = end.split('-').next().unwrap_or_default();

@@ -22,7 +22,7 @@ const COMMON: [Row; 5] = [
         d.schedule.retry = Some(l.number(0, U32)?);
         Ok(())
     })
-    .deprecated("write `retry`"),
+    .deprecated("use `retry`"),
 ];
 
 pub(super) static HTTP_GET: Table<HttpDraft> = Table::new(
@@ -60,7 +60,7 @@ fn open(
         Draft::parse(table, Some(server.address), statement, context);
     let tls = keyword == "SSL_GET";
     if check.urls.is_empty() {
-        let what = "has no url that can be asked for and is left out";
+        let what = "has no valid `url` and is ignored";
         return context.adjusted(statement.position(), keyword, what);
     }
     if reachable(&connection, server.address, keyword, statement, context) {
@@ -78,7 +78,7 @@ fn url(
     table.parse(statement, &mut url, context);
     match url.finish() {
         Some(url) => draft.check.urls.push(url),
-        None => context.adjusted(statement.position(), "url", "has no `path` and is left out"),
+        None => context.adjusted(statement.position(), "url", "has no `path` and is ignored"),
     }
 }
 

@@ -46,7 +46,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
     let Draft { schedule, check, .. } = Draft::parse(&MISC_CHECK, None, statement, context);
     let MiscDraft { command, account, unknown_user, timeout, dynamic, is_too_long: unproven } = check;
     let Some(command) = command else {
-        return context.adjusted(statement.position(), "MISC_CHECK", "has no `misc_path` and is left out");
+        return context.adjusted(statement.position(), "MISC_CHECK", "has no `misc_path` and is ignored");
     };
     if !unknown_user {
         let command = Command { account, ..command };
@@ -58,7 +58,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 fn path(draft: &mut Draft<MiscDraft>, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let Lexed::Words(made) = command(rest) else {
-        return Err(expected(rest, "a command with its quotes closed"));
+        return Err(expected(rest, "a command with balanced quotes"));
     };
     line.warn_of_shell_syntax();
     draft.check.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
@@ -68,7 +68,7 @@ fn path(draft: &mut Draft<MiscDraft>, line: &mut Line<'_, '_>) -> LineResult {
 
 fn user(draft: &mut Draft<MiscDraft>, line: &mut Line<'_, '_>) -> LineResult {
     line.first()?;
-    let account = line.account("the check is").inspect_err(|_| draft.check.unknown_user = true)?;
+    let account = line.account("the health check is").inspect_err(|_| draft.check.unknown_user = true)?;
     draft.check.account = Some(account);
     Ok(())
 }

@@ -79,7 +79,7 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
     server.port = port;
     server.forwarding = server.forwarding.or(draft.server.forwarding);
     if !draft.accepts(server.forwarding, Family::of(address)) {
-        let what = format!("{address} is not of the virtual server's family and is left out");
+        let what = format!("{address} has a different address family than its virtual server and is ignored");
         return context.adjusted(statement.position(), "real_server", what);
     }
     draft.real_servers.push(Located::new(server, statement.position()));

@@ -130,7 +130,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     block.real_servers.reserve_exact(real_servers.count());
     VIRTUAL_SERVER.parse(statement, &mut block, context);
     if block.real_servers.is_empty() {
-        let what = "has no real server and is left out";
+        let what = "has no real server and is ignored";
         return context.adjusted(statement.position(), "virtual_server", what);
     }
     let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
@@ -139,7 +139,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
         !tunnel && block.server.family.is_some_and(|own| own != family)
     });
     if let Some(sorry) = block.sorry.take_if(|_| wrong_family) {
-        let what = "is not of the virtual server's family and is left out";
+        let what = "has a different address family than its virtual server and is ignored";
         context.adjusted(sorry.position, "sorry_server", what);
     }
     draft.virtual_servers.push(block);
@@ -162,7 +162,10 @@ fn ip_family(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     let family = line.choice(&[("inet", Family::V4), ("inet6", Family::V6)], "inet or inet6")?;
     if *draft.server.family.get_or_insert(family) != family {
-        line.adjusted(word.position, "is not the family of the virtual server and is left out");
+        line.adjusted(
+            word.position,
+            "conflicts with the address family of the virtual server and is ignored",
+        );
     }
     Ok(())
 }
@@ -196,7 +199,7 @@ fn method(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
 fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag: usize) -> LineResult {
     let named = draft.server.scheduler.as_deref();
     if !matches!(named, Some("sh" | "mh")) {
-        line.adjusted(line.position(), format!("needs `lb_algo {own}` before it and is left out"));
+        line.adjusted(line.position(), format!("must follow `lb_algo {own}` and is ignored"));
     } else if let Some(flag) = draft.server.scheduler_flags.get_mut(flag).filter(|_| named == Some(own)) {
         *flag = true;
     }
@@ -206,7 +209,7 @@ fn hash_option(draft: &mut ServerDraft, line: &mut Line<'_, '_>, own: &str, flag
 fn engine(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if word.len() > MAX_ENGINE_LEN {
-        let what = format!("takes at most {MAX_ENGINE_LEN} characters; the name is cut");
+        let what = format!("is longer than {MAX_ENGINE_LEN} characters; the name is truncated");
         line.adjusted(word.position, what);
     }
     let fits = |(at, c): &(usize, char)| at + c.len_utf8() <= MAX_ENGINE_LEN;
@@ -259,6 +262,6 @@ fn sorry_server(draft: &mut ServerDraft, line: &mut Line<'_, '_>) -> LineResult 
 }
 
 fn sorry<'d>(draft: &'d mut ServerDraft, line: &Line<'_, '_>) -> Result<&'d mut SorryServer, Rejected> {
-    let rejected = line.ignored(line.position(), "needs `sorry_server` before it and is left out");
+    let rejected = line.ignored(line.position(), "must follow `sorry_server` and is ignored");
     draft.sorry.as_mut().map(|sorry| &mut sorry.value).ok_or(rejected)
 }

@@ -86,7 +86,7 @@ pub(super) fn port(word: Option<&Word>) -> Result<u16, Rejected> {
 pub(super) fn set_string(name: &mut Option<String>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
     if name.replace(word.to_string()).is_some() {
-        line.adjusted(line.position(), "is given again; the last one counts");
+        line.adjusted(line.position(), "is set more than once; the last value is used");
     }
     Ok(())
 }

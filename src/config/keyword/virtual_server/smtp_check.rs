@@ -44,7 +44,7 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 
 /// Parses a `host` block in `SMTP_CHECK`. It inherits the settings that precede it in the enclosing block.
 fn host(draft: &mut Draft<SmtpDraft>, statement: &Statement, context: &mut Context<'_>) {
-    context.warn(statement.position(), "host", "is deprecated: write one `SMTP_CHECK` for each host");
+    context.warn(statement.position(), "host", "is deprecated: use one `SMTP_CHECK` for each host");
     let (schedule, connection) = (draft.schedule.clone(), draft.connection.clone());
     let mut host = Draft { server: None, schedule, connection, check: () };
     HOST.parse(statement, &mut host, context);

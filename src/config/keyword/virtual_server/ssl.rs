@@ -23,7 +23,7 @@ pub(in crate::keyword) static SSL: Table<TlsClient> = Table::new(
 /// Parses an `SSL` block. If there are several, the last one applies.
 pub(in crate::keyword) fn ssl(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     if draft.ssl.replace(statement.position()).is_some() {
-        context.adjusted(statement.position(), "SSL", "is given again; the last one counts");
+        context.adjusted(statement.position(), "SSL", "is defined more than once; the last block is used");
     }
     let mut block = TlsClient::default();
     SSL.parse(statement, &mut block, context);

@@ -32,7 +32,8 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
         Draft::parse(&UDP_CHECK, Some(server.address), statement, context);
     if check.min_reply > check.max_reply {
         let (least, most) = (check.min_reply, check.max_reply);
-        let what = format!("always fails: a reply has at least {least} and at most {most} bytes");
+        let what =
+            format!("always fails, because the minimum reply length ({least}) is above the maximum ({most})");
         context.adjusted(statement.position(), "UDP_CHECK", what);
     }
     if reachable(&connection, server.address, "UDP_CHECK", statement, context) {

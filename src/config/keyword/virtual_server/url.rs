@@ -100,13 +100,13 @@ fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let cut_off = rest.chars().rev().take_while(|last| *last == '\\').count() % 2 == 1;
     let Lexed::Words(words) = words(rest) else {
-        return Err(expected(rest, "a pattern with its quotes closed"));
+        return Err(expected(rest, "a pattern with balanced quotes"));
     };
     let (Some(pattern), None, false) = (words.first(), words.get(1), cut_off) else {
-        return Err(expected(rest, "one pattern, quoted when it has blanks, with something after each \\"));
+        return Err(expected(rest, "one pattern, quoted if it contains spaces, that does not end in \\"));
     };
     if draft.url.regex.replace(pattern.clone()).is_some() {
-        line.adjusted(line.position(), "is given again; the last one counts");
+        line.adjusted(line.position(), "is set more than once; the last value is used");
     }
     Ok(())
 }
@@ -117,7 +117,7 @@ fn numbers<const COUNT: usize>(line: &mut Line<'_, '_>) -> Option<[u32; COUNT]> 
     let found: Vec<u32> = given.filter_map(|word| number(word, 0, i64::from(u32::MAX)).ok()).collect();
     let found = found.try_into().ok();
     if found.is_none() {
-        line.warn(line.position(), "needs numbers; the line is left out");
+        line.warn(line.position(), "needs numeric arguments; the line is ignored");
     }
     found
 }

@@ -23,7 +23,7 @@ pub(super) fn fit_into_advert(
     if let (Some((IpAddr::V6(address), position)), true) = (first, multicast)
         && !address.is_unicast_link_local()
     {
-        let what = "should begin with a link-local address (RFC 9568 section 5.2.9)";
+        let what = "should start with a link-local address (RFC 9568 section 5.2.9)";
         if basics.strict {
             context.adjusted(position, "virtual_ipaddress", what);
         } else {
@@ -34,7 +34,10 @@ pub(super) fn fit_into_advert(
     if draft.addresses.len() > max {
         let surplus = draft.addresses.split_off(max);
         if let Some(position) = surplus.first().map(|address| address.position) {
-            let what = format!("has room for {max} addresses; the others are held but not listed in adverts");
+            let what = format!(
+                "has more than the {max} VIPs that fit in an advert; the rest are treated as \
+                 `virtual_ipaddress_excluded`"
+            );
             context.adjusted(position, "virtual_ipaddress", what);
         }
         draft.excluded.splice(0..0, surplus);

@@ -31,21 +31,27 @@ pub(super) fn resolve(
 fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'_>) -> Authentication {
     let Some((kind, position)) = draft.auth_type.as_ref().map(|kind| (kind.value, kind.position)) else {
         if let Some(password) = &draft.auth_pass {
-            let what = "has no effect without a valid `auth_type`: adverts are not authenticated";
+            let what = "is ignored without a valid `auth_type`, so adverts are not authenticated";
             context.warn(password.position, "auth_pass", what);
         }
         return Authentication::None;
     };
     let password = draft.auth_pass.as_ref().map(|password| password.value);
     let why = match (password, kind) {
-        _ if basics.strict => "is not used in strict mode",
-        _ if basics.version == Version::V3 => "is not used with VRRPv3",
-        (None, _) => "is not used without `auth_pass`",
-        (Some(_), AuthType::Ah) if basics.family == Family::V6 => "AH is not used with IPv6",
+        _ if basics.strict => "is ignored in strict mode",
+        _ if basics.version == Version::V3 => {
+            "is ignored with VRRPv3; use `auth_hmac` to authenticate adverts"
+        }
+        (None, _) => "is ignored without `auth_pass`",
+        (Some(_), AuthType::Ah) if basics.family == Family::V6 => "with `auth_type AH` is ignored for IPv6",
         (Some(password), AuthType::Pass) => return Authentication::Pass(password),
         (Some(password), AuthType::Ah) => {
             if basics.state == InitialState::Master && !basics.priority.is_owner() {
-                context.adjusted(position, "state", "MASTER does not go with `auth_type AH`; BACKUP is used");
+                context.adjusted(
+                    position,
+                    "state",
+                    "MASTER cannot be combined with `auth_type AH`; BACKUP is used",
+                );
             }
             return Authentication::Ah(password);
         }
@@ -63,17 +69,21 @@ fn resolve_hmac(
 ) -> Option<Authentication> {
     let position = hmac.position;
     if *legacy != Authentication::None {
-        context.adjusted(position, "auth_hmac", "takes the place of `authentication`, which is left out");
+        context.adjusted(position, "auth_hmac", "overrides `authentication`, which is ignored");
     }
     let Some(active) = hmac.signing_key() else {
-        let what = "has no key with the number of `active_key`; the instance stays in FAULT instead of running \
-                    without authentication";
+        let what = "has no `key` whose ID matches `active_key`; the instance stays in FAULT instead of running \
+             without authentication";
         context.adjusted(position, "auth_hmac", what);
         return None;
     };
     let mut mode = hmac.mode;
     if basics.strict && mode != HmacMode::Enforce {
-        context.adjusted(position, "auth_hmac", "has `mode enforce` in strict mode");
+        context.adjusted(
+            position,
+            "auth_hmac",
+            "must use `mode enforce` in strict mode; the configured mode is ignored",
+        );
         mode = HmacMode::Enforce;
     }
     let window = (!hmac.monotonic).then(|| hmac.window.unwrap_or_else(|| time_window(interval)));

@@ -30,7 +30,11 @@ impl Basics {
             (None, Family::V4) => global.vrrp.version,
         };
         if let (Some((Version::V2, position)), Family::V6, true) = (given, family, strict) {
-            context.adjusted(position, "version", "2 has no IPv6 in strict mode; 3 is used");
+            context.adjusted(
+                position,
+                "version",
+                "2 does not support IPv6 in strict mode; version 3 is used",
+            );
             version = Version::V3;
         }
         let configured_state = draft.state.as_ref().map(|state| state.value);
@@ -43,7 +47,11 @@ impl Basics {
         let mut state = configured_state.unwrap_or(default_state);
         if strict && state != default_state {
             let position = draft.state.as_ref().map_or(draft.name.position, |state| state.position);
-            context.adjusted(position, "state", "follows `priority` in strict mode");
+            context.adjusted(
+                position,
+                "state",
+                "is ignored in strict mode, where only priority 255 starts as MASTER",
+            );
             state = default_state;
         }
         Self { family, version, priority, state, strict }

@@ -32,21 +32,25 @@ pub(super) fn resolve(
 ) -> InstanceInterfaces {
     let family = basics.family;
     if let Some(position) = draft.vmac_mac.filter(|_| basics.strict) {
-        context.adjusted(position, "use_vmac", "takes no Ethernet address in strict mode");
+        context.adjusted(position, "use_vmac", "ignores a custom MAC address in strict mode");
         draft.own_options().mac = None;
     }
     if let Some(position) = draft.vmac.filter(|_| draft.unicast.is_some()) {
         if draft.interface.is_none() {
-            context.adjusted(position, "use_vmac", "needs `interface` and is left out");
+            context.adjusted(position, "use_vmac", "needs `interface` and is ignored");
             draft.vmac = None;
         } else if draft.vmac_xmit_base.is_none() && draft.ipvlan.is_none() {
-            context.adjusted(position, "use_vmac", "implies `vmac_xmit_base` beside unicast peers");
+            context.adjusted(
+                position,
+                "use_vmac",
+                "with unicast peers requires `vmac_xmit_base`, which is enabled automatically",
+            );
             draft.vmac_xmit_base = Some(position);
         }
     }
     // Strict mode requires the virtual MAC address as the source of multicast adverts.
     if let Some(position) = draft.vmac_xmit_base.filter(|_| basics.strict && draft.unicast.is_none()) {
-        context.adjusted(position, "vmac_xmit_base", "is left out in strict mode");
+        context.adjusted(position, "vmac_xmit_base", "is ignored in strict mode");
         draft.vmac_xmit_base = None;
     }
     let addressless = draft.ipvlan.as_ref().filter(|ipvlan| !ipvlan.value && family == Family::V4);
@@ -64,7 +68,11 @@ fn check_address_vmacs(draft: &mut InstanceDraft, context: &mut Context<'_>) {
     let redundant = |dev: &Option<_>| dev.is_none() || *dev == own;
     for vmac in vmacs.into_iter().filter(|vmac| redundant(&vmac.value)) {
         if draft.vmac.is_some() && draft.ipvlan.is_none() {
-            context.adjusted(vmac.position, "use_vmac", "is set for the whole instance already");
+            context.adjusted(
+                vmac.position,
+                "use_vmac",
+                "on a VIP is redundant, because it is already set for the instance",
+            );
         }
     }
 }

@@ -9,8 +9,8 @@ use crate::problem_kind::ProblemKind;
 use crate::text::Position;
 
 /// The reasons why a weight is not allowed.
-const OWNER: &str = "has no weight at priority 255";
-const MEMBER: &str = "has no weight in a sync group without `sync_group_tracking_weight`";
+const OWNER: &str = "cannot have a weight at priority 255";
+const MEMBER: &str = "cannot have a weight in a sync group without `sync_group_tracking_weight`";
 
 /// Reports and removes tracking entries whose weights are not allowed.
 pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, context: &mut Context<'_>) {
@@ -39,7 +39,7 @@ pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, conte
     let bfds = tracks.bfds.extract_if(.., |tracked| weighs(tracked.value.weight));
     found.extend(bfds.map(|tracked| (tracked.position, "track_bfd")));
     for (position, keyword) in found {
-        context.adjusted(position, keyword, format!("{why}; the line is left out"));
+        context.adjusted(position, keyword, format!("{why}; the line is ignored"));
     }
 }
 
@@ -51,7 +51,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
         let weighs = !tracked.value.weight.is_fault();
         match why.filter(|_| weighs) {
             _ if Some(&tracked.value.name) == own.as_ref() => {
-                let what = "names the instance's own interface, which counts anyway; the line is left out";
+                let what = "lists the instance's own interface, which is always tracked; the line is ignored";
                 if weighs {
                     context.adjusted(tracked.position, "track_interface", what);
                 } else {
@@ -62,7 +62,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
                 continue;
             }
             Some(OWNER) => {
-                let what = format!("{OWNER}; the line is left out");
+                let what = format!("{OWNER}; the line is ignored");
                 context.adjusted(tracked.position, "track_interface", what);
                 continue;
             }

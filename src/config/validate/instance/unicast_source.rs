@@ -16,7 +16,8 @@ pub(super) fn check(draft: &InstanceDraft, family: Family, transport: &Transport
     let own_addresses = context.host.own_addresses();
     match draft.source.as_ref().map(|source| (source.value, source.position)) {
         Some((source, position)) if own_addresses.is_some_and(|own| !own.contains(source)) => {
-            let what = format!("{source} is no address of this host: answers to it go to another one");
+            let what =
+                format!("{source} is not an address of this host, so adverts sent to it do not arrive here");
             context.warn(position, "unicast_src_ip", what);
         }
         Some(_) => {}
@@ -34,8 +35,8 @@ fn check_default_source(
     let position = draft.unicast.unwrap_or(draft.name.position);
     let is_global = |address: IpAddr| matches!(address, IpAddr::V6(one) if !one.is_unicast_link_local());
     if family == Family::V6 && unicast.peers.iter().any(|peer| is_global(peer.address)) {
-        let what = "is not given: adverts leave from the link-local address, which no router passes on, and which \
-                    a peer with `check_unicast_src` or a keepalived does not take for this host";
+        let what = "is not set, so adverts are sent from the link-local address; that address is not routed, and \
+             keepalived and peers with `check_unicast_src` do not recognize it as this host";
         return context.warn(position, "unicast_src_ip", what);
     }
     let (Some(own_addresses), Some(interface)) = (context.host.own_addresses(), &draft.interface) else {
@@ -48,8 +49,8 @@ fn check_default_source(
     let count = own_addresses.on(&interface.value, family).filter(|own| !is_virtual(*own)).count();
     if unicast.check_source && count > 1 {
         let what = format!(
-            "is not given, and `{}` has {count} addresses: peers with `check_unicast_src` hear this host only if they \
-             name the first one",
+            "is not set and `{}` has {count} addresses; peers with `check_unicast_src` accept this host's \
+             adverts only if they list the first address",
             interface.value
         );
         context.warn(position, "unicast_src_ip", what);

@@ -120,16 +120,20 @@ impl InstanceValidator<'_, '_> {
 
     fn transport(&mut self, family: Family) -> Transport {
         if let Some(ttl) = self.draft.unicast_ttl.take_if(|_| self.draft.peers.is_empty()) {
-            self.context.adjusted(ttl.position, "unicast_ttl", "is left out without `unicast_peer`");
+            self.context.adjusted(ttl.position, "unicast_ttl", "is ignored without `unicast_peer`");
         }
         let has_no_peer = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
         if !self.draft.peers.is_empty() || has_no_peer {
             if let Some(group) = self.draft.mcast_dst_ip.take() {
-                self.context.adjusted(group.position, "mcast_dst_ip", "is left out beside `unicast_peer`");
+                self.context.adjusted(
+                    group.position,
+                    "mcast_dst_ip",
+                    "is ignored, because the instance has `unicast_peer`",
+                );
             }
             if has_no_peer {
                 let position = self.draft.unicast.unwrap_or(self.draft.name.position);
-                let what = "holds this instance in FAULT: it has no peers";
+                let what = "keeps the instance in FAULT, because it has no `unicast_peer`";
                 self.context.warn(position, "unicast_fault_no_peer", what);
             }
             return Transport::Unicast(UnicastPeers {
@@ -140,7 +144,8 @@ impl InstanceValidator<'_, '_> {
             });
         }
         if let Some(position) = self.draft.unicast {
-            let what = "a unicast keyword without `unicast_peer`; multicast is used";
+            let what = "a unicast keyword without `unicast_peer` falls back to multicast; add peers or remove \
+                 the keyword";
             self.context.problems.add(position, ProblemKind::Deprecated { keyword: "unicast", what });
         }
         let default = match family {
@@ -168,10 +173,14 @@ impl InstanceValidator<'_, '_> {
         let (position, link) = (interface.position, self.context.host.link(&interface.value));
         let multicast = link.map(|link| link.multicast);
         if self.basics.strict && unicast && multicast == Some(true) {
-            return self.unusable("has unicast peers in strict mode");
+            return self.unusable("has unicast peers, which strict mode does not allow");
         }
         if !unicast && multicast == Some(false) {
-            self.context.adjusted(position, "interface", "takes no multicast; the instance stays in FAULT");
+            self.context.adjusted(
+                position,
+                "interface",
+                "does not support multicast, so the instance stays in FAULT; configure `unicast_peer`",
+            );
         }
         true
     }
@@ -180,9 +189,13 @@ impl InstanceValidator<'_, '_> {
         let basics = self.basics;
         let mut never = self.draft.nopreempt;
         if let Some(position) = never.take_if(|_| basics.priority.is_owner()) {
-            self.context.adjusted(position, "nopreempt", "is left out: the instance has priority 255");
+            self.context.adjusted(position, "nopreempt", "is ignored, because the instance has priority 255");
         } else if let Some(position) = never.take_if(|_| basics.state == InitialState::Master) {
-            self.context.adjusted(position, "nopreempt", "is left out: the instance has `state MASTER`");
+            self.context.adjusted(
+                position,
+                "nopreempt",
+                "is ignored, because the instance has `state MASTER`; use `state BACKUP`",
+            );
         }
         let delay = self.draft.preempt_delay.as_ref().map(|delay| (delay.value, delay.position));
         let Some((delay, position)) = delay.filter(|(delay, _)| !delay.is_zero()) else {
@@ -194,7 +207,11 @@ impl InstanceValidator<'_, '_> {
             (_, _, Some(_)) => "`nopreempt`",
             (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
         };
-        self.context.adjusted(position, "preempt_delay", format!("is left out: the instance has {why}"));
+        self.context.adjusted(
+            position,
+            "preempt_delay",
+            format!("is ignored, because the instance has {why}"),
+        );
         if never.is_some() { Preemption::Never } else { Preemption::Immediate }
     }
 
@@ -202,7 +219,11 @@ impl InstanceValidator<'_, '_> {
         const STANDARD: u8 = 3;
         let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.vrrp.down_timer_adverts);
         if self.basics.strict && adverts != STANDARD {
-            self.context.adjusted(self.draft.name.position, "down_timer_adverts", "is 3 in strict mode");
+            self.context.adjusted(
+                self.draft.name.position,
+                "down_timer_adverts",
+                "must be 3 in strict mode; 3 is used",
+            );
             return STANDARD;
         }
         adverts
@@ -218,16 +239,24 @@ impl InstanceValidator<'_, '_> {
         }
         let position = self.draft.name.position;
         if self.draft.lower_prio_no_advert == Some(false) {
-            self.context.adjusted(position, "lower_prio_no_advert", "is true in strict mode");
+            self.context.adjusted(
+                position,
+                "lower_prio_no_advert",
+                "must be true in strict mode; true is used",
+            );
         }
         if self.draft.higher_prio_send_advert == Some(true) {
-            self.context.adjusted(position, "higher_prio_send_advert", "is false in strict mode");
+            self.context.adjusted(
+                position,
+                "higher_prio_send_advert",
+                "must be false in strict mode; false is used",
+            );
         }
         if self.draft.garp.lower_prio_repeat.is_some_and(|repeat| repeat > 0) {
-            self.context.adjusted(position, "garp_lower_prio_repeat", "is 0 in strict mode");
+            self.context.adjusted(position, "garp_lower_prio_repeat", "must be 0 in strict mode; 0 is used");
         }
         if self.draft.garp.lower_prio_delay.is_some_and(|delay| delay > 0) {
-            self.context.adjusted(position, "garp_lower_prio_delay", "is 0 in strict mode");
+            self.context.adjusted(position, "garp_lower_prio_delay", "must be 0 in strict mode; 0 is used");
         }
         (true, false)
     }
@@ -241,7 +270,7 @@ impl InstanceValidator<'_, '_> {
         if let Some((position, true)) =
             configured.filter(|_| self.basics.strict && basics.version == Version::V2 && !owner)
         {
-            let what = "is taken back in strict mode, which keeps to RFC 3768";
+            let what = "is ignored for VRRPv2 in strict mode, because RFC 3768 has no accept mode";
             self.context.adjusted(position, "accept", what);
             return false;
         }
@@ -252,12 +281,16 @@ impl InstanceValidator<'_, '_> {
         let given = self.draft.owner_ignore_adverts.as_ref().map(|given| (given.value, given.position));
         match (given, priority.is_owner()) {
             (Some((true, position)), false) => {
-                let what = "is for priority 255 only and left out";
+                let what = "applies only to priority 255 and is ignored";
                 self.context.adjusted(position, "owner_ignore_adverts", what);
                 false
             }
             (Some((false, position)), true) => {
-                self.context.adjusted(position, "owner_ignore_adverts", "is true with priority 255");
+                self.context.adjusted(
+                    position,
+                    "owner_ignore_adverts",
+                    "cannot be set to false at priority 255; true is used",
+                );
                 true
             }
             (Some((value, _)), _) => value,
@@ -275,7 +308,7 @@ impl InstanceValidator<'_, '_> {
             Version::V3 => centiseconds(wanted),
         };
         if interval.duration() != wanted {
-            let what = format!("of VRRPv{} is {interval} here", version.number());
+            let what = format!("is not a valid interval for VRRPv{}; {interval} is used", version.number());
             self.context.adjusted(position, "advert_int", what);
         }
         interval
@@ -284,13 +317,17 @@ impl InstanceValidator<'_, '_> {
     /// Warns about instance keywords that have no effect, such as `vrf` without unicast peers, and ignores them.
     fn check_dependent_keywords(&mut self) {
         if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
-            self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is left out");
+            self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is ignored");
         }
         if let Some(position) = self.draft.promote_secondaries.take_if(|_| self.draft.vmac.is_some()) {
-            self.context.adjusted(position, "promote_secondaries", "is implied by `use_vmac`");
+            self.context.adjusted(
+                position,
+                "promote_secondaries",
+                "is redundant, because `use_vmac` implies it",
+            );
         }
         if let Some(vrf) = self.draft.vrf.take_if(|_| self.draft.unicast.is_none()) {
-            self.context.adjusted(vrf.position, "vrf", "needs unicast peers and is left out");
+            self.context.adjusted(vrf.position, "vrf", "needs unicast peers and is ignored");
         }
     }
 
@@ -308,7 +345,7 @@ impl InstanceValidator<'_, '_> {
     fn timer_expired_backup(&mut self) -> Option<Priority> {
         let best = self.draft.timer_expired_backup.take()?;
         if self.draft.nopreempt.is_none() {
-            self.context.adjusted(best.position, "timer_expired_backup", "needs `nopreempt` and is left out");
+            self.context.adjusted(best.position, "timer_expired_backup", "needs `nopreempt` and is ignored");
             return None;
         }
         Some(best.value)
@@ -322,13 +359,13 @@ impl InstanceValidator<'_, '_> {
             for Located { position, .. } in
                 addresses.chain(self.draft.excluded.extract_if(.., lacks_interface))
             {
-                let what = "needs `dev` without `interface`; the line is left out";
+                let what = "entry needs `dev`, because the instance has no `interface`; the line is ignored";
                 self.context.adjusted(position, "virtual_ipaddress", what);
             }
         }
         let mut may_be_empty = self.draft.no_virtual_ipaddress;
         if let Some(position) = may_be_empty.take_if(|_| self.basics.strict) {
-            let (keyword, what) = ("no_virtual_ipaddress", "is left out in strict mode".to_owned());
+            let (keyword, what) = ("no_virtual_ipaddress", "is ignored in strict mode".to_owned());
             self.context.problems.add(position, ProblemKind::Doubtful { keyword, what });
         }
         if !self.draft.addresses.is_empty() || may_be_empty.is_some() {

@@ -62,7 +62,7 @@ impl<'de> Visitor<'de> for RealServersVisitor {
                 (Encoded::Whole(real), _) => real,
                 (Encoded::Like(address), Some(before)) => RealServer { address, ..before.clone() },
                 (Encoded::Like(_), None) => {
-                    return Err(A::Error::custom("there is none before the first one"));
+                    return Err(A::Error::custom("the first real server cannot refer to a previous one"));
                 }
             };
             reals.push(real);
