@@ -17,6 +17,8 @@ pub(super) const MAX_CHANGES: usize = 32;
 /// Size limit for the encoded history of state changes, in bytes. It holds about ten thousand changes; older
 /// ones are dropped. The same limit applies to their causes.
 const MAX_BYTES: usize = 288 * 1024;
+/// The size limit is raised to this many bytes for each instance. Half of it holds a failure, the recovery and a restart.
+const BYTES_PER_INSTANCE: usize = 320;
 /// Below this size in bytes, the history is not worth compacting.
 const MIN_COMPACT_BYTES: usize = 64 * 1024;
 
@@ -34,9 +36,19 @@ pub struct History {
     dropped: Vec<u8>,
     /// Size in bytes of the state changes or their causes at which the history is next compacted.
     compact_at: usize,
+    /// The number of configured instances.
+    instance_count: usize,
 }
 
 impl History {
+    /// Creates a history of `changes` for a configuration with these instances.
+    pub fn new(changes: &[InstanceTransition], instances: &[Arc<VrrpInstance>]) -> Self {
+        let mut history = Self::default();
+        history.append(changes);
+        history.apply_reload(instances);
+        history
+    }
+
     /// Appends state changes. Returns whether that triggered a compaction, which briefly allocates a lot of
     /// memory.
     pub fn add(&mut self, changes: &[InstanceTransition]) -> bool {
@@ -44,7 +56,7 @@ impl History {
         let is_full = self.size() > self.compact_at.max(MIN_COMPACT_BYTES);
         if is_full {
             self.compact(self.changes().collect());
-            self.compact_at = (2 * self.size()).min(MAX_BYTES);
+            self.compact_at = (2 * self.size()).min(self.limit());
         }
         is_full
     }
@@ -85,8 +97,13 @@ impl History {
             let name = (*names.get(&identity)?).into();
             Some(InstanceTransition { name, identity: Some(identity), ..change })
         };
+        self.instance_count = instances.len();
         self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
         self.compact(self.changes().filter_map(update).collect());
+    }
+
+    fn limit(&self) -> usize {
+        MAX_BYTES.max(self.instance_count * BYTES_PER_INSTANCE)
     }
 
     fn size(&self) -> usize {
@@ -124,8 +141,8 @@ impl History {
         for (change, more) in self.dropped() {
             count(&change, more);
         }
-        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), MAX_BYTES / 2, Vec::new());
-        let (mut causes, mut cause_bytes_left) = (HashSet::new(), MAX_BYTES / 2);
+        let (mut per_instance, mut bytes_left, mut kept) = (HashMap::new(), self.limit() / 2, Vec::new());
+        let (mut causes, mut cause_bytes_left) = (HashSet::new(), self.limit() / 2);
         for mut change in changes.into_iter().rev() {
             let seen = per_instance.entry(change.name.clone()).or_insert(0);
             let size = pack([(without_cause(&change), Some(causes.len()))]).len();
@@ -145,7 +162,8 @@ impl History {
                 count(&change, 1);
             }
         }
-        *self = Self { dropped: pack(counts.values()), compact_at: self.compact_at, ..Self::default() };
+        let Self { compact_at, instance_count, .. } = *self;
+        *self = Self { dropped: pack(counts.values()), compact_at, instance_count, ..Self::default() };
         self.append(kept.iter().rev());
         self.dropped.shrink_to_fit();
     }
@@ -229,6 +247,14 @@ mod tests {
             history.add(&all);
             assert!(history.changes().collect::<Vec<_>>().ends_with(&all));
         }
+    }
+
+    #[test]
+    fn thousands_of_instances_keep_four_changes_each() {
+        let instances: Vec<_> = (0..4000).map(|index| instance(&format!("VI_{index}"), 1)).collect();
+        let all: Vec<_> =
+            (0..6).flat_map(|at| instances.iter().map(move |one| change(&one.name, at))).collect();
+        assert!(times(&History::new(&all, &instances), "VI_0").ends_with(&[2, 3, 4, 5]));
     }
 
     #[test]

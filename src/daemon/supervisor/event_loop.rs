@@ -121,7 +121,7 @@ impl<'a> Supervisor<'a> {
         fifos.commit(&mut config.permissions);
 
         let listeners = previous.map(InheritedState::listeners).unwrap_or_default();
-        let history = HistoryStore::load(history_path(&pid_files.paths().worker), &changes);
+        let history = HistoryStore::load(history_path(&pid_files.paths().worker), &changes, &model.instances);
         let mut control =
             ControlProcess::new(logs.control, pid_files.paths().control_socket(), listeners, history);
         control.configure(&config, &options.config_id);

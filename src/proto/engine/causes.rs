@@ -41,8 +41,9 @@ pub(super) struct Causes {
     failures: FxHashMap<InstanceId, Box<[Fault]>>,
     /// The last change of a sync group member that the other members follow: its time, group and description.
     leader: Option<(Instant, Arc<str>, String)>,
-    /// The previous cause. Thousands of instances may change for the same one, and then share it.
-    previous: Option<Arc<str>>,
+    /// The previous cause, before and after escaping. Thousands of instances may change for the same one, and then
+    /// share it.
+    previous: Option<(String, Arc<str>)>,
 }
 
 impl Causes {
@@ -72,11 +73,12 @@ impl Causes {
         if text.is_empty() {
             return None;
         }
-        let text = visible_within(&text, MAX_CAUSE_LEN);
-        if self.previous.as_deref() != Some(&text) {
-            self.previous = Some(text.into());
-        }
-        self.previous.clone()
+        self.previous.take_if(|(previous, _)| *previous != text);
+        let (_, cause) = self.previous.get_or_insert_with(|| {
+            let cause = visible_within(&text, MAX_CAUSE_LEN).into();
+            (text, cause)
+        });
+        Some(cause.clone())
     }
 
     fn leader_of(&self, now: Instant, of: &Circumstances<'_>) -> String {

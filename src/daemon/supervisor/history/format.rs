@@ -16,7 +16,7 @@ use vrrpd_proto::vrrp::{Reason, State};
 /// The first line of the file, with the format number.
 pub(super) const HEADER: &[u8] = b"{\"vrrpd_history\":1}\n";
 /// Limit on the bytes that are written at once. The oldest changes are omitted.
-pub(super) const MAX_BATCH_LEN: usize = 2 << 20;
+pub(super) const MAX_BATCH_LEN: usize = 4 << 20;
 /// Limit on the length of a text that is read. It allows for the ellipsis of a cause that has been shortened.
 const MAX_TEXT_LEN: usize = MAX_CAUSE_LEN + "...".len();
 

@@ -75,7 +75,11 @@ struct State {
 impl HistoryStore {
     /// Loads the history file at `path`. After an upgrade, `inherited` are the changes of the current run. Requires a
     /// tokio runtime.
-    pub(crate) fn load(path: PathBuf, inherited: &[InstanceTransition]) -> Self {
+    pub(crate) fn load(
+        path: PathBuf,
+        inherited: &[InstanceTransition],
+        instances: &[Arc<VrrpInstance>],
+    ) -> Self {
         let (stored, error) = match file::read(&path) {
             Ok(None) => (Vec::new(), None),
             Ok(Some(content)) => {
@@ -95,7 +99,7 @@ impl HistoryStore {
                 Entry::Server(record) => state.servers.add(record),
             }
         }
-        state.history.add(&merge(changes, inherited));
+        state.history = History::new(&merge(changes, inherited), instances);
         let shared = Arc::new(Shared {
             path,
             state: Mutex::new(state),

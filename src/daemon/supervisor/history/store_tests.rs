@@ -24,7 +24,7 @@ fn change(at: u64) -> InstanceTransition {
 }
 
 fn open(path: &Path, inherited: &[InstanceTransition]) -> HistoryStore {
-    let store = HistoryStore::load(path.to_owned(), inherited);
+    let store = HistoryStore::load(path.to_owned(), inherited, &instances());
     store.configure(&instances(), true);
     store
 }
