@@ -15,7 +15,8 @@ const LIMIT: Duration = Duration::from_secs(30);
 const VIP: &str = "10.0.0.100/24";
 /// A configuration with one error, the unknown keyword `colour`.
 const CONFIGURATION: &str = "global_defs {\nvrrp_version 3\ncolour\n}\nvrrp_instance web {\ninterface eth0\n\
-    virtual_router_id 51\nadvert_int 0.1\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n";
+    virtual_router_id 51\nadvert_int 0.1\nvirtual_ipaddress {\n10.0.0.99/24\n}\n\
+    virtual_ipaddress_excluded {\n10.0.0.100/24\n}\n}\n";
 
 fn start_master(lab: &Lab, configuration: &str) -> Node {
     let node = lab.host(1).start(Program::Subject, configuration);
@@ -23,8 +24,9 @@ fn start_master(lab: &Lab, configuration: &str) -> Node {
     node
 }
 
+/// Adds an error that removes [`VIP`] if it is applied.
 fn with_typo(configuration: &str) -> String {
-    configuration.replace("virtual_ipaddress", "virtual_ipadress")
+    configuration.replace("_excluded", "_exluded")
 }
 
 /// Returns the codes of the node's health problems, sorted.
@@ -56,7 +58,7 @@ fn only_new_errors_are_rejected_and_force_applies_them() {
         for command in ["reload", "upgrade"] {
             let (status, output) = run_command(&node, &[command]);
             assert_eq!(status, Some(1), "{output}");
-            assert!(output.contains("virtual_ipadress") && output.contains("--force"), "{output}");
+            assert!(output.contains("_exluded") && output.contains("--force"), "{output}");
         }
         assert!(node.has_address(VIP));
         assert_eq!(problems(&node), ["config_error", "reload_rejected"]);

@@ -50,8 +50,9 @@ impl Entry {
             return None;
         }
         let line = problem.excerpt.as_ref().map(|excerpt| excerpt.line.to_lowercase()).unwrap_or_default();
-        // The VRRP process reports these as `check_disabled`.
-        let is_check = is_script && line.split_whitespace().any(|word| word == "vrrp_script");
+        // The VRRP and checker processes report these as `check_disabled`.
+        let is_check =
+            is_script && line.split_whitespace().any(|word| matches!(word, "vrrp_script" | "misc_path"));
         let suggestion = problem.suggestion.as_ref().map(|word| format!(" (did you mean `{word}`?)"));
         Some(Self {
             file: problem.file.display().to_string(),

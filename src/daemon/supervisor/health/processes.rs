@@ -53,8 +53,9 @@ impl Process {
         since: Instant,
         now: Instant,
     ) -> Option<Problem> {
-        // A process has no heartbeat until it has started, and announces a long operation by one in the future.
-        let is_busy = is_reloading || condition.heartbeat.is_none_or(|heartbeat| heartbeat > now);
+        // A process has no heartbeat until it has started, and announces a long operation by one far in the future.
+        let is_busy =
+            is_reloading || condition.heartbeat.is_none_or(|heartbeat| heartbeat > now + BUSY_TIMEOUT);
         (!is_busy || now.since(since) >= BUSY_TIMEOUT)
             .then(|| self.problem(Code::ProcessUnresponsive, since, "does not answer status queries"))
     }
@@ -89,6 +90,10 @@ mod tests {
             Process::Vrrp.not_answering(&running(heartbeat), is_reloading, at(20), at(now)).is_some()
         };
         assert!(is_reported(Some(19), false, 22));
+        assert!(
+            is_reported(Some(29), false, 22),
+            "the checker process answers between its attempts to open IPVS"
+        );
         for (heartbeat, is_reloading) in [(None, false), (Some(80), false), (Some(19), true)] {
             assert!(!is_reported(heartbeat, is_reloading, 29), "{heartbeat:?}");
             assert!(is_reported(heartbeat, is_reloading, 30), "{heartbeat:?}");
