@@ -38,7 +38,7 @@ pub enum Query {
     /// Prints the reason for the state of an instance or virtual server, its health problems, and its recent state changes with
     /// their causes.
     Why {
-        /// An instance, VIP or virtual server [default: the only instance, or else the whole node]
+        /// An instance, sync group, VIP or virtual server [default: the only instance, or else the whole node]
         name: Option<String>,
         /// Print JSON
         #[arg(long)]
