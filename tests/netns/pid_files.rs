@@ -25,9 +25,10 @@ fn wait_for_startup(lab: &Lab, node: &Node) {
     lab.wait(LIMIT, "startup", || node.count_log("Startup complete") > 0);
 }
 
+/// Reloads with `--force`, because a virtual server without real servers is an error.
 fn reload(node: &Node, configuration: &str) {
     node.write_configuration(configuration);
-    let (status, output) = run_command(node, &["reload"]);
+    let (status, output) = run_command(node, &["reload", "--force"]);
     assert_eq!(status, Some(0), "{output}");
 }
 

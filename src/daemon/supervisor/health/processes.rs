@@ -10,6 +10,8 @@ use crate::daemon::process::supervised::Condition;
 
 /// How long a worker that is starting or applying a reload may leave a query unanswered.
 const BUSY_TIMEOUT: Duration = Duration::from_secs(10);
+/// A heartbeat this far ahead announces a long operation. A nearer one only announces a long sleep, which a query ends.
+const LONG_OPERATION: Duration = Duration::from_secs(30);
 /// How late a heartbeat may be before the process is reported as unresponsive. It is killed somewhat later.
 const HEARTBEAT_GRACE: Duration = Duration::from_secs(1);
 
@@ -53,9 +55,9 @@ impl Process {
         since: Instant,
         now: Instant,
     ) -> Option<Problem> {
-        // A process has no heartbeat until it has started, and announces a long operation by one far in the future.
+        // A process has no heartbeat until it has started.
         let is_busy =
-            is_reloading || condition.heartbeat.is_none_or(|heartbeat| heartbeat > now + BUSY_TIMEOUT);
+            is_reloading || condition.heartbeat.is_none_or(|heartbeat| heartbeat > now + LONG_OPERATION);
         (!is_busy || now.since(since) >= BUSY_TIMEOUT)
             .then(|| self.problem(Code::ProcessUnresponsive, since, "does not answer status queries"))
     }
@@ -91,7 +93,7 @@ mod tests {
         };
         assert!(is_reported(Some(19), false, 22));
         assert!(
-            is_reported(Some(29), false, 22),
+            is_reported(Some(39), false, 22),
             "the checker process answers between its attempts to open IPVS"
         );
         for (heartbeat, is_reloading) in [(None, false), (Some(80), false), (Some(19), true)] {
