@@ -41,6 +41,8 @@ pub(super) fn recognize(file: &Path, formatted: &[u8]) -> Result<(), NotAConfigu
         match word {
             _ if word.starts_with("include") || word.starts_with('$') || is_address(word) => others += 1,
             _ if root_keywords.contains(word) => roots += 1,
+            // These keywords are also the content of credential files.
+            "user" | "password" => {}
             _ if all_keywords.contains(word) => others += 1,
             _ => unknown += 1,
         }
@@ -72,7 +74,7 @@ fn first_word(line: &str) -> Option<&str> {
         .next()
         .filter(|word| !word.starts_with(['#', '!', '{', '}', '~']) && !word.starts_with("<%"))?;
     let is_assignment = !word.starts_with('$') && words.next().is_some_and(|next| next.starts_with('='));
-    Some(if is_assignment { line } else { word.trim_end_matches('{') })
+    Some(if is_assignment { line } else { word.trim_end_matches('{').trim_matches('"') })
 }
 
 fn is_address(word: &str) -> bool {
@@ -95,6 +97,7 @@ mod tests {
             INSTANCE,
             &format!("#! Configuration File for keepalived\n{INSTANCE}"),
             &format!("a stray line\n{INSTANCE}"),
+            "\"global_defs\" {\n}\n",
             "@lb1 priority 150\n@^lb1   priority 100\n",
             "real_server 10.0.0.1 80{\nweight 1\n}\n",
             "10.0.0.100/24 dev eth0\n2001:db8::1\n",
@@ -115,6 +118,7 @@ mod tests {
             "import sys\nif sys.argv[3]:\n    print(1)\n",
             "-----BEGIN PRIVATE KEY-----\nMIIEvQ==\n-----END PRIVATE KEY-----\n",
             "two  words",
+            "user  alice\npassword  two  words\n",
             "user  = alice\n",
             "{\n  \"priority\": 1\n}\n",
             "global\n    user haproxy\n    timeout 5\n",
