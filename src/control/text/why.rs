@@ -84,7 +84,8 @@ fn instance_state(instance: &Instance, changes: &[Change]) -> String {
         .iter()
         .find(|change| change.name == instance.name)
         .filter(|last| last.to == instance.state && !last.earlier_run);
-    let reason = last.map_or_else(|| reason_text(&instance.reason, ""), cause);
+    // With many instances, `changes` may not reach back to this instance's last change.
+    let reason = last.map_or_else(|| reason_text(&instance.reason, &instance.faults.join(", ")), cause);
     let state = instance.state.to_ascii_uppercase();
     format!("{} is {state} since {}: {reason}", instance.name, time(instance.since))
 }
