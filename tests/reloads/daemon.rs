@@ -39,9 +39,10 @@ impl Daemon {
         daemon
     }
 
+    /// Reloads with `--force`, so that a generated configuration is applied like at a start, even if it has errors.
     pub(crate) fn reload(&self, config: &str) {
         write_config(config);
-        let output = Command::new(BINARY).arg("reload").output().unwrap();
+        let output = Command::new(BINARY).args(["reload", "--force"]).output().unwrap();
         assert!(output.status.success(), "reload of {}: {output:?}\n{}", self.process.id(), log_text());
     }
 

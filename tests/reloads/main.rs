@@ -173,6 +173,6 @@ fn at_shutdown_every_script_starts_and_gets_child_wait_time() {
         }
         assert!(log.contains("up queued 600 reports an outdated state at shutdown"), "{log}");
         assert!(log.contains("down endless 600 is still running after child_wait_time"), "{log}");
-        assert!(!log.contains("does not stop"), "{log}");
+        assert!(!log.contains("did not stop in time"), "{log}");
     });
 }

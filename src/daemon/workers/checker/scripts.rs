@@ -124,7 +124,7 @@ impl Scripts {
             let now = kernel::now();
             let is_overdue = |_: &Id, script: &mut Running| now.since(script.started.max(stopped)) >= limit;
             for (_, script) in self.running.extract_if(is_overdue) {
-                warn!("Script {} still runs after child_wait_time; killing it", script.command_line);
+                warn!("Script {} is still running after child_wait_time; killing it", script.command_line);
                 script.group.end(Signal::SIGKILL);
                 self.queue.ended(script.id);
             }
