@@ -65,7 +65,7 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
         // From here on, this process is a standby that can take over at any time.
         heartbeat_file.heartbeat(STANDBY_HEARTBEAT);
         let (store, saved) = SessionStore::inherit(memory)?;
-        let Some(config) = latest_config(*config, &mut socket)? else { return Ok(()) };
+        let Some((config, dumps)) = latest_config(*config, &mut socket)? else { return Ok(()) };
         let signals = SignalFd::with_flags(&SigSet::all(), SfdFlags::SFD_CLOEXEC | SfdFlags::SFD_NONBLOCK);
         let mut worker = Worker {
             publishers: [
@@ -87,21 +87,25 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
             stall_log: LogLimit::new(STALL_LOG_INTERVAL),
         };
         worker.reload(config, saved);
+        for dump in dumps {
+            worker.dump(dump);
+        }
         worker.run()
     })
 }
 
-/// Reads the supervisor's messages that arrived while this BFD process was on standby. Returns the latest
-/// configuration, or `None` if the process must exit.
-fn latest_config(mut config: Config, supervisor: &mut UnixStream) -> io::Result<Option<Config>> {
+/// Reads the supervisor's messages that arrived while this BFD process was starting or on standby. Returns the
+/// latest configuration and the requested dumps, or `None` if the process must exit.
+fn latest_config(mut config: Config, supervisor: &mut UnixStream) -> io::Result<Option<(Config, Vec<Dump>)>> {
+    let mut dumps = Vec::new();
     while wait(std::iter::once((supervisor.as_fd(), PollFlags::POLLIN)), Duration::ZERO)?[0] {
         match channel::read(supervisor) {
             Ok(ToBfd::Run(newer)) => config = *newer,
-            Ok(ToBfd::Dump(_)) => {}
+            Ok(ToBfd::Dump(dump)) => dumps.push(dump),
             Ok(ToBfd::Stop) | Err(_) => return Ok(None),
         }
     }
-    Ok(Some(config))
+    Ok(Some((config, dumps)))
 }
 
 struct Worker {
