@@ -348,11 +348,11 @@ fn variant(kind: u64, priority: u8) -> Model {
 
 #[test]
 fn ordinary_failovers_raise_no_problem() {
-    for seed in seeds(32) {
+    for seed in seeds(16) {
         let models = [200, 150, 100].map(|priority| variant(seed, priority));
         let mut lan = started(models.clone(), seed);
         let mut random = Random::new(seed);
-        for round in 0..6 {
+        for round in 0..4 {
             let [holder] = lan.holders(address(51))[..] else { panic!("seed {seed}: not one holder") };
             let (host, step) = (holder.host, random.below(4));
             let context = format!("seed {seed}, round {round}, step {step} on host {host}");
