@@ -126,6 +126,19 @@ fn dropped_adverts_that_the_instance_would_reject_do_not_count() {
     assert_eq!((holders(&lan), &lan.observer.0), (vec![0, 1], &vec![]));
 }
 
+#[test]
+fn delivered_adverts_of_two_other_masters_are_not_reported_as_dropped() {
+    let machines = wire([150, 100, 50].map(|priority| node(priority, ""))).unwrap();
+    let mut lan = Lan::new(machines, 1, Raised::default()).unwrap();
+    lan.network.is_tapped = true;
+    for (from, to) in [(0, 1), (0, 2), (1, 2), (2, 1)] {
+        lan.network.cut(0, from, to);
+    }
+    (0..3).for_each(|host| lan.start(host).unwrap());
+    lan.run_for(secs(30));
+    assert_eq!((holders(&lan), codes(&lan, 0)), (vec![0, 1, 2], vec![Code::SplitBrain]));
+}
+
 /// Makes node 1 MASTER in one of several ways, and then node 0 again.
 fn fail_over_and_back(lan: &mut Lan<Raised>, way: u64, [usual, demoted]: &[Model; 2]) {
     let eth0 = IfName::new("eth0").unwrap();

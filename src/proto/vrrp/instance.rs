@@ -1534,6 +1534,10 @@ impl Instance {
         };
         let WirePriority::Is(priority) = advert.priority else { return self.end_split_brain_with(from, out) };
         let what = Conflict::AdvertsBlocked(from, priority);
+        // One sender is followed at a time, because only a delivered packet from that sender refutes the suspicion.
+        if self.conflicts.suspects(now, |other| other.is_kind_of(what) && !other.has_peer_of(what)) {
+            return;
+        }
         let timing = Timing::of_adverts(self.settings.advert_interval.duration(), advert.interval.duration());
         let is_fresh = match advert.freshness {
             Freshness::Sequence(number) => self.conflicts.accept_sequence(now, what, timing, number),

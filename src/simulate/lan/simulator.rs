@@ -203,7 +203,9 @@ impl<W: Observer> Lan<W> {
             return;
         }
         if self.network.is_tapped {
-            self.deliver(host, Input::Tapped(interface, packet.clone()));
+            // The daemon reads its advert sockets first.
+            let tapped = Input::Tapped(interface, packet.clone());
+            self.queue.push(self.now, host, Scheduled::Input(tapped));
         }
         if self.network.firewalls.contains(&host) {
             return;
