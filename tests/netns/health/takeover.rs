@@ -5,7 +5,6 @@ use vrrpd_proto::health::Code;
 
 use super::site::{Site, critical, warning};
 use super::views::LISTENER;
-use crate::cli::run_command;
 use crate::etcd_server::{self, Etcd};
 use crate::lab::Lab;
 use crate::services::Agents;
@@ -45,8 +44,10 @@ fn a_service_that_is_unmanaged_or_does_not_stop_is_reported() {
     site.assert_healthy();
 
     agents.set_flag(1, "app.fail-stop");
-    assert_eq!(run_command(site.node(1), &["service", "app", "restart"]).0, Some(1));
+    // A service that passes its monitor after a failed stop counts as running again.
+    agents.set_flag(1, "app.fail-monitor");
     site.assert_reports(1, critical(Code::ServiceStopFailed, "app", "cannot stop"));
+    agents.remove_file(1, "app.fail-monitor");
     agents.remove_file(1, "app.fail-stop");
     site.command(1, &["service", "app", "cleanup"]);
     site.assert_healthy();
