@@ -179,6 +179,9 @@ fn a_service_that_fails_too_often_causes_a_failover() {
     lab.wait(LIMIT, "node 2 holds the VIP", || agents.is_active(&second, 2));
     assert!(!first.has_address(ADDRESS) && !agents.runs(1, "app"));
     lab.assert_holds(Duration::from_secs(2), "node 1 is the last choice", || agents.is_active(&second, 2));
+    lab.wait(LIMIT, "the history names the service", || {
+        run_command(&first, &["why"]).1.contains("MASTER -> BACKUP  services  service fs failed: monitor")
+    });
 }
 
 #[test]

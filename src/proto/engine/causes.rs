@@ -110,7 +110,10 @@ impl Causes {
                 let service_failure = || of.takeover.and_then(describe_service_failure);
                 of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
             }
-            Reason::Services => of.takeover.and_then(describe_service_failure).unwrap_or_default(),
+            Reason::Services if of.instance.reported_state() == State::Master => {
+                "the services are running again".to_owned()
+            }
+            Reason::Services => describe_service_stop(of),
             Reason::Lease => match of.takeover.and_then(TakeoverEntry::etcd_error) {
                 Some((_, error)) => format!("the etcd lease could not be renewed: {error}"),
                 None => "the etcd lease was not renewed in time, or etcd revoked it".to_owned(),
@@ -129,7 +132,7 @@ impl Causes {
 
 /// Describes the change of a sync group member for the members that follow it.
 fn describe_leader(leader: &Instance, cause: &str) -> String {
-    let (name, state) = (&leader.settings().name, leader.state());
+    let (name, state) = (&leader.settings().name, leader.reported_state());
     let detail = if cause.is_empty() { leader.reason().to_string() } else { cause.to_owned() };
     let detail = if detail.is_empty() { leader.reason().code() } else { &detail };
     format!("sync group member {name} entered {state}: {detail}")
@@ -144,6 +147,18 @@ fn describe_faults(of: &Circumstances<'_>) -> String {
         }
     }
     join(of.instance.faults().iter().map(|fault| describe_failure(fault, &of.host)))
+}
+
+/// Describes why a master has stopped its services. It does so before it enters FAULT or yields to another node.
+fn describe_service_stop(of: &Circumstances<'_>) -> String {
+    let (settings, host) =
+        of.failed_member.as_ref().map_or((of.settings, &of.host), |(member, host)| (*member, host));
+    let faults = assess::assess(settings, false, host).faults;
+    if !faults.is_empty() {
+        return join(faults.iter().map(|fault| describe_failure(fault, host)));
+    }
+    let failure = of.takeover.and_then(describe_service_failure);
+    failure.unwrap_or_else(|| describe_lowered_priority(of, &weighted_failures(of.settings, &of.host)))
 }
 
 fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) -> String {

@@ -890,8 +890,8 @@ impl Engine {
             }
             _ => None,
         };
-        let failed_member =
-            (instance.state() == State::Fault).then(|| self.groups.failed_member(slot)).flatten();
+        let needs_member = matches!(instance.reason(), Reason::Fault | Reason::Services);
+        let failed_member = needs_member.then(|| self.groups.failed_member(slot)).flatten();
         Circumstances {
             id: self.instances.id(slot),
             instance,

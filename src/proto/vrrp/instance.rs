@@ -1336,9 +1336,8 @@ impl Instance {
         if self.is_master() {
             self.withdraw(out);
             self.is_withheld = true;
-            if matches!(self.handover, Handover::Leaving { .. }) {
-                self.reason = self.handover.reason(None);
-            }
+            let is_leaving = matches!(self.handover, Handover::Leaving { .. });
+            self.reason = if is_leaving { self.handover.reason(None) } else { Reason::Services };
             info!(instance = %self.name, "withholding the VIPs until the services run");
             self.notify(NoticeKind::Entered(State::Backup), out);
         }
