@@ -1675,7 +1675,10 @@ impl Engine {
             return;
         }
         let Some((master, priority)) = instance.master() else { return };
-        let Some(before) = self.admin.record_master(self.instances.id(slot), priority) else { return };
+        let Some(before) = self.admin.record_master(self.instances.id(slot), instance.settings(), priority)
+        else {
+            return;
+        };
         let name = &instance.settings().name;
         info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
         for member in self.groups.siblings(slot).into_iter().chain([slot]) {

@@ -184,6 +184,18 @@ fn force_hands_over_to_a_peer_whose_check_fails() {
 }
 
 #[test]
+fn the_hold_ends_when_a_peer_that_was_forced_recovers_and_fails_again() {
+    let mut pair = Pair::new([150, 100].map(PREEMPTING[0].1));
+    pair.set_check(1, false);
+    pair.run(0, OperatorAction::ForceSwitchOver { release: false }).unwrap();
+    assert_eq!(pair.after(10), [1]);
+    pair.set_check(1, true);
+    assert_eq!(pair.after(10), [1]);
+    pair.set_check(1, false);
+    assert_eq!(pair.after(10), [0]);
+}
+
+#[test]
 fn a_peer_is_refused_only_strictly_within_the_weights_below_the_floor() {
     // This node has 150, or 90 if its check of weight -60 fails.
     for (peer, is_refused) in [(30, false), (31, true), (89, true), (90, false)] {
@@ -210,6 +222,19 @@ fn the_weights_of_all_kinds_of_tracked_objects_add_up() {
         let mut pair = Pair::new([own.clone(), model(&instance("VI", 51, "eth0", peer, ""))]);
         assert_eq!(pair.run(0, MAINTENANCE).is_err(), is_refused, "{peer}");
     }
+}
+
+#[test]
+fn a_node_below_its_own_floor_refuses_no_peer() {
+    let file = "track_file load {\n file /run/load\n}\n".to_owned();
+    let lines = format!("{NOPREEMPT} track_file {{\n load weight -1\n }}\n");
+    let mut pair =
+        Pair::new([150, 100].map(|priority| model(&(file.clone() + &checked(priority, -60, &lines)))));
+    pair.set_check(1, false);
+    pair.0.set_file(0, "/run/load", 140).unwrap();
+    assert_eq!(pair.after(10), [0]);
+    assert!(pair.run(0, MAINTENANCE).unwrap().contains("with priority 40"));
+    assert_eq!(pair.after(10), [1]);
 }
 
 #[test]

@@ -4,10 +4,11 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
-use vrrpd_model::config::{InstanceKey, Model};
+use vrrpd_model::config::{InstanceKey, Model, VrrpInstance};
 use vrrpd_model::units::{Instant, Priority};
 
 use super::message::{AdminOverride, Clock};
+use super::weights::degraded_priorities;
 use crate::engine::instances::Instances;
 use crate::vrrp::{AdminState, InstanceId};
 
@@ -56,10 +57,20 @@ impl AdminStates {
 
     /// Records the priority that the master of the instance `id` advertises, if the instance is on hold. The first
     /// one is the priority at the handover. Returns that priority if `priority` is lower, so that the hold must end.
-    pub(crate) fn record_master(&mut self, id: InstanceId, priority: Priority) -> Option<Priority> {
+    pub(crate) fn record_master(
+        &mut self,
+        id: InstanceId,
+        settings: &VrrpInstance,
+        priority: Priority,
+    ) -> Option<Priority> {
         let hold = self.by_id.get_mut(&id).filter(|entry| entry.state == AdminState::Hold)?;
         self.has_changed |= hold.master_priority.is_none();
         let at_handover = *hold.master_priority.get_or_insert(priority);
+        // After a forced handover to a degraded peer, its next failure would only return it to the same priority.
+        if priority > at_handover && degraded_priorities(settings).contains(at_handover) {
+            hold.master_priority = Some(priority);
+            self.has_changed = true;
+        }
         (priority < at_handover).then_some(at_handover)
     }
 

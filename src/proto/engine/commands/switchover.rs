@@ -109,9 +109,14 @@ impl Switchover {
             return Err(TargetOutcome::InMaintenance(None));
         }
         info!("({}) handing the VIPs over to another node", self.name);
-        out.extend(unit.set_handover(|settings| Handover::Leaving {
-            is_maintenance: state == AdminState::Maintenance,
-            refuses: if force { DegradedPriorities::default() } else { degraded_priorities(settings) },
+        out.extend(unit.set_handover(|instance| {
+            let degraded = degraded_priorities(instance.settings());
+            // A node below its own floor, such as after a service failure, could not keep the VIPs from that peer.
+            let accepts_any = force || instance.priority().get() < degraded.floor();
+            Handover::Leaving {
+                is_maintenance: state == AdminState::Maintenance,
+                refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
+            }
         }));
         self.stage = if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);

@@ -89,10 +89,10 @@ impl<'a> Unit<'a> {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
     }
 
-    /// Returns the engine requests that give each instance the part that `of` derives from its settings.
-    pub(super) fn set_handover(self, of: impl Fn(&VrrpInstance) -> Handover) -> Vec<CommandEffect> {
-        let members = self.slots.iter().zip(self.settings());
-        members.map(|(slot, settings)| CommandEffect::SetHandover(*slot, of(settings))).collect()
+    /// Returns the engine requests that give each instance the part that `of` derives for it.
+    pub(super) fn set_handover(self, of: impl Fn(&Instance) -> Handover) -> Vec<CommandEffect> {
+        let members = self.slots.iter().zip(self.instances());
+        members.map(|(slot, instance)| CommandEffect::SetHandover(*slot, of(instance))).collect()
     }
 
     /// Returns the peer that is taking over, if its priority for any instance suggests that its checks are failing.
