@@ -139,6 +139,23 @@ fn delivered_adverts_of_two_other_masters_are_not_reported_as_dropped() {
     assert_eq!((holders(&lan), codes(&lan, 0)), (vec![0, 1, 2], vec![Code::SplitBrain]));
 }
 
+#[test]
+fn another_cluster_with_the_same_vrid_is_no_split_brain() {
+    let other_password = PASSWORD.replace("one", "two");
+    let cases: [(&str, &[usize], &[Code]); 3] =
+        [(PASSWORD, &[0, 1], &[]), (AH, &[], &[]), (&other_password, &[], &[Code::ConfigMismatch])];
+    for (lines, firewalls, expected) in cases {
+        let other = model(&instance("VI", 51, "eth0", 100, lines).replace("192.0.2.51", "192.0.2.99"));
+        let mut lan = Lan::new(wire([node(150, PASSWORD), other]).unwrap(), 1, Raised::default()).unwrap();
+        lan.network.is_tapped = true;
+        lan.network.firewalls = firewalls.to_vec();
+        (0..2).for_each(|host| lan.start(host).unwrap());
+        lan.run_for(secs(30));
+        assert_eq!((holders(&lan).len(), lan.holders(address(99)).len()), (1, 1), "{lines}");
+        assert_eq!([codes(&lan, 0), codes(&lan, 1)], [expected; 2], "{lines}");
+    }
+}
+
 /// Makes node 1 MASTER in one of several ways, and then node 0 again.
 fn fail_over_and_back(lan: &mut Lan<Raised>, way: u64, [usual, demoted]: &[Model; 2]) {
     let eth0 = IfName::new("eth0").unwrap();

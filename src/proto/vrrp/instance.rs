@@ -1517,6 +1517,10 @@ impl Instance {
         if !self.is_master() || self.is_stalled(now) || self.ignores_adverts() {
             return;
         }
+        // A firewall may deliberately separate two clusters that use the same VRID.
+        if !self.shares_a_vip_with(datagram) {
+            return;
+        }
         let from = datagram.source;
         let mut demands = self.demands(now, from);
         if let Proof::Header { after, .. } = &mut demands.proof {
@@ -1526,7 +1530,7 @@ impl Instance {
         let advert = match decode(datagram, &demands) {
             Ok(advert) if peer_error(&self.settings, datagram, advert.freshness).is_none() => advert,
             // AH is another IP protocol, so the instance's socket never receives this packet.
-            Err(error @ DecodeError::Header(HeaderError::Presence)) if glance(datagram).is_some() => {
+            Err(error @ DecodeError::Header(HeaderError::Presence)) => {
                 return self.record_rejected_advert(now, datagram, error, out);
             }
             Ok(_) | Err(_) => return,
@@ -1555,6 +1559,14 @@ impl Instance {
         }
     }
 
+    /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
+    fn shares_a_vip_with(&self, datagram: &Datagram<'_>) -> bool {
+        glance(datagram).is_some_and(|(_, listing)| {
+            (listing.count() == 0 && self.settings.addresses.is_empty())
+                || listing.iter().any(|theirs| self.own_addresses().any(|own| own == theirs))
+        })
+    }
+
     /// Records the conflict that a rejected advert reveals, if any.
     fn record_rejected_advert(
         &mut self,
@@ -1571,7 +1583,11 @@ impl Instance {
             {
                 Some(Conflict::SecondMaster(from, priority))
             }
-            _ => Difference::of(error).map(|difference| Conflict::Disagreement(from, difference)),
+            _ => Difference::of(error).map(|difference| {
+                // Another cluster with the same VRID is a mismatch, but no VIP is on two nodes.
+                let is_peer = self.shares_a_vip_with(datagram);
+                Conflict::Disagreement(from, if is_peer { difference } else { Difference::Addresses })
+            }),
         };
         if let Some(what) = what {
             self.record_router_conflict(now, what, stated_interval(datagram), out);
