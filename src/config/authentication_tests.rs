@@ -87,6 +87,15 @@ fn secret_at(path: &str, text: &[u8]) -> Option<Vec<u8>> {
 }
 
 #[test]
+fn a_key_file_is_assumed_to_be_valid_when_the_host_is_not_inspected() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let text = "vrrp_instance a {\ninterface eth0\nvirtual_router_id 1\nauth_hmac {\nkey 1 file:/missing\nactive_key 1\n}\n\
+                virtual_ipaddress {\n10.0.0.1\n}\n}\n";
+    std::fs::write(file.path(), text).unwrap();
+    assert_eq!(crate::read(&crate::Request::offline(file.path())).problems, []);
+}
+
+#[test]
 fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_directory() {
     let path = "../../tests/differential/files/scripts/hmac.key";
     assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());

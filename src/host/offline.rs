@@ -16,8 +16,8 @@ pub struct Offline;
 const ANY_NUMBER: u32 = 1;
 
 impl Offline {
-    /// The placeholder for the content of every secret file. It is a valid HMAC key.
-    pub const SECRET: [u8; 32] = [0; 32];
+    /// The placeholder for the content of every secret file. It is a valid HMAC key: long enough, and without NUL bytes.
+    pub const SECRET: [u8; 32] = *b"<the content of a secret file..>";
 }
 
 impl Host for Offline {
