@@ -54,7 +54,7 @@ fn a_weight_that_is_too_small() {
     let track = "    track_script {\n        chk weight -5\n    }\n";
     let check = "vrrp_script chk {\n    script /bin/true\n    interval 2\n}\n\n".to_owned();
     insta::assert_snapshot!(output(&[("a", &(check + &instance("web", 150, track, "10.0.0.100")))]), @r"
-    warning[weight-too-small]: whatever fails, the priority stays at 145 or above: a backup of 100 does not take over
+    warning[weight-too-small]: failed checks cannot cause a failover: the priority never falls below 145, so a backup with priority 100 does not take over; use a larger weight
       --> a.conf:10:5
        |
     10 |     track_script {
@@ -70,18 +70,18 @@ fn equal_priorities_and_peers_of_one_side() {
         instance("web", 100, &lines, "10.0.0.100")
     };
     insta::assert_snapshot!(output(&[("a", &node(1, 2)), ("b", &node(2, 3))]), @r"
-    warning[equal-priority]: b has priority 100 too: the node with the higher address becomes MASTER
+    warning[equal-priority]: b and a both have priority 100, so their IP addresses decide the election; give the preferred node a higher priority
      --> a.conf:4:5
       |
     4 |     priority 100
       |     ^^^^^^^^
 
-    warning[peers-one-sided]: a speaks from 10.0.0.1, which is no peer of this one
+    error[peers-one-sided]: split brain in `web`: b sends no adverts to a; add 10.0.0.1 to `unicast_peer` on b
      --> b.conf:6:5
       |
     6 |     unicast_peer {
       |     ^^^^^^^^^^^^
-    web (virtual router 51): b serves with priority 100, then a (100) after 3.61 s
+    web (VRID 51): two nodes can be MASTER at the same time
     ");
 }
 
@@ -89,25 +89,25 @@ fn equal_priorities_and_peers_of_one_side() {
 fn two_clusters_on_one_virtual_router_id() {
     let files = [instance("web", 150, "", "10.0.0.100"), instance("mail", 100, "", "10.0.0.200")];
     insta::assert_snapshot!(output(&[("a", &files[0]), ("b", &files[1])]), @r"
-    warning[alone]: no other node has a virtual router of this one
+    warning[alone]: a has no failover partner: no other node has an instance with the same VRID and VIP
      --> a.conf:5:5
       |
     5 |     virtual_ipaddress {
       |     ^^^^^^^^^^^^^^^^^
 
-    warning[number-shared]: a serves 10.0.0.100 as virtual router 51, this one 10.0.0.200: on one LAN they take each other for one router
+    warning[number-shared]: VRID 51 is used for 10.0.0.100 on a and for 10.0.0.200 on b, so on one LAN only one of them is MASTER; use separate VRIDs, or the same VIPs
      --> b.conf:3:5
       |
     3 |     virtual_router_id 51
       |     ^^^^^^^^^^^^^^^^^
 
-    warning[alone]: no other node has a virtual router of this one
+    warning[alone]: b has no failover partner: no other node has an instance with the same VRID and VIP
      --> b.conf:5:5
       |
     5 |     virtual_ipaddress {
       |     ^^^^^^^^^^^^^^^^^
-    web (virtual router 51): a serves with priority 150, no node takes over
-    mail (virtual router 51): b serves with priority 100, no node takes over
+    web (VRID 51): a is MASTER with priority 150, without a backup
+    mail (VRID 51): b is MASTER with priority 100, without a backup
     ");
 }
 

@@ -5,10 +5,10 @@ use super::tests::{VALID, check, on_fake_host, reading_offline};
 #[test]
 fn invalid_sync_group_members_are_reported() {
     let group = "vrrp_sync_group G {\n    group {\n        VI_1 VI_1 VI_2\n    }\n}";
-    insta::assert_snapshot!(check(&(group.to_owned() + &VALID.replace("@@", ""))), @"
+    insta::assert_snapshot!(check(&(group.to_owned() + &VALID.replace("@@", ""))), @r"
     keepalived.conf:1:17: error: vrrp_sync_group `G` has only one member
-    keepalived.conf:3:14: error: vrrp_sync_group `G` names `VI_1`, which is in a group already
-    keepalived.conf:3:19: error: vrrp_sync_group `G` names `VI_2`, which is no vrrp_instance
+    keepalived.conf:3:14: error: vrrp_sync_group `G` lists `VI_1`, which is already in a sync group
+    keepalived.conf:3:19: error: vrrp_sync_group `G` lists `VI_2`, which is not a defined vrrp_instance
     exit 5
     ");
 }
@@ -17,9 +17,9 @@ fn invalid_sync_group_members_are_reported() {
 fn a_tracked_object_must_be_defined_before_use() {
     let files = "track_file quorum {\n    file /run/quorum\n}\n";
     let inner = "track_file {\n        qourum weight 5\n        quorum weight 400\n    }";
-    insta::assert_snapshot!(check(&(files.to_owned() + &VALID.replace("@@", inner))), @"
-    keepalived.conf:9:9: error: no track_file `qourum` is defined before this line; did you mean `quorum`?
-    keepalived.conf:10:23: error: expected a weight of -253 to 253, found `400`
+    insta::assert_snapshot!(check(&(files.to_owned() + &VALID.replace("@@", inner))), @r"
+    keepalived.conf:9:9: error: track_file `qourum` is not defined before this line; did you mean `quorum`?
+    keepalived.conf:10:23: error: invalid value for `track_file`: expected a weight of -253 to 253, found `400`
     exit 5
     ");
 }
@@ -36,13 +36,13 @@ fn route_and_rule_errors_point_at_the_offending_word() {
         from 10.0.0.0/8 preference 7 sport 80 table 5
         from 10.0.0.0/8 preference 7
     }";
-    insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @"
-    keepalived.conf:6:24: error: expected what is of one family with the words before it, found `2001:db8::1`
-    keepalived.conf:7:24: error: expected 0 to 4294967295, found `many`
-    keepalived.conf:8:9: error: `virtual_routes` needs a destination; the line is left out
-    keepalived.conf:11:9: error: `virtual_rules` need a `preference`; 16384 is used, and one less for each further rule
-    keepalived.conf:12:44: error: expected a range, as 1000-2000, found `80`
-    keepalived.conf:13:9: error: `virtual_rules` needs an action; the line is left out
+    insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @r"
+    keepalived.conf:6:24: error: invalid value for `virtual_routes`: expected the same address family as the rest of the line, found `2001:db8::1`
+    keepalived.conf:7:24: error: invalid value for `virtual_routes`: expected 0 to 4294967295, found `many`
+    keepalived.conf:8:9: error: `virtual_routes` needs a destination; the line is ignored
+    keepalived.conf:11:9: error: `virtual_rules` entry has no `preference`; 16384 is used, decreasing by one for each further rule
+    keepalived.conf:12:44: error: invalid value for `virtual_rules`: expected a range such as 1000-2000, found `80`
+    keepalived.conf:13:9: error: `virtual_rules` needs an action; the line is ignored
     exit 5
     ");
 }
@@ -50,8 +50,8 @@ fn route_and_rule_errors_point_at_the_offending_word() {
 #[test]
 fn names_of_tables_are_looked_up_on_the_host_only() {
     let text = VALID.replace("@@", "virtual_routes {\ndefault table blue\ndefault table green\n}");
-    insta::assert_snapshot!(on_fake_host(&text).1, @"
-    k.conf:7:15: error: expected a routing table by number or name, found `green`
+    insta::assert_snapshot!(on_fake_host(&text).1, @r"
+    k.conf:7:15: error: invalid value for `virtual_routes`: expected a routing table number or name, found `green`
     ");
     assert!(check(&text).ends_with("exit 0"), "{}", check(&text));
 }

@@ -7,15 +7,15 @@ fn global_scripts_are_validated_like_the_others() {
     let global = |lines: &str| format!("global_defs {{\n{lines}\n}}\n{}", VALID.replace("@@", ""));
     let (reading, problems) =
         on_fake_host(&global("startup_script /bin/check\nshutdown_script /bin/check who"));
-    insta::assert_snapshot!(problems, @"
-    k.conf:2:16: warning: scripts are run, but `enable_script_security` is not set
-    k.conf:3:17: error: script `/bin/check` runs as user `who` that does not exist; it is left out
+    insta::assert_snapshot!(problems, @r"
+    k.conf:2:16: warning: scripts are configured without `enable_script_security`; add it to `global_defs`
+    k.conf:3:17: error: script `/bin/check` runs as user `who`, which does not exist; it is disabled
     ");
     assert_eq!(reading.exit_status(), 6);
     let text = global("enable_script_security\nstartup_script /bin/check\nnotify_fifo_script /bin/check");
-    insta::assert_snapshot!(on_fake_host(&text).1, @"
-    k.conf:3:16: error: `startup_script` has no user to run as and is left out: name one in `script_user`
-    k.conf:4:20: error: `notify_fifo_script` has no user to run as and is left out: name one in `script_user`
+    insta::assert_snapshot!(on_fake_host(&text).1, @r"
+    k.conf:3:16: error: `startup_script` is disabled, because it has no user to run as; set `script_user`
+    k.conf:4:20: error: `notify_fifo_script` is disabled, because it has no user to run as; set `script_user`
     ");
     assert_eq!(reading_offline(&text).0.exit_status(), 0);
 }
@@ -123,8 +123,8 @@ fn a_macvlan_shares_the_link_of_its_parent() {
 fn a_missing_namespace_hides_no_other_problem() {
     let text = format!("net_namespace nowhere\n{}", VALID.replace("@@", "bogus"));
     let (reading, problems) = on_fake_host(&text);
-    insta::assert_snapshot!(problems, @"
-    k.conf:1:15: warning: `net_namespace` names `nowhere`, which cannot be entered; interfaces are not looked up
+    insta::assert_snapshot!(problems, @r"
+    k.conf:1:15: warning: `net_namespace` `nowhere` cannot be entered, so interfaces are not checked
     k.conf:6:5: error: unknown keyword `bogus` in vrrp_instance
     ");
     assert_eq!(reading.keepalived_status(), 0, "keepalived stops checking");
@@ -175,10 +175,10 @@ fn a_virtual_server_command_is_reported_at_its_position() {
 ";
     let (_, problems) = on_fake_host(text);
     let lines: Vec<&str> = problems.lines().filter(|line| line.contains("script `")).collect();
-    insta::assert_snapshot!(lines.join("\n"), @"
-    k.conf:5:15: warning: script `/gone` does not exist; it is left out
-    k.conf:7:19: warning: script `/gone` does not exist; it is left out
-    k.conf:9:23: warning: script `/lost` does not exist; it is left out
+    insta::assert_snapshot!(lines.join("\n"), @r"
+    k.conf:5:15: warning: script `/gone` does not exist; it is disabled
+    k.conf:7:19: warning: script `/gone` does not exist; it is disabled
+    k.conf:9:23: warning: script `/lost` does not exist; it is disabled
     ");
     assert!(!check(text).contains("script `"), "offline nothing is looked up");
 }
@@ -224,7 +224,8 @@ fn a_misc_check_with_a_missing_program_is_dropped() {
     let (count, problems) = checks(&text("alpha"));
     assert_eq!(count, 2);
     assert!(
-        problems.ends_with("`MISC_CHECK` cannot run, so real server 192.0.2.2 gets no traffic"),
+        problems
+            .ends_with("cannot run, so real server 192.0.2.2 gets no traffic until the health check passes"),
         "{problems}"
     );
 }

@@ -69,7 +69,7 @@ fn every_mistake_rejects_start_and_reload_with_a_suggestion() {
             "unknown keyword `stop_timout` in vrrp_service; did you mean `stop_timeout`?",
         ),
         ("stop_timeout 60", "stop_timeout soon", "expected 1 to 86400 seconds, found `soon`"),
-        ("stop_timeout 60", "stop_timeout 60 s", "`stop_timeout` takes no `s`"),
+        ("stop_timeout 60", "stop_timeout 60 s", "unexpected argument `s` after `stop_timeout`"),
         (
             "agent /bin/check",
             "agent /bin/chekc",
@@ -198,10 +198,10 @@ fn an_invalid_lease_rejects_start_and_reload() {
         ("ttl 10", "ttl 3", "expected 4 to 60"),
         ("ttl 10", "ttl 61", "expected 4 to 60"),
         ("ttl 10", "ca_file /etc/ssl/ca.pem", "with `ca_file`, which requires https://"),
-        ("ttl 10", "cert_file /etc/ssl/vrrpd.pem", "with `cert_file`, which needs `key_file`"),
-        ("ttl 10", "user vrrpd", "with `user`, which needs `password_file`"),
-        ("ttl 10", "password_file /key", "with `password_file`, which needs `user`"),
-        ("ttl 10", "user vrrpd\npassword_file /gone", "names `/gone`, which has no password"),
+        ("ttl 10", "cert_file /etc/ssl/vrrpd.pem", "with `cert_file` but without `key_file`"),
+        ("ttl 10", "user vrrpd", "with `user` but without `password_file`"),
+        ("ttl 10", "password_file /key", "with `password_file` but without `user`"),
+        ("ttl 10", "user vrrpd\npassword_file /gone", "`/gone` is unreadable or contains no password"),
     ] {
         let text = backup().replacen(right, wrong, 1);
         assert_ne!(text, backup(), "{right}");

@@ -89,8 +89,8 @@ vrrp_instance VI_2 {
         192.0.2.101
     }
 }
-"), @"
-    keepalived.conf:4:5: error: the block `virtual_ipaddress` opened here is never closed
+"), @r"
+    keepalived.conf:4:5: error: the `virtual_ipaddress` block is never closed; add the missing `}`
     exit 5
     ");
     insta::assert_snapshot!(check("vrrp_instance VI_1 {
@@ -99,8 +99,8 @@ vrrp_instance VI_2 {
     virtual_ipaddress {
         192.0.2.100
     }
-"), @"
-    keepalived.conf:1:1: error: the block `vrrp_instance` opened here is never closed
+"), @r"
+    keepalived.conf:1:1: error: the `vrrp_instance` block is never closed; add the missing `}`
     exit 5
     ");
 }
@@ -130,21 +130,21 @@ global_defs {
 }
 {
 }
-"), @"
+"), @r"
     keepalived.conf:1:1: error: `vrrp_instance` needs a block, but no `{` follows
     keepalived.conf:4:5: error: `virtual_ipaddress` needs a block, but no `{` follows
-    keepalived.conf:8:1: error: this `}` closes nothing
-    keepalived.conf:10:17: error: `router_id` takes no block; what stands in it is left out
-    keepalived.conf:14:1: error: no keyword stands before this `{`; what stands in it is left out
+    keepalived.conf:8:1: error: unmatched `}`; remove it or add the missing `{`
+    keepalived.conf:10:17: error: `router_id` does not take a block; the block is ignored
+    keepalived.conf:14:1: error: unexpected `{` without a keyword; the block is ignored
     exit 5
     ");
 }
 
 #[test]
 fn a_word_where_a_number_belongs() {
-    insta::assert_snapshot!(check(&VALID.replace("@@", "priority high\n    advert_int 5s")), @"
-    keepalived.conf:5:14: error: expected 1 to 255, found `high`
-    keepalived.conf:6:16: error: expected 0.01 to 255 seconds, found `5s`
+    insta::assert_snapshot!(check(&VALID.replace("@@", "priority high\n    advert_int 5s")), @r"
+    keepalived.conf:5:14: error: invalid value for `priority`: expected 1 to 255, found `high`
+    keepalived.conf:6:16: error: invalid value for `advert_int`: expected 0.01 to 255 seconds, found `5s`
     exit 5
     ");
 }
@@ -152,9 +152,9 @@ fn a_word_where_a_number_belongs() {
 #[test]
 fn a_vrid_out_of_range_leaves_an_instance_that_cannot_run() {
     let text = VALID.replace("router_id 51", "router_id 256");
-    insta::assert_snapshot!(check(&text), @"
+    insta::assert_snapshot!(check(&text), @r"
     keepalived.conf:2:15: error: vrrp_instance `VI_1` has no valid `virtual_router_id`
-    keepalived.conf:4:23: error: expected 1 to 255, found `256`
+    keepalived.conf:4:23: error: invalid value for `virtual_router_id`: expected 1 to 255, found `256`
     exit 5
     ");
     let (reading, _) = reading(&[("k.conf", &text)]);
@@ -183,15 +183,15 @@ virtual_server 192.0.2.100 80 {
     }
 }
 ";
-    insta::assert_snapshot!(check(text), @"
+    insta::assert_snapshot!(check(text), @r"
     keepalived.conf:3:5: error: unknown keyword `max_hop` in bfd_instance; did you mean `max_hops`?
     keepalived.conf:5:1: error: `virtual_server` has no `lb_algo`; wlc is used
-    keepalived.conf:8:5: error: `quorum` is more than all real servers weigh; 1 is used
-    keepalived.conf:9:5: error: `real_server` has the port of the virtual server without NAT; its own is left out
-    keepalived.conf:10:9: error: `HTTP_GET` has no url that can be asked for and is left out
-    keepalived.conf:11:13: error: `url` has no `path` and is left out
-    keepalived.conf:12:29: error: expected a status code from 100 to 599, or a range of them, found `2000`
-    keepalived.conf:16:18: error: no bfd_instance `bb` is defined before this line
+    keepalived.conf:8:5: error: `quorum` exceeds the total weight of the real servers; 1 is used
+    keepalived.conf:9:5: error: `real_server` port differs from the virtual server's, which only NAT supports; the virtual server's port is used
+    keepalived.conf:10:9: error: `HTTP_GET` has no valid `url` and is ignored
+    keepalived.conf:11:13: error: `url` has no `path` and is ignored
+    keepalived.conf:12:29: error: invalid value for `status_code`: expected a status code from 100 to 599, or a range of them, found `2000`
+    keepalived.conf:16:18: error: bfd_instance `bb` is not defined before this line
     exit 5
     ");
 }
@@ -215,11 +215,11 @@ fn failed_includes_are_reported_in_file_order() {
     let main = "include none.conf\n@node1 include a.conf\nincludem *.none\nincludea none.conf\nbogus 1\n";
     let files = [("k.conf", main), ("a.conf", "global_defs {\n  bogus 2\n}\n")];
     let (reading, problems) = reading(&files);
-    insta::assert_snapshot!(problems, @"
+    insta::assert_snapshot!(problems, @r"
     k.conf:1:1: warning: cannot include `none.conf`: no such file
     a.conf:2:3: error: unknown keyword `bogus` in global_defs
     k.conf:4:1: error: cannot include `none.conf`: no such file
-    k.conf:5:1: error: unknown keyword `bogus` in the file's root level
+    k.conf:5:1: error: unknown keyword `bogus` in the top level
     ");
     assert_eq!(reading.exit_status(), 6);
     assert_eq!(reading.clone().for_start().map_err(|refusal| refusal.status), Err(6));
@@ -276,12 +276,12 @@ fn nested_loops_and_floods_of_errors_are_bounded() {
 #[test]
 fn positions_survive_conditions_definitions_and_loops() {
     let inner = "@node1 priority 300\n    $P=priority\n    ~SEQ(i,256,257) $P $i\n    $M=\\\n  state FOO\\\n  state BAR\n  $M";
-    insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @"
-    keepalived.conf:5:21: error: expected 1 to 255, found `300`
-    keepalived.conf:7:24: error: expected 1 to 255, found `256`
-    keepalived.conf:7:24: error: expected 1 to 255, found `257`
-    keepalived.conf:11:3: error: expected MASTER or BACKUP, found `FOO`; BACKUP is used
-    keepalived.conf:11:3: error: expected MASTER or BACKUP, found `BAR`; BACKUP is used
+    insta::assert_snapshot!(check(&VALID.replace("@@", inner)), @r"
+    keepalived.conf:5:21: error: invalid value for `priority`: expected 1 to 255, found `300`
+    keepalived.conf:7:24: error: invalid value for `priority`: expected 1 to 255, found `256`
+    keepalived.conf:7:24: error: invalid value for `priority`: expected 1 to 255, found `257`
+    keepalived.conf:11:3: error: invalid value for `state`: expected MASTER or BACKUP, found `FOO`; BACKUP is used
+    keepalived.conf:11:3: error: invalid value for `state`: expected MASTER or BACKUP, found `BAR`; BACKUP is used
     exit 5
     ");
 }
@@ -308,7 +308,7 @@ fn any_error_is_fatal_with_reload_check_config() {
 fn the_password_never_shows() {
     let inner = "authentication {\nauth_type PASS\nauth_pass \"sec ret and more\"\n}";
     let (reading, problems) = reading(&[("k.conf", &VALID.replace("@@", inner))]);
-    assert!(!problems.contains("ret") && problems.contains("at most 8 characters"), "{problems}");
+    assert!(!problems.contains("ret") && problems.contains("longer than 8 characters"), "{problems}");
     let authentication = &reading.model.unwrap().instances[0].authentication;
     let Authentication::Pass(password) = authentication else { panic!("{authentication:?}") };
     assert_eq!(password.wire_bytes(), b"sec ret ");
@@ -328,8 +328,8 @@ fn an_unrendered_template_fails_the_check() {
 #[test]
 fn two_instances_of_one_vrid_on_a_link_are_in_conflict() {
     let text = VALID.replace("@@", "") + &VALID.replace("VI_1", "VI_2").replace("@@", "");
-    insta::assert_snapshot!(check(&text), @"
-    keepalived.conf:11:15: error: vrrp_instance `VI_2` has the virtual_router_id 51 of `VI_1` on the same link
+    insta::assert_snapshot!(check(&text), @r"
+    keepalived.conf:11:15: error: vrrp_instance `VI_2` has the same virtual_router_id 51 as `VI_1` on the same link
     exit 5
     ");
 }
@@ -432,13 +432,13 @@ fn scripts_that_cannot_run_are_left_out_with_their_uses() {
     let inner =
         "track_script {\ngone\nwho\n}\nnotify /gone\nnotify_master /bin/check who\nnotify_stop /bin/check";
     let (reading, problems) = on_fake_host(&(scripts.to_owned() + &VALID.replace("@@", inner)));
-    insta::assert_snapshot!(problems, @"
-    k.conf:1:1: error: script `/gone` does not exist; it is left out
-    k.conf:6:6: error: `user` names user `who` that does not exist; the script is left out
-    k.conf:14:1: error: no vrrp_script `who` is defined before this line
-    k.conf:16:8: warning: script `/gone` does not exist; it is left out
-    k.conf:17:15: warning: script `/bin/check` runs as user `who` that does not exist; it is left out
-    k.conf:18:13: warning: scripts are run, but `enable_script_security` is not set
+    insta::assert_snapshot!(problems, @r"
+    k.conf:1:1: error: script `/gone` does not exist; it is disabled
+    k.conf:6:6: error: `user` names user `who`, which does not exist; the script is disabled
+    k.conf:14:1: error: vrrp_script `who` is not defined before this line
+    k.conf:16:8: warning: script `/gone` does not exist; it is disabled
+    k.conf:17:15: warning: script `/bin/check` runs as user `who`, which does not exist; it is disabled
+    k.conf:18:13: warning: scripts are configured without `enable_script_security`; add it to `global_defs`
     ");
     assert_eq!(reading.exit_status(), 6);
     let made = reading.for_start().unwrap();

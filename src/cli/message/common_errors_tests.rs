@@ -38,8 +38,8 @@ const GOOD: &str = "vrrp_instance VI_1 {
 #[test]
 fn two_misspelt_keywords_are_reported_with_suggestions() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority", "prioritiy").replace("advert_int", "advert_inr")), @r#"
-    k.conf:4:5: error: unknown keyword `prioritiy` in vrrp_instance; did you mean `priority`?
-    k.conf:5:5: error: unknown keyword `advert_inr` in vrrp_instance; did you mean `advert_int`?
+    k.conf:4:5: error: unknown keyword `prioritiy` in vrrp_instance; did you mean `priority`? [unknown-keyword]
+    k.conf:5:5: error: unknown keyword `advert_inr` in vrrp_instance; did you mean `advert_int`? [unknown-keyword]
     (k.conf: Line 4) Unknown keyword 'prioritiy' - unknown keyword `prioritiy` in vrrp_instance; did you mean `priority`?
     (k.conf: Line 5) Unknown keyword 'advert_inr' - unknown keyword `advert_inr` in vrrp_instance; did you mean `advert_int`?
     {"file":"k.conf","line":4,"column":5,"severity":"error","code":"unknown-keyword","message":"unknown keyword `prioritiy` in vrrp_instance","suggestion":"priority","related":null}
@@ -51,18 +51,18 @@ fn two_misspelt_keywords_are_reported_with_suggestions() {
 fn a_missing_brace_is_reported_once_at_the_open_block() {
     let text = GOOD.replace("    }\n}", "    }\n") + &GOOD.replace("VI_1", "VI_2").replace("51", "52");
     insta::assert_snapshot!(shown(&text), @r#"
-    k.conf:1:1: error: the block `vrrp_instance` opened here is never closed
-    (k.conf: Line 1) There are 1 missing '}'s or extra '{'s - the block `vrrp_instance` opened here is never closed
-    {"file":"k.conf","line":1,"column":1,"severity":"error","code":"unclosed-block","message":"the block `vrrp_instance` opened here is never closed","suggestion":null,"related":{"file":"k.conf","line":10,"column":1,"message":"this cannot stand inside of it"}}
+    k.conf:1:1: error: the `vrrp_instance` block is never closed; add the missing `}` [unclosed-block]
+    (k.conf: Line 1) There are 1 missing '}'s or extra '{'s - the `vrrp_instance` block is never closed; add the missing `}`
+    {"file":"k.conf","line":1,"column":1,"severity":"error","code":"unclosed-block","message":"the `vrrp_instance` block is never closed; add the missing `}`","suggestion":null,"related":{"file":"k.conf","line":10,"column":1,"message":"not allowed inside that block; a `}` is probably missing above"}}
     "#);
 }
 
 #[test]
 fn a_non_numeric_value_is_reported_with_the_valid_range() {
     insta::assert_snapshot!(shown(&GOOD.replace("priority 100", "priority high")), @r#"
-    k.conf:4:14: error: expected 1 to 255, found `high`
-    (k.conf: Line 4) expected 1 to 255, found `high`
-    {"file":"k.conf","line":4,"column":14,"severity":"error","code":"bad-value","message":"expected 1 to 255, found `high`","suggestion":null,"related":null}
+    k.conf:4:14: error: invalid value for `priority`: expected 1 to 255, found `high` [bad-value]
+    (k.conf: Line 4) invalid value for `priority`: expected 1 to 255, found `high`
+    {"file":"k.conf","line":4,"column":14,"severity":"error","code":"bad-value","message":"invalid value for `priority`: expected 1 to 255, found `high`","suggestion":null,"related":null}
     "#);
 }
 

@@ -125,7 +125,7 @@ vrrp_instance VI_2 {
             false,
         );
         insta::assert_snapshot!(text, @r"
-        error[unclosed-block]: the block `vrrp_instance` opened here is never closed
+        error[unclosed-block]: the `vrrp_instance` block is never closed; add the missing `}`
          --> keepalived.conf:1:1
           |
         1 | vrrp_instance VI_1 {
@@ -134,7 +134,7 @@ vrrp_instance VI_2 {
          ::: keepalived.conf:8:1
           |
         8 | vrrp_instance VI_2 {
-          | ------------- this cannot stand inside of it
+          | ------------- not allowed inside that block; a `}` is probably missing above
         ");
     }
 
@@ -153,7 +153,7 @@ vrrp_instance VI_2 {
             false,
         );
         insta::assert_snapshot!(text, @r"
-        error[bad-value]: expected 1 to 255, found `high`
+        error[bad-value]: invalid value for `priority`: expected 1 to 255, found `high`
          --> keepalived.conf:4:14
           |
         4 |     priority high
@@ -172,7 +172,7 @@ vrrp_instance VI_2 {
 }
 ";
         insta::assert_snapshot!(shown(&one.repeat(2), false), @r"
-        error[redefined]: vrrp_instance `VI_1` is defined again; the first one counts
+        error[redefined]: vrrp_instance `VI_1` is defined more than once; the first definition is used
          --> keepalived.conf:8:15
           |
         8 | vrrp_instance VI_1 {
@@ -181,7 +181,7 @@ vrrp_instance VI_2 {
          ::: keepalived.conf:1:15
           |
         1 | vrrp_instance VI_1 {
-          |               ---- this one counts
+          |               ---- first defined here
         ");
     }
 
