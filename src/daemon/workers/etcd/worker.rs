@@ -19,8 +19,7 @@ use crate::daemon::process::role;
 use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
 
-/// Idle time after which the etcd client process exits. Each periodic test of etcd access thus starts a new process,
-/// which reads the credentials, logs in and learns the cluster ID just as in a failover.
+/// Idle time after which the etcd client process exits.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an idle etcd client process waits for its host name lookups, whose results later client processes
 /// need.
@@ -78,6 +77,10 @@ fn work() -> io::Result<()> {
         }
         if let Ok(client) = &mut client {
             finish_lookups(client, &mut worker)?;
+        }
+        if matches!(request.query.query, Query::Probe(_)) {
+            // The next probe must read the credentials, log in and learn the cluster ID again, just as a failover would.
+            return Ok(());
         }
         let Ok(next) = channel::read(&mut worker) else { return Ok(()) };
         request = next;

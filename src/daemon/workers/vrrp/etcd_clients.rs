@@ -271,10 +271,13 @@ impl EtcdClients {
     /// Handles the exit of an etcd client process, which exits by itself when it is idle or its credential
     /// files have changed.
     fn handle_exit(&mut self, index: usize, status: ExitStatus) {
-        let Client { takeover, unanswered, has_answered, .. } = self.clients.remove(index);
+        let Client { takeover, purpose, unanswered, has_answered, .. } = self.clients.remove(index);
         if !status.success() {
             warn!("({takeover}) the etcd client process has died: {status}");
-            self.start_at = kernel::now() + RESTART_DELAY;
+            // Probes have their own interval, and must not delay the acquisition of a lease.
+            if purpose != Purpose::Probe {
+                self.start_at = kernel::now() + RESTART_DELAY;
+            }
         } else if has_answered {
             // These queries were sent while it was exiting, so it never read them.
             return unanswered.into_iter().for_each(|(query, _)| self.send(query));

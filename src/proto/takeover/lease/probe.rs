@@ -9,8 +9,7 @@ use vrrpd_model::units::Instant;
 use super::machine::NO_RESPONSE;
 use super::{BlockedBy, Lease, LeaseId, Query, QueryId, QueryReply, Response, Timeouts};
 
-/// Time between etcd health probes on a backup, and after repeated failures. It exceeds the idle timeout of the etcd
-/// client process, so that each probe reads the credentials and logs in as a failover would.
+/// Time between etcd health probes on a backup, and after repeated failures.
 const INTERVAL: Duration = Duration::from_secs(4);
 /// Time between successful etcd health probes on the lease holder, whose renewals reveal an outage sooner.
 const HOLDER_INTERVAL: Duration = Duration::from_secs(60);
