@@ -79,7 +79,7 @@ fn a_lone_carriage_return_in_a_comment_is_reported() {
 #[test]
 fn typographic_quotes_are_named() {
     let (_, problems) = reading_bytes(clean().replace("priority 150", "notify “/bin/true x”").as_bytes());
-    assert!(problems.contains("a typographic quote (U+201C) quotes nothing"), "{problems}");
+    assert!(problems.contains("a typographic quote (U+201C) does not start"), "{problems}");
 }
 
 #[test]

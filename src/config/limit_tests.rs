@@ -39,7 +39,7 @@ fn a_file_beyond_a_limit_of_the_reader_cannot_be_used() {
             "\n~SEQ(i,1000000) ~SEQ(j,1000000) $X=1\n".to_owned(),
             "k.conf:2:33: error: includes and loops expand to more than 4000000 lines",
         ),
-        ("~SEQ(i,2000000000) $X=1\n".to_owned(), "k.conf:1:1: error: it has more than 1000000 rounds"),
+        ("~SEQ(i,2000000000) $X=1\n".to_owned(), "k.conf:1:1: error: the loop has more than 1000000"),
         (
             format!("include {}\n", "{a,b}".repeat(40)),
             "k.conf:1:1: error: the include pattern expands to more than 4096 file names",

@@ -132,7 +132,7 @@ pub static ALL: &[Lint] = &[
         title: "the configuration defines nothing to run",
         why: "The configuration has no `vrrp_instance`, `virtual_server`, `bfd_instance` or static address, route \
               or rule. This usually means that a template produced an empty file, an `include` matched nothing, or \
-              all lines are for another `@NAME`. Reloading it removes every VIP.",
+              all lines are for another `@NAME`.",
         example: "global_defs {\n    router_id lb1\n}",
         remedy: "Check how the file is generated and what it includes. For a fragment that another file includes, \
               check the main file instead, or pass `--allow nothing-to-run`.",
