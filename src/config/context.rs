@@ -97,6 +97,12 @@ impl Context<'_> {
         self.problems.add(position, ProblemKind::Adjusted { keyword, what: what.into() });
     }
 
+    /// Like [`Self::adjusted`], if the configuration still works: a default is used, or the setting cannot apply. The
+    /// configuration test (`-t`) fails as keepalived's does, but a daemon reports no health problem.
+    pub(crate) fn harmless(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
+        self.problems.add_harmless(position, ProblemKind::Adjusted { keyword, what: what.into() });
+    }
+
     /// Reports a warning about a keyword that does not make the configuration test (`-t`) fail.
     pub(crate) fn warn(&mut self, position: Position, keyword: &'static str, what: impl Into<String>) {
         self.problems.add(position, ProblemKind::Remark { keyword, what: what.into() });

@@ -12,6 +12,7 @@ mod authentication_tests;
 mod block_tests;
 mod consequence;
 mod context;
+mod digest;
 mod draft;
 #[cfg(test)]
 mod encoding_tests;
@@ -63,6 +64,7 @@ mod validate;
 mod vanished_tests;
 
 pub use self::consequence::{Class, Consequence};
+pub use self::digest::digest;
 pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::keyword::{Listed, Status, keywords};

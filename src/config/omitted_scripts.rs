@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use vrrpd_model::config::{OmittedScript, SyncGroup, VrrpInstance};
-use vrrpd_model::text::visible_within;
+use vrrpd_model::text::{may_contain_arguments, visible_within};
 
 /// Limit on the length of a reason, in bytes. It may quote a path of any length.
 const MAX_REASON_LEN: usize = 400;
@@ -34,6 +34,16 @@ impl OmittedScripts {
     pub(crate) fn add_block(&mut self, name: &str, reason: impl Display) {
         let omission = self.0.entry(name.to_owned()).or_default();
         omission.block_reason.get_or_insert_with(|| visible_within(&reason.to_string(), MAX_REASON_LEN));
+    }
+
+    /// Records that the `vrrp_script` block `name` is omitted because its `program` cannot run. Every local user can
+    /// read the reason.
+    pub(crate) fn add_unusable_program(&mut self, name: &str, program: &str, why: impl Display) {
+        if may_contain_arguments(program) {
+            self.add_block(name, "its program cannot run; `vrrpd check` shows why");
+        } else {
+            self.add_block(name, format_args!("{program} {why}"));
+        }
     }
 
     /// Records that `tracker` does not track the script `name`. `reason` applies unless the script's block is omitted.

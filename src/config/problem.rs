@@ -110,6 +110,19 @@ struct Recorded {
     related: Option<(Position, &'static str)>,
     /// The keyword of the statement that has the problem, if it is known.
     keyword: Option<&'static str>,
+    /// Whether the configuration works in spite of the problem, whatever its kind.
+    is_harmless: bool,
+}
+
+impl Recorded {
+    /// Whether the problem is an error that changes what the daemon does, or a disabled script.
+    fn is_harmful(&self, severity: Severity) -> bool {
+        match self.kind {
+            ProblemKind::Script { .. } => true,
+            ProblemKind::LongEnd { .. } | ProblemKind::ListedTwice { .. } => false,
+            _ => severity == Severity::Error && !self.is_harmless,
+        }
+    }
 }
 
 /// Collects problems while a configuration is read.
@@ -144,12 +157,17 @@ impl Problems {
         kind: ProblemKind,
         related: Option<(Position, &'static str)>,
     ) {
-        self.record(Recorded { position, kind, related, keyword: None });
+        self.record(Recorded { position, kind, related, keyword: None, is_harmless: false });
+    }
+
+    /// Adds a problem in spite of which the configuration works.
+    pub(super) fn add_harmless(&mut self, position: Position, kind: ProblemKind) {
+        self.record(Recorded { position, kind, related: None, keyword: None, is_harmless: true });
     }
 
     /// Adds a problem with the arguments of `keyword`, so that its message can name the keyword.
     pub(super) fn add_for_keyword(&mut self, position: Position, kind: ProblemKind, keyword: &'static str) {
-        self.record(Recorded { position, kind, related: None, keyword: Some(keyword) });
+        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: false });
     }
 
     fn record(&mut self, found: Recorded) {
@@ -182,14 +200,24 @@ impl Problems {
     }
 
     /// Returns all problems in input order.
-    pub(super) fn into_problems(mut self, lines: &Lines) -> Vec<Problem> {
+    pub(super) fn into_problems(self, lines: &Lines) -> Vec<Problem> {
+        self.into_classified(lines).0
+    }
+
+    /// Returns all problems in input order, and for each whether it is harmful.
+    pub(super) fn into_classified(mut self, lines: &Lines) -> (Vec<Problem>, Vec<bool>) {
         self.found.sort_by_key(|found| found.position);
-        self.found.into_iter().filter_map(|found| problem(lines, &found)).collect()
+        let classify = |found: &Recorded| {
+            let problem = problem(lines, found)?;
+            let is_harmful = found.is_harmful(problem.severity);
+            Some((problem, is_harmful))
+        };
+        self.found.iter().filter_map(classify).unzip()
     }
 }
 
 fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
-    let Recorded { position, kind, related, keyword } = found;
+    let Recorded { position, kind, related, keyword, .. } = found;
     let consequence = kind.consequence();
     let severity = match consequence {
         Consequence::Noted

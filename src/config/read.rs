@@ -7,6 +7,7 @@ use vrrpd_host::{Host, Offline, ThisHost};
 use vrrpd_model::units::IfName;
 
 use crate::context::{Context, Defined};
+use crate::digest::digest;
 use crate::incremental::{Fingerprint, KnownBlocks, ModelUpdate, Origin, ServerUpdate};
 use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
@@ -131,8 +132,10 @@ fn read_once(
     let namespace_unavailable = context.namespace_unavailable;
     let wants_copy = update.base.global().reload.copies.is_some();
     let copy = wants_copy.then(|| lines.copy());
-    let mut reading =
-        Reading::new(Some(update), problems.into_problems(&lines), all_problems_fatal, namespace_unavailable);
+    let (problems, harmful) = problems.into_classified(&lines);
+    let mut reading = Reading::new(Some(update), problems, all_problems_fatal, namespace_unavailable);
+    reading.harmful = harmful;
+    reading.text_digest = digest(lines.file_texts());
     reading.copy = copy;
     // The `SSL` files are checked only if an `SSL_GET` needs them, and that may be in a skipped block.
     let is_valid = lines.unchanged().is_empty() || !(needs_full_read || wants_copy || has_ssl);

@@ -31,6 +31,10 @@ pub struct Reading<M = Model> {
     all_problems_fatal: bool,
     /// The network namespace cannot be entered, so the configuration could not be checked against it.
     namespace_unavailable: bool,
+    /// Whether each of `problems` is harmful. Problems without an entry are.
+    pub(super) harmful: Vec<bool>,
+    /// See [`Self::text_digest`].
+    pub(super) text_digest: u64,
 }
 
 /// Why a configuration prevents the daemon from starting.
@@ -62,7 +66,16 @@ impl<M> Reading<M> {
             matches!(problem.consequence, Consequence::NoMainFile | Consequence::ReadInPart)
         };
         let model = model.filter(|_| !problems.iter().any(unread));
-        Self { model, problems, all_problems_fatal, namespace_unavailable, copy: None, origins: Vec::new() }
+        Self {
+            model,
+            problems,
+            all_problems_fatal,
+            namespace_unavailable,
+            copy: None,
+            origins: Vec::new(),
+            harmful: Vec::new(),
+            text_digest: 0,
+        }
     }
 
     /// Creates the parse result for a configuration that could be read only in part. It holds only the read errors,
@@ -75,7 +88,16 @@ impl<M> Reading<M> {
     }
 
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
-        let Self { model, problems, copy, origins, all_problems_fatal, namespace_unavailable } = self;
+        let Self {
+            model,
+            problems,
+            copy,
+            origins,
+            all_problems_fatal,
+            namespace_unavailable,
+            harmful,
+            text_digest,
+        } = self;
         Reading {
             model: model.map(convert),
             problems,
@@ -83,7 +105,21 @@ impl<M> Reading<M> {
             origins,
             all_problems_fatal,
             namespace_unavailable,
+            harmful,
+            text_digest,
         }
+    }
+
+    /// Returns the problems because of which the daemon does not do what the configuration asks for: disabled scripts,
+    /// and errors other than those that only report a default or a setting that cannot apply.
+    pub fn harmful_problems(&self) -> impl Iterator<Item = &Problem> {
+        let flags = self.harmful.iter().copied().chain(std::iter::repeat(true));
+        self.problems.iter().zip(flags).filter_map(|(problem, is_harmful)| is_harmful.then_some(problem))
+    }
+
+    /// Returns the [`digest`](crate::digest()) of all files that were read, or 0 if the text is incomplete.
+    pub fn text_digest(&self) -> u64 {
+        self.text_digest
     }
 
     /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon

@@ -42,6 +42,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("a_damaged_maintenance_file_is_ignored", "it accepts commands only as signals"),
     ("the_reload_command_reports_its_result_and_the_diagnostics", "it accepts commands only as signals"),
     ("only_new_errors_are_rejected_and_force_applies_them", "it accepts commands only as signals"),
+    ("errors_that_change_nothing_in_the_kernel_are_rejected_too", "it accepts commands only as signals"),
+    ("an_upgrade_accepts_new_errors_in_unchanged_text", "it accepts commands only as signals"),
     ("the_unit_reloads_through_the_socket_if_there_is_one", "it accepts commands only as signals"),
     ("only_root_and_the_control_group_may_send_commands", "it accepts commands only as signals"),
     ("a_hung_control_process_is_replaced_and_an_idle_one_is_not", "it has no control process"),

@@ -79,6 +79,45 @@ fn only_new_errors_are_rejected_and_force_applies_them() {
 }
 
 #[test]
+fn errors_that_change_nothing_in_the_kernel_are_rejected_too() {
+    fails_in_keepalived("errors_that_change_nothing_in_the_kernel_are_rejected_too", || {
+        let lab = Lab::new(1);
+        let valid = CONFIGURATION.replace("colour\n", "");
+        let node = start_master(&lab, &valid);
+        for lines in [
+            "authentification {\nauth_type PASS\nauth_pass hunter3\n}",
+            "notify_master /usr/bin/ture",
+            "notify_master /bin/true https://u:hunter3@example.invalid/x",
+        ] {
+            node.write_configuration(&valid.replace("advert_int", &format!("{lines}\nadvert_int")));
+            for command in ["reload", "upgrade"] {
+                let (status, output) = run_command(&node, &[command]);
+                assert!(status == Some(1) && output.contains("new errors"), "{command}: {output}");
+            }
+            let (_, json) = run_command(&node, &["status", "--json"]);
+            assert!(json.contains("reload_rejected") && !json.contains("hunter3"), "{json}");
+        }
+    });
+}
+
+#[test]
+fn an_upgrade_accepts_new_errors_in_unchanged_text() {
+    fails_in_keepalived("an_upgrade_accepts_new_errors_in_unchanged_text", || {
+        let lab = Lab::new(1);
+        let directory = tempfile::tempdir().unwrap();
+        let script = directory.path().join("true");
+        std::os::unix::fs::symlink("/bin/true", &script).unwrap();
+        let lines = format!("notify_master {}\nadvert_int", script.display());
+        let node = start_master(&lab, &CONFIGURATION.replace("colour\n", "").replace("advert_int", &lines));
+        assert_eq!(problems(&node), [""; 0]);
+        fs::remove_file(script).unwrap();
+        let (status, output) = run_command(&node, &["upgrade"]);
+        assert_eq!(status, Some(0), "{output}");
+        assert_eq!(problems(&node), ["config_error"]);
+    });
+}
+
+#[test]
 fn the_unit_reloads_through_the_socket_if_there_is_one() {
     fails_in_keepalived("the_unit_reloads_through_the_socket_if_there_is_one", || {
         let lab = Lab::new(1);

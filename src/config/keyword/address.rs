@@ -210,7 +210,7 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
         return Err(expected(word, "a label of 1 to 15 characters"));
     }
     if address.prefix.family() == Family::V6 {
-        line.adjusted(word.position, "ignores `label` on an IPv6 address");
+        line.harmless(word.position, "ignores `label` on an IPv6 address");
         return Ok(());
     }
     address.label = Some(word.to_string());
@@ -231,7 +231,7 @@ fn peer(
         return Err(expected(word, "a peer of the same address family"));
     }
     if prefix_given {
-        line.adjusted(
+        line.harmless(
             line.position(),
             "ignores the prefix length of an address with `peer`; a host prefix is used",
         );
@@ -257,14 +257,14 @@ fn set_broadcast(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, 
         return Err(expected(word, "no broadcast address on an IPv6 address"));
     };
     if address.peer.is_some() {
-        line.adjusted(word.position, "ignores the broadcast address of an address with `peer`");
+        line.harmless(word.position, "ignores the broadcast address of an address with `peer`");
         return Ok(());
     }
     let length = address.prefix.length();
     let hosts = u32::MAX.checked_shr(u32::from(length)).unwrap_or(0);
     address.broadcast = match &**word {
         "+" | "-" if length > 30 => {
-            line.adjusted(word.position, "ignores the broadcast address if the prefix length is above 30");
+            line.harmless(word.position, "ignores the broadcast address if the prefix length is above 30");
             None
         }
         "+" => Some(Ipv4Addr::from_bits(own.to_bits() | hosts)),

@@ -219,7 +219,7 @@ fn milliseconds(line: &mut Line<'_, '_>, low: i64) -> Result<Duration, Rejected>
     let read = decimal(word, 3).filter(|read| fits(read.micros));
     let read = read.ok_or_else(|| expected(word, format!("{low} to {HIGH} milliseconds")))?;
     if read.rounded {
-        line.adjusted(word.position, "has more than 3 decimal places; the value is rounded");
+        line.harmless(word.position, "has more than 3 decimal places; the value is rounded");
     }
     Ok(Duration::from_nanos(read.micros.unsigned_abs()))
 }

@@ -118,6 +118,11 @@ impl<'l, 'c> Line<'l, 'c> {
         self.report(position, ProblemKind::Adjusted { keyword: self.keyword, what: what.into() });
     }
 
+    /// Like [`Self::adjusted`], if the configuration still works. See [`Context::harmless`].
+    pub(super) fn harmless(&mut self, position: Position, what: impl Into<String>) {
+        self.context.harmless(position, self.keyword, what);
+    }
+
     /// Warns about a part of the line that is ignored without changing the behaviour.
     pub(super) fn redundant(&mut self, position: Position, what: impl Into<String>) {
         self.report(position, ProblemKind::Redundant { keyword: self.keyword, what: what.into() });
@@ -189,7 +194,7 @@ impl<'l, 'c> Line<'l, 'c> {
             return Err(expected(word, want()));
         }
         if read.rounded {
-            self.adjusted(
+            self.harmless(
                 word.position,
                 format!("has more than {places} decimal places; the value is rounded"),
             );

@@ -223,7 +223,7 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     VRRP_SYNC_GROUP.parse(statement, &mut group, context);
     if group.members.names.is_empty() {
         let (name, what) = (group.name.value, "has no members and is ignored".to_owned());
-        return context.problems.add(group.name.position, ProblemKind::SyncGroup { name, what });
+        return context.problems.add_harmless(group.name.position, ProblemKind::SyncGroup { name, what });
     }
     draft.sync_groups.push(group);
 }

@@ -84,7 +84,7 @@ impl RouteLine {
             self.model.destination = DEFAULT6;
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.adjusted(
+            line.harmless(
                 position,
                 "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
                  keep another protocol",

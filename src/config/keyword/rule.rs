@@ -165,7 +165,7 @@ impl RuleLine {
             return Err(line.ignored(position, what));
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.adjusted(
+            line.harmless(
                 position,
                 "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
                  keep another protocol",
@@ -192,7 +192,7 @@ impl RuleLine {
                 let what = format!(
                     "entry has no `preference`; {next} is used, decreasing by one for each further rule"
                 );
-                line.adjusted(line.position(), what);
+                line.harmless(line.position(), what);
                 Ok(next)
             }
         }

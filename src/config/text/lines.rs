@@ -142,6 +142,11 @@ impl Lines {
         self.files.iter().map(|file| &*file.path)
     }
 
+    /// Returns the content of the files that were read. Empty entries, which [`Self::whole_file`] also adds, are omitted.
+    pub(crate) fn file_texts(&self) -> impl Iterator<Item = &str> {
+        self.files.iter().map(|file| &*file.text).filter(|text| !text.is_empty())
+    }
+
     /// Returns the raw lines of all files, including comments.
     pub(crate) fn physical_lines(&self) -> impl Iterator<Item = &str> {
         self.files.iter().flat_map(|file| file.text.lines())

@@ -21,10 +21,7 @@ pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<
                 && let Some((why, program)) =
                     permission_error(command, global, context).zip(command.argv.first())
             {
-                context
-                    .defined
-                    .omitted_scripts
-                    .add_block(&script.value.name, format_args!("{program} {why}"));
+                context.defined.omitted_scripts.add_unusable_program(&script.value.name, program, why);
             }
             stays
         }

@@ -85,7 +85,7 @@ fn check_script(
     }
     check_program(command, context).map_err(|(path, why)| {
         let noted = why == BadProgram::NotExecutable;
-        context.defined.omitted_scripts.add_block(&script.name, format_args!("{path} {why}"));
+        context.defined.omitted_scripts.add_unusable_program(&script.name, &path, &why);
         context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted });
         Some(why)
     })

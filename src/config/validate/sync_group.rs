@@ -33,7 +33,8 @@ pub(super) fn resolve(
             continue;
         };
         if rest.is_empty() {
-            report(&group, group.name.position, "has only one member", context);
+            let (name, what) = (group.name.value.clone(), "has only one member".to_owned());
+            context.problems.add_harmless(group.name.position, ProblemKind::SyncGroup { name, what });
         }
         if owners_mixed(*first, rest, instances) {
             let what = "mixes an address owner (priority 255) with other members, which cannot always be MASTER \

@@ -203,7 +203,7 @@ impl<'b> ServerValidator<'b, '_> {
         if self.draft.server.ha_suspend && self.has_marks() {
             self.draft.server.ha_suspend = false;
             let position = self.draft.position_of("ha_suspend");
-            self.context.adjusted(position, "ha_suspend", "does not apply to firewall marks and is ignored");
+            self.context.harmless(position, "ha_suspend", "does not apply to firewall marks and is ignored");
         }
     }
 
@@ -213,7 +213,7 @@ impl<'b> ServerValidator<'b, '_> {
         if ports.is_empty() {
             if self.draft.server.protocol.take().is_some() {
                 let position = self.draft.position_of("protocol");
-                self.context.adjusted(
+                self.context.harmless(
                     position,
                     "protocol",
                     "does not apply to firewall marks and is ignored",
@@ -222,22 +222,22 @@ impl<'b> ServerValidator<'b, '_> {
         } else {
             if self.draft.server.protocol.is_none() {
                 self.draft.server.protocol = Some(Protocol::Udp);
-                self.context.adjusted(position, "virtual_server", "has no `protocol`; UDP is used");
+                self.context.harmless(position, "virtual_server", "has no `protocol`; UDP is used");
             }
             if self.draft.server.one_packet && self.draft.server.protocol != Some(Protocol::Udp) {
                 self.draft.server.one_packet = false;
                 let position = self.draft.position_of("ops");
-                self.context.adjusted(position, "ops", "needs `protocol UDP` and is ignored");
+                self.context.harmless(position, "ops", "needs `protocol UDP` and is ignored");
             }
             if ports.contains(&0) && self.draft.server.persistence.is_none() {
                 self.draft.server.persistence = Some(Duration::from_secs(360));
                 let what = "has no port and therefore needs persistence; `persistence_timeout 360` is used";
-                self.context.adjusted(position, "virtual_server", what);
+                self.context.harmless(position, "virtual_server", what);
             }
         }
         if self.draft.server.scheduler.is_none() {
             self.draft.server.scheduler = Some("wlc".to_owned());
-            self.context.adjusted(position, "virtual_server", "has no `lb_algo`; wlc is used");
+            self.context.harmless(position, "virtual_server", "has no `lb_algo`; wlc is used");
         }
     }
 
@@ -247,7 +247,7 @@ impl<'b> ServerValidator<'b, '_> {
         let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
         for real in surplus {
             let what = format!("{} is listed twice; the first entry is used", real.value.address);
-            self.context.adjusted(real.position, "real_server", what);
+            self.context.harmless(real.position, "real_server", what);
         }
     }
 
@@ -258,7 +258,7 @@ impl<'b> ServerValidator<'b, '_> {
         if open && self.draft.server.forwarding.is_none() {
             self.draft.server.forwarding = Some(Forwarding::Nat);
             let position = self.draft.position;
-            self.context.adjusted(position, "virtual_server", "has no `lb_kind`; NAT is used");
+            self.context.harmless(position, "virtual_server", "has no `lb_kind`; NAT is used");
         }
         let own = self.draft.server.forwarding;
         for real in &mut self.draft.real_servers {
@@ -281,7 +281,7 @@ impl<'b> ServerValidator<'b, '_> {
         if std::mem::replace(&mut sorry.value.inhibit, inhibit) != inhibit {
             let position = sorry.position;
             let what = "is also a real server, whose `inhibit_on_failure` setting is used for both";
-            self.context.adjusted(position, "sorry_server", what);
+            self.context.harmless(position, "sorry_server", what);
         }
     }
 
@@ -293,7 +293,7 @@ impl<'b> ServerValidator<'b, '_> {
             self.draft.server.quorum = u32::try_from(sum).unwrap_or(u32::MAX);
             let position = self.draft.position_of("quorum");
             let what = format!("exceeds the total weight of the real servers; {sum} is used");
-            self.context.adjusted(position, "quorum", what);
+            self.context.harmless(position, "quorum", what);
         }
         let (quorum, hysteresis) = (self.draft.server.quorum, self.draft.server.hysteresis);
         if hysteresis >= quorum {
@@ -337,7 +337,7 @@ impl<'b> ServerValidator<'b, '_> {
             }
         }
         for (position, keyword) in wrong {
-            self.context.adjusted(
+            self.context.harmless(
                 position,
                 keyword,
                 "port differs from the virtual server's, which only NAT supports; the virtual server's \

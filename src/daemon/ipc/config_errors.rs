@@ -5,116 +5,113 @@ use std::collections::HashMap;
 use std::hash::Hash;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::Severity;
+use vrrpd_config::{Reading, digest};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
+
+use super::public_message::public_message;
 
 /// Number of errors that one summary quotes. The others are only counted.
 const MAX_QUOTED: usize = 3;
 /// Number of files whose errors are reported as health problems.
 const MAX_FILES: usize = 20;
-/// Codes of errors with which vrrpd still does what the configuration asks for.
-const HARMLESS_CODES: [&str; 2] = ["line-too-long", "listed-twice"];
-/// A configuration line that contains one of these may contain a secret. `$` may expand to one.
-const SECRET_LINES: [&str; 6] = ["pass", "secret", "key", "auth", "token", "$"];
-/// A message that contains one of these may quote a word from a block that holds secrets.
-const SECRET_BLOCKS: [&str; 4] = ["authentication", "auth_hmac", "SSL", "params"];
 
-/// The errors of one configuration, in file order.
+/// The harmful errors of one configuration, in file order. Disabled scripts count as errors.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct ConfigErrors(Vec<Entry>);
+pub(crate) struct ConfigErrors {
+    entries: Vec<Entry>,
+    /// Hash of the text of all configuration files.
+    text_digest: u64,
+}
+
+/// What another version needs to find the errors that an edit has added. It is derived from secrets, and must not reach
+/// unprivileged users.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ErrorBaseline {
+    /// Hash of the text of all configuration files.
+    text: u64,
+    /// Hash of each error's code and source line, which do not depend on the wording of its message.
+    errors: Vec<u64>,
+}
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 struct Entry {
     file: String,
     /// The line number, or 0 for an error of the whole file.
     line: u32,
-    code: String,
-    /// The message without its position.
+    /// The message without its position. It may quote a secret.
     text: String,
-    /// Whether `text` may quote a password or key, and must not be shown to unprivileged users.
-    is_sensitive: bool,
-    /// False for a disabled script that `vrrpd check` reports only as a warning.
-    is_error: bool,
-    /// Whether the entry is reported as `config_error`.
-    is_health_problem: bool,
+    /// The message for unprivileged users.
+    public_text: String,
+    /// See [`ErrorBaseline::errors`].
+    source_digest: u64,
+    /// Whether the error disables a health check, which the VRRP or checker process reports as `check_disabled`.
+    is_check: bool,
     /// When a configuration with this error was first read.
     since: Instant,
 }
 
 impl Entry {
-    fn of(problem: &vrrpd_config::Problem, now: Instant) -> Option<Self> {
-        let is_error = problem.severity == Severity::Error;
-        let is_script = problem.code == "script";
-        if !is_error && !is_script {
-            return None;
-        }
-        let line = problem.excerpt.as_ref().map(|excerpt| excerpt.line.to_lowercase()).unwrap_or_default();
-        // The VRRP and checker processes report these as `check_disabled`.
-        let is_check =
-            is_script && line.split_whitespace().any(|word| matches!(word, "vrrp_script" | "misc_path"));
-        let suggestion = problem.suggestion.as_ref().map(|word| format!(" (did you mean `{word}`?)"));
-        Some(Self {
+    fn of(problem: &vrrpd_config::Problem, now: Instant) -> Self {
+        let code = problem.code;
+        let words = || problem.excerpt.iter().flat_map(|excerpt| excerpt.line.split_whitespace());
+        Self {
             file: problem.file.display().to_string(),
             line: problem.line,
-            code: problem.code.to_owned(),
-            text: problem.text.clone() + &suggestion.unwrap_or_default(),
-            is_sensitive: SECRET_LINES.iter().any(|word| line.contains(word))
-                || SECRET_BLOCKS.iter().any(|block| problem.text.contains(block)),
-            is_error,
-            is_health_problem: !is_check && !HARMLESS_CODES.contains(&problem.code),
+            text: problem.text.clone(),
+            public_text: public_message(problem)
+                .unwrap_or_else(|| format!("{code} (details hidden because the line may contain a secret)")),
+            source_digest: digest(words().chain([code])),
+            is_check: code == "script" && words().any(|word| matches!(word, "vrrp_script" | "misc_path")),
             since: now,
-        })
+        }
     }
 
     /// Describes the error without any secret.
     fn describe(&self) -> String {
-        let Self { file, line, code, text, .. } = self;
-        let position = if *line == 0 { file.clone() } else { format!("{file}:{line}") };
-        if self.is_sensitive {
-            format!("{position}: {code} (details hidden because the line may contain a secret)")
-        } else {
-            format!("{position}: {text}")
-        }
+        let Self { file, line, public_text, .. } = self;
+        if *line == 0 { format!("{file}: {public_text}") } else { format!("{file}:{line}: {public_text}") }
     }
 }
 
 impl ConfigErrors {
-    /// Selects the errors among the `problems` of a configuration that was read at `now`.
-    pub(crate) fn of(problems: &[vrrpd_config::Problem], now: Instant) -> Self {
-        Self(problems.iter().filter_map(|problem| Entry::of(problem, now)).collect())
-    }
-
-    fn errors(&self) -> impl Iterator<Item = &Entry> {
-        self.0.iter().filter(|entry| entry.is_error)
+    /// Selects the errors of a configuration that was read at `now`.
+    pub(crate) fn of<M>(reading: &Reading<M>, now: Instant) -> Self {
+        let entries = reading.harmful_problems().map(|problem| Entry::of(problem, now)).collect();
+        Self { entries, text_digest: reading.text_digest() }
     }
 
     /// Describes the errors in one line without secrets. Returns `None` if there are none.
     pub(crate) fn summary(&self) -> Option<String> {
-        summarize(&self.errors().collect::<Vec<_>>())
+        summarize(&self.entries.iter().collect::<Vec<_>>())
     }
 
     /// Describes the errors that `running` does not have, like [`Self::summary`]. Positions are ignored, because any
     /// edit moves the lines below it. A further occurrence of a known error is new.
     pub(crate) fn added_to(&self, running: &Self) -> Option<String> {
-        self.surplus(running.errors().map(|entry| entry.text.as_str()), |entry| &entry.text)
+        self.surplus(running.entries.iter().map(|entry| entry.text.as_str()), |entry| entry.text.as_str())
     }
 
-    /// Returns the code of each error. Unlike the messages, the codes are the same in every version.
-    pub(crate) fn codes(&self) -> Vec<String> {
-        self.errors().map(|entry| entry.code.clone()).collect()
+    /// Returns what an upgrade passes to the new binary for [`Self::added_by_edit`].
+    pub(crate) fn baseline(&self) -> ErrorBaseline {
+        let errors = self.entries.iter().map(|entry| entry.source_digest).collect();
+        ErrorBaseline { text: self.text_digest, errors }
     }
 
-    /// Like [`Self::added_to`], for a running configuration of which only the [`Self::codes`] are known.
-    pub(crate) fn added_to_codes(&self, running: &[String]) -> Option<String> {
-        self.surplus(running.iter().map(String::as_str), |entry| &entry.code)
+    /// Like [`Self::added_to`], for a running configuration that another version has read. Unchanged text has no new
+    /// errors, whatever this version finds in it.
+    pub(crate) fn added_by_edit(&self, running: &ErrorBaseline) -> Option<String> {
+        if self.text_digest == running.text {
+            return None;
+        }
+        self.surplus(running.errors.iter().copied(), |entry| entry.source_digest)
     }
 
     /// Describes the errors that are left when each of the `known` keys has canceled one error with that key.
-    fn surplus<'a>(
+    fn surplus<'a, K: Eq + Hash>(
         &'a self,
-        known: impl Iterator<Item = &'a str>,
-        key: impl Fn(&'a Entry) -> &'a str,
+        known: impl Iterator<Item = K>,
+        key: impl Fn(&'a Entry) -> K,
     ) -> Option<String> {
         let mut known = count(known);
         let is_new = |entry: &&'a Entry| {
@@ -123,13 +120,13 @@ impl ConfigErrors {
             *left = left.saturating_sub(1);
             is_new
         };
-        summarize(&self.errors().filter(is_new).collect::<Vec<_>>())
+        summarize(&self.entries.iter().filter(is_new).collect::<Vec<_>>())
     }
 
     /// Dates the errors that `running` has too back to their first occurrence.
     pub(crate) fn keep_times(&mut self, running: &Self) {
-        let times: HashMap<_, _> = running.0.iter().map(|entry| (&entry.text, entry.since)).collect();
-        for entry in &mut self.0 {
+        let times: HashMap<_, _> = running.entries.iter().map(|entry| (&entry.text, entry.since)).collect();
+        for entry in &mut self.entries {
             entry.since = times.get(&entry.text).copied().unwrap_or(entry.since);
         }
     }
@@ -137,7 +134,7 @@ impl ConfigErrors {
     /// Returns one `config_error` for each file with errors that can affect the daemon's behavior.
     pub(crate) fn problems(&self) -> Vec<Problem> {
         let mut files: Vec<(&str, Vec<&Entry>)> = Vec::new();
-        for entry in self.0.iter().filter(|entry| entry.is_health_problem) {
+        for entry in self.entries.iter().filter(|entry| !entry.is_check) {
             if let Some((_, entries)) = files.iter_mut().find(|(file, _)| *file == entry.file) {
                 entries.push(entry);
             } else if files.len() < MAX_FILES {
@@ -173,12 +170,12 @@ fn summarize(entries: &[&Entry]) -> Option<String> {
 mod tests {
     use std::path::Path;
 
-    use vrrpd_config::{Request, read};
+    use vrrpd_config::{Level, Request, read};
 
     use super::*;
 
     fn errors_in(file: &Path, now: u64) -> ConfigErrors {
-        ConfigErrors::of(&read(&Request::offline(file)).problems, Instant::from_nanos(now))
+        ConfigErrors::of(&read(&Request::offline(file)), Instant::from_nanos(now))
     }
 
     /// Returns the errors of an instance with these additional lines, which `;` separates.
@@ -204,8 +201,75 @@ mod tests {
         assert!(again.contains(":5: ") && !again.contains(":4: "), "{again}");
         let other = errors("nopremt");
         assert!(other.added_to(&running).unwrap().contains("nopremt"));
-        assert_eq!(other.added_to_codes(&running.codes()), None);
-        assert!(other.added_to_codes(&[]).is_some());
+    }
+
+    #[test]
+    fn an_upgrade_finds_new_errors_only_in_edited_text() {
+        let running = errors("priorty 5").baseline();
+        assert_eq!(errors("nopreempt;priorty 5").added_by_edit(&running), None);
+        assert!(errors("authentification {;}").added_by_edit(&running).is_some(), "another unknown keyword");
+        let found_no_error = ErrorBaseline { errors: Vec::new(), ..running };
+        assert_eq!(errors("priorty 5").added_by_edit(&found_no_error), None);
+        assert!(errors("nopreempt;priorty 5").added_by_edit(&found_no_error).is_some());
+    }
+
+    /// Returns the errors of an instance with these additional lines and `blocks`, with scripts looked up on this host.
+    fn errors_on_host(lines: &str, blocks: &str) -> (ConfigErrors, Reading) {
+        let text = format!(
+            "{blocks};vrrp_instance web {{;interface lo;unicast_peer {{;127.0.0.2;}};virtual_router_id 1;{lines};\
+             virtual_ipaddress {{;192.0.2.1;}};}};"
+        );
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), text.replace(';', "\n")).unwrap();
+        let mut request = Request::offline(file.path());
+        request.level = Level::Host;
+        let reading = read(&request);
+        (ConfigErrors::of(&reading, Instant::from_nanos(1)), reading)
+    }
+
+    #[test]
+    fn a_disabled_script_is_a_new_error() {
+        let running = errors_on_host("", "").0;
+        let notify = errors_on_host("notify_master /usr/bin/ture", "").0;
+        assert!(notify.added_to(&running).unwrap().contains("/usr/bin/ture"));
+        let not_executable = errors_on_host("track_script {;c;}", "vrrp_script c {;script /etc/group;}").0;
+        assert!(not_executable.added_to(&running).unwrap().contains("/etc/group"));
+    }
+
+    #[test]
+    fn no_argument_or_user_of_a_script_is_quoted() {
+        for (lines, blocks) in [
+            ("notify_master /bin/true https://u:hunter3@example.invalid/x", ""),
+            ("notify_master /bin/true -u hunter3", ""),
+            ("notify_master \"PW=hunter3 /bin/true\"", ""),
+            ("notify_master \"/bin/true 'hunter3\"", ""),
+            ("notify_master /bin/true;https://u:hunter3@example.invalid/x", ""),
+            ("track_script {;c;}", "vrrp_script c {;script \"PW=hunter3 /bin/true\";}"),
+            ("track_script {;c;}", "vrrp_script c {;script /bin/true;user hunter3;}"),
+        ] {
+            let (errors, reading) = errors_on_host(lines, blocks);
+            let omitted = reading.model.unwrap().omitted_scripts;
+            let text = format!("{} {:?} {omitted:?}", errors.summary().unwrap(), errors.problems());
+            assert!(!text.contains("hunter3"), "{text}");
+        }
+    }
+
+    #[test]
+    fn defaults_and_settings_that_cannot_apply_are_no_errors() {
+        let running = errors_on_host("", "").0;
+        for (lines, blocks) in [
+            ("", "virtual_server 192.0.2.1 80 {;real_server 192.0.2.2 80 {;};}"),
+            ("", "virtual_server 192.0.2.1 80 {;lb_algo rr;lb_kind NAT;protocol UDP;}"),
+            ("virtual_ipaddress_excluded {;fe80::1/64 dev lo scope link;}", ""),
+            ("virtual_rules {;from 192.0.2.0/24 table 7;}", ""),
+            ("state MASTER;priority 100;nopreempt", ""),
+            ("version 3;authentication {;auth_type PASS;auth_pass x;}", ""),
+        ] {
+            let (errors, reading) = errors_on_host(lines, blocks);
+            assert!(!reading.problems.is_empty(), "{lines}{blocks}");
+            assert_eq!(errors.added_to(&running), None, "{lines}{blocks}");
+            assert_eq!(errors.problems(), [], "{lines}{blocks}");
+        }
     }
 
     #[test]

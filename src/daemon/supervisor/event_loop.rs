@@ -644,7 +644,7 @@ impl<'a> Supervisor<'a> {
         let mut handover = Handover::new(&model, self.pid_files.paths());
         handover.fifos =
             self.fifos.held().map(|(fifo, _, made)| OpenFifo { fifo: fifo.clone(), open: 0, made }).collect();
-        handover.config_errors = Some(self.config.errors.codes());
+        handover.error_baseline = Some(self.config.errors.baseline());
         self.reload.save(&mut handover);
         self.recovery.save(&model, &mut handover);
         self.children.save(&mut handover);

@@ -44,7 +44,7 @@ pub(super) fn process_name(setting: &mut Option<String>, line: &mut Line<'_, '_>
     let word = line.first()?;
     let mut name = word.to_string();
     if name.len() > MAX_PROCESS_NAME_LEN {
-        line.adjusted(word.position, "is longer than 15 characters; the name is truncated");
+        line.harmless(word.position, "is longer than 15 characters; the name is truncated");
         let end = (0..=MAX_PROCESS_NAME_LEN).rev().find(|end| name.is_char_boundary(*end));
         name.truncate(end.unwrap_or(0));
     }
@@ -178,7 +178,7 @@ pub(super) fn smtp_server(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> L
     }
     if !line.context.host.resolves(host) {
         // The resolver may be temporarily unavailable, and the name is resolved again for each mail.
-        line.adjusted(
+        line.harmless(
             host.position,
             format!("host `{}` cannot be resolved; it is looked up again for each email", &**host),
         );

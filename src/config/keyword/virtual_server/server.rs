@@ -131,7 +131,7 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
     VIRTUAL_SERVER.parse(statement, &mut block, context);
     if block.real_servers.is_empty() {
         let what = "has no real server and is ignored";
-        return context.adjusted(statement.position(), "virtual_server", what);
+        return context.harmless(statement.position(), "virtual_server", what);
     }
     let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
         let tunnel = matches!(sorry.value.forwarding, Some(Forwarding::Tunnel(_)));

@@ -47,7 +47,7 @@ fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'
         (Some(password), AuthType::Pass) => return Authentication::Pass(password),
         (Some(password), AuthType::Ah) => {
             if basics.state == InitialState::Master && !basics.priority.is_owner() {
-                context.adjusted(
+                context.harmless(
                     position,
                     "state",
                     "MASTER cannot be combined with `auth_type AH`; BACKUP is used",
@@ -56,7 +56,12 @@ fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'
             return Authentication::Ah(password);
         }
     };
-    context.adjusted(position, "authentication", why);
+    if basics.strict || basics.version == Version::V3 {
+        // The protocol has no such authentication, so the peers ignore the block too.
+        context.harmless(position, "authentication", why);
+    } else {
+        context.adjusted(position, "authentication", why);
+    }
     Authentication::None
 }
 
@@ -69,7 +74,7 @@ fn resolve_hmac(
 ) -> Option<Authentication> {
     let position = hmac.position;
     if *legacy != Authentication::None {
-        context.adjusted(position, "auth_hmac", "overrides `authentication`, which is ignored");
+        context.harmless(position, "auth_hmac", "overrides `authentication`, which is ignored");
     }
     let Some(active) = hmac.signing_key() else {
         let what = "has no `key` whose ID matches `active_key`; the instance stays in FAULT instead of running \

@@ -40,7 +40,7 @@ pub(super) fn resolve(
             context.adjusted(position, "use_vmac", "needs `interface` and is ignored");
             draft.vmac = None;
         } else if draft.vmac_xmit_base.is_none() && draft.ipvlan.is_none() {
-            context.adjusted(
+            context.harmless(
                 position,
                 "use_vmac",
                 "with unicast peers requires `vmac_xmit_base`, which is enabled automatically",

@@ -53,7 +53,7 @@ fn check_interfaces(draft: &mut InstanceDraft, why: Option<&'static str>, contex
             _ if Some(&tracked.value.name) == own.as_ref() => {
                 let what = "lists the instance's own interface, which is always tracked; the line is ignored";
                 if weighs {
-                    context.adjusted(tracked.position, "track_interface", what);
+                    context.harmless(tracked.position, "track_interface", what);
                 } else {
                     let problem =
                         ProblemKind::Redundant { keyword: "track_interface", what: what.to_owned() };

@@ -120,7 +120,7 @@ impl InstanceValidator<'_, '_> {
 
     fn transport(&mut self, family: Family) -> Transport {
         if let Some(ttl) = self.draft.unicast_ttl.take_if(|_| self.draft.peers.is_empty()) {
-            self.context.adjusted(ttl.position, "unicast_ttl", "is ignored without `unicast_peer`");
+            self.context.harmless(ttl.position, "unicast_ttl", "is ignored without `unicast_peer`");
         }
         let has_no_peer = self.draft.peers.is_empty() && self.draft.unicast_fault_no_peer;
         if !self.draft.peers.is_empty() || has_no_peer {
@@ -189,9 +189,9 @@ impl InstanceValidator<'_, '_> {
         let basics = self.basics;
         let mut never = self.draft.nopreempt;
         if let Some(position) = never.take_if(|_| basics.priority.is_owner()) {
-            self.context.adjusted(position, "nopreempt", "is ignored, because the instance has priority 255");
+            self.context.harmless(position, "nopreempt", "is ignored, because the instance has priority 255");
         } else if let Some(position) = never.take_if(|_| basics.state == InitialState::Master) {
-            self.context.adjusted(
+            self.context.harmless(
                 position,
                 "nopreempt",
                 "is ignored, because the instance has `state MASTER`; use `state BACKUP`",
@@ -207,7 +207,7 @@ impl InstanceValidator<'_, '_> {
             (_, _, Some(_)) => "`nopreempt`",
             (InitialState::Backup, false, None) => return Preemption::Delayed(delay),
         };
-        self.context.adjusted(
+        self.context.harmless(
             position,
             "preempt_delay",
             format!("is ignored, because the instance has {why}"),
@@ -219,7 +219,7 @@ impl InstanceValidator<'_, '_> {
         const STANDARD: u8 = 3;
         let adverts = self.draft.down_timer_adverts.unwrap_or(self.global.vrrp.down_timer_adverts);
         if self.basics.strict && adverts != STANDARD {
-            self.context.adjusted(
+            self.context.harmless(
                 self.draft.name.position,
                 "down_timer_adverts",
                 "must be 3 in strict mode; 3 is used",
@@ -239,24 +239,24 @@ impl InstanceValidator<'_, '_> {
         }
         let position = self.draft.name.position;
         if self.draft.lower_prio_no_advert == Some(false) {
-            self.context.adjusted(
+            self.context.harmless(
                 position,
                 "lower_prio_no_advert",
                 "must be true in strict mode; true is used",
             );
         }
         if self.draft.higher_prio_send_advert == Some(true) {
-            self.context.adjusted(
+            self.context.harmless(
                 position,
                 "higher_prio_send_advert",
                 "must be false in strict mode; false is used",
             );
         }
         if self.draft.garp.lower_prio_repeat.is_some_and(|repeat| repeat > 0) {
-            self.context.adjusted(position, "garp_lower_prio_repeat", "must be 0 in strict mode; 0 is used");
+            self.context.harmless(position, "garp_lower_prio_repeat", "must be 0 in strict mode; 0 is used");
         }
         if self.draft.garp.lower_prio_delay.is_some_and(|delay| delay > 0) {
-            self.context.adjusted(position, "garp_lower_prio_delay", "must be 0 in strict mode; 0 is used");
+            self.context.harmless(position, "garp_lower_prio_delay", "must be 0 in strict mode; 0 is used");
         }
         (true, false)
     }
@@ -282,11 +282,11 @@ impl InstanceValidator<'_, '_> {
         match (given, priority.is_owner()) {
             (Some((true, position)), false) => {
                 let what = "applies only to priority 255 and is ignored";
-                self.context.adjusted(position, "owner_ignore_adverts", what);
+                self.context.harmless(position, "owner_ignore_adverts", what);
                 false
             }
             (Some((false, position)), true) => {
-                self.context.adjusted(
+                self.context.harmless(
                     position,
                     "owner_ignore_adverts",
                     "cannot be set to false at priority 255; true is used",
@@ -317,10 +317,10 @@ impl InstanceValidator<'_, '_> {
     /// Warns about instance keywords that have no effect, such as `vrf` without unicast peers, and ignores them.
     fn check_dependent_keywords(&mut self) {
         if let Some(position) = self.draft.vmac_xmit_base.filter(|_| self.draft.vmac.is_none()) {
-            self.context.adjusted(position, "vmac_xmit_base", "needs `use_vmac` and is ignored");
+            self.context.harmless(position, "vmac_xmit_base", "needs `use_vmac` and is ignored");
         }
         if let Some(position) = self.draft.promote_secondaries.take_if(|_| self.draft.vmac.is_some()) {
-            self.context.adjusted(
+            self.context.harmless(
                 position,
                 "promote_secondaries",
                 "is redundant, because `use_vmac` implies it",

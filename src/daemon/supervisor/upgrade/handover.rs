@@ -17,6 +17,7 @@ use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
 
 use crate::cli::ProgramName;
 use crate::daemon::ipc::checker::UndoLog;
+use crate::daemon::ipc::config_errors::ErrorBaseline;
 use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::exec;
 use crate::daemon::process::pid_paths::PidPaths;
@@ -66,9 +67,9 @@ pub(crate) struct Handover {
     /// Interfaces that the configuration may name even if they have been deleted.
     #[serde(default)]
     pub(crate) interfaces: Vec<IfName>,
-    /// The code of each error in the running configuration; `None` from a version that does not record them.
+    /// Hashes of the running configuration and its errors; `None` from a version that does not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(crate) config_errors: Option<Vec<String>>,
+    pub(crate) error_baseline: Option<ErrorBaseline>,
 }
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.

@@ -274,10 +274,7 @@ fn prepare(
     let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
     // An upgrade must not apply an edit that `vrrpd reload` would reject. Errors that only this version finds in an
     // unchanged configuration do not prevent it.
-    let new_errors = handover.config_errors.as_ref().and_then(|codes| config.errors.added_to_codes(codes));
-    if let Some(errors) = new_errors
-        && (drops_instances || handover.differs_from(model.without_servers()))
-    {
+    if let Some(errors) = handover.error_baseline.as_ref().and_then(|old| config.errors.added_by_edit(old)) {
         return Err(Refusal::NewErrors(errors));
     }
     Ok((PreparedConfig { config, warnings }, drops_instances))

@@ -109,7 +109,7 @@ impl ReadRequest {
         });
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
         let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
-        let errors = ConfigErrors::of(&reading.problems, kernel::now());
+        let errors = ConfigErrors::of(&reading, kernel::now());
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
             // An agent or an interface that could not be queried would be treated as missing.

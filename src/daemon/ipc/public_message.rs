@@ -1,0 +1,56 @@
+//! Removes secrets from the message of a configuration problem, which every local user and the status page can read.
+
+use vrrpd_config::Problem;
+use vrrpd_model::text::may_contain_arguments;
+
+/// A configuration line that contains one of these may contain a secret. `$` may expand to one.
+const SECRET_LINES: [&str; 6] = ["pass", "secret", "key", "auth", "token", "$"];
+/// A message that contains one of these may quote a URL, or a word from a block that holds secrets.
+const SECRET_MESSAGES: [&str; 5] = ["authentication", "auth_hmac", "SSL", "params", "://"];
+
+/// Returns the message of `problem` without any secret, or `None` if only its code may be shown.
+pub(super) fn public_message(problem: &Problem) -> Option<String> {
+    let (line, marked) =
+        problem.excerpt.as_ref().map_or(("", 0), |excerpt| (excerpt.line.as_str(), excerpt.span.start));
+    let lowercase = line.to_lowercase();
+    if SECRET_LINES.iter().any(|word| lowercase.contains(word)) {
+        return None;
+    }
+    let mut before = line.get(..marked).unwrap_or(line).split([' ', '\t', '{', '}', '"']);
+    let text = match problem.code {
+        "script" => script_message(&problem.text)?,
+        "unknown-user" => "the user or group for scripts does not exist, so they are disabled".to_owned(),
+        _ if before.any(takes_command) => return None,
+        _ => match &problem.suggestion {
+            Some(word) => format!("{} (did you mean `{word}`?)", problem.text),
+            None => problem.text.clone(),
+        },
+    };
+    (!SECRET_MESSAGES.iter().any(|word| text.contains(word))).then_some(text)
+}
+
+/// Reduces the message of a disabled script to its program and the reason. The first two arguments of an unquoted
+/// command are read as its user and group, so those are never shown.
+fn script_message(text: &str) -> Option<String> {
+    let (program, why) = text.strip_prefix("script `")?.split_once("` ")?;
+    if may_contain_arguments(program) {
+        return None;
+    }
+    Some(if why.contains("runs as user") {
+        format!(
+            "script `{program}` is disabled, because its user or group does not exist; a command with arguments \
+             needs double quotes"
+        )
+    } else {
+        text.to_owned()
+    })
+}
+
+/// Whether a command line follows `keyword`.
+fn takes_command(keyword: &str) -> bool {
+    match keyword {
+        "vrrp_script" | "track_script" => false,
+        "script" | "misc_path" | "quorum_up" | "quorum_down" => true,
+        _ => keyword.starts_with("notify") || keyword.ends_with("_script"),
+    }
+}
