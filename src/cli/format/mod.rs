@@ -14,7 +14,7 @@ use vrrpd_config::{format, read_file};
 use vrrpd_model::text::{visible, visible_path};
 use vrrpd_model::units::any_bytes::text_of;
 
-use self::recognize::recognize;
+use self::recognize::{has_conf_extension, recognize};
 use self::rewrite::rewrite;
 use super::{Options, Outcome};
 use crate::exit::Exit;
@@ -98,7 +98,13 @@ fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Ex
     };
     let before = before.map_err(|reason| (Exit::Permission, reason))?;
     let after = format(before.clone()).map_err(|reason| (Exit::Reported, reason.to_string()))?;
-    if mode != Mode::Print {
+    let needs_recognition = match mode {
+        Mode::Print => false,
+        // An included fragment, such as a list of interfaces, may have no keyword, and `--check` cannot damage a file.
+        Mode::Check => !is_input(file) && !has_conf_extension(file),
+        Mode::Write => true,
+    };
+    if needs_recognition && before != after {
         recognize(file, &after).map_err(|reason| {
             (Exit::Reported, format!("skipped, not a keepalived configuration: {reason}"))
         })?;
@@ -164,6 +170,22 @@ mod tests {
         assert_eq!(fs::metadata(&file).unwrap().mode() & 0o777, 0o640);
         assert_eq!(run(&["--check"], &file), Outcome::default());
         assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 2);
+    }
+
+    #[test]
+    fn fragments_without_keywords_are_checked() {
+        let directory = tempfile::tempdir().unwrap();
+        let status = |mode, name, text: &str| {
+            let file = directory.path().join(name);
+            fs::write(&file, text).unwrap();
+            run(&[mode], &file).status.code()
+        };
+        for text in ["eth0\neth1\n", "ops@example.com\n", "default via 10.0.0.1\n", "~SEQ(i, 1, 3) $BLOCK\n"]
+        {
+            assert_eq!((status("--check", "part", text), status("--write", "part", text)), (0, 0), "{text}");
+            assert_eq!(status("--check", "part.conf", &format!("  {text}")), 1, "{text}");
+        }
+        assert_eq!(status("--check", "key", "two  words\n"), 5);
     }
 
     #[test]
