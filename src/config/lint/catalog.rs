@@ -150,11 +150,11 @@ pub static ALL: &[Lint] = &[
         code: "peers-one-sided",
         title: "split brain: a node does not send adverts to its peer",
         why: "A node that receives no adverts becomes MASTER, and stays MASTER when its peer should take over. \
-              This happens if a `unicast_peer` list lacks a node, or if one node uses unicast and another \
-              multicast.",
+              This happens if a `unicast_peer` list lacks a node, if two nodes have the same source address, or if one \
+              node uses unicast and another multicast.",
         example: "a.conf: unicast_src_ip 10.0.0.1 unicast_peer { 10.0.0.2 }\nb.conf: unicast_src_ip 10.0.0.2 unicast_peer { 10.0.0.3 }",
         remedy: "List the `unicast_src_ip` of every node in the `unicast_peer` block of all other nodes. Allow this \
-              lint if the nodes reach each other through NAT.",
+              lint if the nodes reach each other through NAT or secondary addresses.",
     },
     Lint {
         code: "readable-password",

@@ -247,6 +247,15 @@ impl Cluster {
                 );
                 add("interval-differs", "advert_int", text);
             }
+            if matches!(other.transport, Transport::Multicast { .. })
+                && let Some(address) = split_brain::shared_source(one, other)
+            {
+                let text = format!(
+                    "{a} and {b} both have `mcast_src_ip {address}`, and a node that has this address drops the other's \
+                     adverts; use each node's own address"
+                );
+                add("peers-one-sided", "mcast_src_ip", text);
+            }
             for (keyword, theirs, ours) in [
                 ("virtual_ipaddress", addresses(&one.addresses), addresses(&other.addresses)),
                 ("virtual_ipaddress_excluded", addresses(&one.excluded), addresses(&other.excluded)),

@@ -63,6 +63,7 @@ fn differences_that_drop_adverts_are_split_brain() {
         ("peers-one-sided", unicast(1, "2", ""), unicast(2, "3", "")),
         ("peers-one-sided", unicast(1, "1", ""), text("unicast_peer {;10.0.0.1;}")),
         ("peers-one-sided", text("unicast_peer {;10.0.0.2;}"), text("unicast_peer {;10.0.0.2;}")),
+        ("peers-one-sided", unicast(1, "1;10.0.0.2", ""), unicast(1, "1;10.0.0.2", "")),
         ("ttl-rejected", unicast(1, "2", "unicast_ttl 10"), unicast(2, "1 min_ttl 200", "")),
         (
             "checksum-differs",
@@ -143,6 +144,39 @@ fn a_link_local_vip_and_a_vrid_may_be_reused_on_another_link() {
         let found = cluster(&[links(150, vrids), links(100, vrids)]);
         assert!(found.errors.is_empty() && found.findings.is_empty() && found.roles.len() == 2, "{found:?}");
     }
+}
+
+/// Returns an instance that is named after its VRID. `;` separates the `vips`.
+fn router(vrid: u8, priority: u8, vips: &str) -> String {
+    node(priority, &format!("virtual_router_id {vrid};virtual_ipaddress {{;{vips};}}"))
+        .replace("web", &format!("vi{vrid}"))
+}
+
+#[test]
+fn a_vip_in_different_instances_on_two_nodes_is_split_brain() {
+    let found = cluster(&[
+        router(51, 150, "10.0.0.100;10.0.0.101") + &router(52, 100, "10.0.0.102"),
+        router(51, 100, "10.0.0.100") + &router(52, 150, "10.0.0.102;10.0.0.101"),
+    ]);
+    let expected = "VIP 10.0.0.101 has VRID 51 on a and VRID 52 on b";
+    assert!(matches!(&found.errors[..], [(1, error)] if error.text.contains(expected)), "{found:?}");
+}
+
+#[test]
+fn a_link_local_vip_is_contested_unless_the_other_vips_are_disjoint() {
+    let errors = |one, other| cluster(&[router(51, 150, one), router(52, 100, other)]).errors.len();
+    assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1;2001:db8:2::1"), 0);
+    assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1;2001:db8:1::1"), 1);
+    assert_eq!(errors("fe80::1;2001:db8:1::1", "fe80::1"), 1);
+}
+
+#[test]
+fn the_same_multicast_source_is_a_warning_unless_it_must_break_a_tie() {
+    let with = |priority| cluster(&[150, priority].map(|one| node(one, "mcast_src_ip 10.0.0.1")));
+    let found = with(100);
+    assert_eq!(found.errors, []);
+    assert!(matches!(&found.findings[..], [(1, one)] if one.text.contains("mcast_src_ip")), "{found:?}");
+    assert!(matches!(&with(150).errors[..], [(1, error)] if error.code == "equal-priority"));
 }
 
 #[test]

@@ -19,15 +19,33 @@ pub(super) struct Router<'m> {
     vips: BTreeSet<IpAddr>,
 }
 
-impl Router<'_> {
-    /// Whether both virtual routers have an instance on the same node. They are then on different links, because a
-    /// node cannot use one VRID or one VIP twice on a link.
+impl<'m> Router<'m> {
+    /// Whether both virtual routers have an instance on the same node. With the same VRID they are then on
+    /// different links, because a node cannot use one VRID twice on a link.
     pub(super) fn shares_node_with(&self, other: &Self) -> bool {
         self.members.iter().any(|(node, _)| other.has_node(*node))
     }
 
     fn has_node(&self, node: usize) -> bool {
         self.members.binary_search_by_key(&node, |(node, _)| *node).is_ok()
+    }
+
+    /// Iterates over the members that list `vip`.
+    fn holders(&self, vip: IpAddr) -> impl Iterator<Item = NodeInstance<'m>> {
+        self.members.iter().copied().filter(move |(_, one)| vips(one).any(|own| own == vip))
+    }
+
+    /// Whether one node lists `vip` in both virtual routers, which shows that the reuse is deliberate.
+    fn reuses_on_one_node(&self, other: &Self, vip: IpAddr) -> bool {
+        self.holders(vip).any(|(node, _)| other.holders(vip).any(|(same, _)| same == node))
+    }
+
+    /// Whether both virtual routers have VIPs that are not link-local, and none of those in common.
+    fn is_distinct_from(&self, other: &Self) -> bool {
+        let has_distinctive = |router: &Self| router.vips.iter().any(|vip| !is_link_local(*vip));
+        has_distinctive(self)
+            && has_distinctive(other)
+            && self.vips.intersection(&other.vips).all(|vip| is_link_local(*vip))
     }
 
     /// Rates how well an instance with the same VRID matches this virtual router. Returns `None` if it belongs to another.
@@ -75,19 +93,19 @@ pub(super) struct ContestedVip<'m> {
     pub(super) second: NodeInstance<'m>,
 }
 
-/// Finds the virtual routers that have a VIP in common but no node. Each elects its own MASTER, so the VIP is on two nodes.
+/// Finds the virtual routers in which different nodes list the same VIP. Each elects its own MASTER, so the VIP is on two nodes.
 pub(super) fn contested_vips<'m>(groups: &[Vec<Router<'m>>]) -> Vec<ContestedVip<'m>> {
     let mut holders: HashMap<IpAddr, Vec<(&Router<'m>, NodeInstance<'m>)>> = HashMap::new();
     let mut contested = Vec::new();
     for router in groups.iter().flatten() {
         let mut found = None;
         for &vip in &router.vips {
-            let holder = router.members.iter().find(|(_, one)| vips(one).any(|own| own == vip));
-            let Some(&holder) = holder else { continue };
+            let Some(holder) = router.holders(vip).next() else { continue };
             let others = holders.entry(vip).or_default();
             let rival = others.iter().find(|(other, (_, instance))| {
-                let same_link = !is_link_local(vip) || instance.interface == holder.1.interface;
-                same_link && !router.shares_node_with(other)
+                let same_link = !is_link_local(vip)
+                    || (instance.interface == holder.1.interface && !router.is_distinct_from(other));
+                same_link && !router.reuses_on_one_node(other, vip)
             });
             if let Some(&(_, rival)) = rival {
                 let (first, second) = if rival.0 < holder.0 { (rival, holder) } else { (holder, rival) };

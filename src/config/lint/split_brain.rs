@@ -3,6 +3,8 @@
 //! The rules mirror the receive path in `vrrpd-proto`. Differences that it tolerates are not reported here: the address
 //! list, the VRRPv3 interval, `v3_checksum_as_v2`, and each step of an HMAC rollout or key rotation.
 
+use std::net::IpAddr;
+
 use vrrpd_host::Offline;
 use vrrpd_model::config::{
     Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers, VrrpInstance,
@@ -44,6 +46,12 @@ pub(super) fn are_interchangeable(one: &VrrpInstance, other: &VrrpInstance) -> b
         && one.authentication == other.authentication
         && !one.priority.is_owner()
         && !other.priority.is_owner()
+        && shared_source(one, other).is_none()
+}
+
+/// Returns the source address of the adverts if both instances configure the same.
+pub(super) fn shared_source(one: &VrrpInstance, other: &VrrpInstance) -> Option<IpAddr> {
+    one.source.filter(|_| one.source == other.source)
 }
 
 /// Whether an instance can never leave FAULT, and therefore cannot be a second MASTER.
@@ -58,6 +66,7 @@ pub(super) fn stays_in_fault(instance: &VrrpInstance) -> bool {
 pub(super) fn compare(first: Side<'_>, second: Side<'_>) -> Vec<Mismatch> {
     let mut found = Vec::new();
     found.extend(transport(first, second));
+    found.extend(same_source(first, second));
     found.extend(version_or_interval(first, second));
     // VRRPv3 has no passwords, so different versions imply different authentication.
     if first.instance.version() == second.instance.version() {
@@ -112,6 +121,27 @@ fn transport(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
                 Mismatch::new("peers-one-sided", "unicast_peer", text)
             })
         }
+    }
+}
+
+fn same_source(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
+    let (a, b) = (first.node, second.node);
+    let address = shared_source(first.instance, second.instance)?;
+    match (&first.instance.transport, &second.instance.transport) {
+        (Transport::Unicast(_), Transport::Unicast(_)) => {
+            let text = format!(
+                "{a} and {b} both have `unicast_src_ip {address}`; use each node's own address, or \
+                 `--allow peers-one-sided` if the nodes are behind NAT"
+            );
+            Some(Mismatch::new("peers-one-sided", "unicast_src_ip", text))
+        }
+        // Multicast adverts may arrive despite their source address, but it cannot break a tie.
+        _ => (first.instance.priority == second.instance.priority).then(|| {
+            let text = format!(
+                "{a} and {b} have the same priority and both send from {address}; use each node's own address"
+            );
+            Mismatch::new("equal-priority", "priority", text)
+        }),
     }
 }
 
@@ -214,8 +244,13 @@ fn owners(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
 fn missing_peer(sender: Side<'_>, sent: &UnicastPeers, receiver: Side<'_>) -> Option<Mismatch> {
     let (a, b) = (sender.node, receiver.node);
     let text = match receiver.instance.source {
+        // `same_source` reports the cause.
+        Some(address) if sender.instance.source == Some(address) => return None,
         Some(address) if sent.peers.iter().all(|peer| peer.address != address) => {
-            format!("{a} sends no adverts to {b}; add {address} to `unicast_peer` on {a}")
+            format!(
+                "{a} sends no adverts to {b}; add {address} to `unicast_peer` on {a}, or use \
+                 `--allow peers-one-sided` if {a} reaches {b} through NAT or a secondary address"
+            )
         }
         None if sent.peers.iter().all(|peer| Some(peer.address) == sender.instance.source) => {
             format!("{a} sends adverts only to itself; add the address of {b} to `unicast_peer` on {a}")
