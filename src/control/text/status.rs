@@ -7,6 +7,8 @@ use super::style::Style;
 use super::{instances, legacy, monitors, problems, services, virtual_servers};
 use crate::api::Node;
 
+const TOO_OLD: &str = "The running daemon is too old to report all problems; `vrrpd upgrade` replaces it with the installed binary";
+
 /// Formats the verdict and the problems, followed by a table for each type of object that the node has.
 pub fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     paragraphs([
@@ -28,9 +30,12 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
     if let Some(error) = &node.virtual_servers_error {
         unavailable += &style.sentence(&format!("The state of the virtual servers is unknown: {error}"));
     }
-    paragraphs([
-        problems::verdict(&node.node, &health, style),
-        problems::list(&health, now, style),
-        unavailable,
-    ])
+    let verdict = problems::verdict(&node.node, &health, style);
+    let verdict = match node.health {
+        Some(_) => verdict,
+        // The absence of derived problems does not show that the node is healthy.
+        None if health.problems.is_empty() => style.sentence(&format!("{}: {TOO_OLD}", node.node)),
+        None => verdict + &style.sentence(TOO_OLD),
+    };
+    paragraphs([verdict, problems::list(&health, now, style), unavailable])
 }

@@ -67,6 +67,20 @@ fn codes(node: &Node) -> Vec<&str> {
 }
 
 #[test]
+fn status_does_not_report_ok_for_a_daemon_that_sends_no_health() {
+    let mut node = Node { health: None, ..cache(Vec::new()).node(None).unwrap() };
+    for instance in &mut node.instances {
+        instance.priority = instance.configured_priority;
+    }
+    let text = table(&node, now(), Style::PLAIN);
+    assert!(text.contains("too old") && text.contains("`vrrpd upgrade`") && !text.contains("OK"), "{text}");
+    assert!(check(&node, &[]).0.starts_with("OK"));
+    node.instances[0].state = "fault".into();
+    let text = table(&node, now(), Style::PLAIN);
+    assert!(text.contains("CRITICAL, 1 problem") && text.contains("too old"), "{text}");
+}
+
+#[test]
 fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     let mut cache = cache(vec![failed_check("haproxy")]);
     let script = |name: &str, status, output: Option<&str>| TrackScriptStatus {
