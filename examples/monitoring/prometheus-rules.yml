@@ -79,7 +79,7 @@ groups:
         for: 5m
         annotations:
           summary: "Health check {{ $labels.object }} is not in effect on {{ $labels.instance }}"
-          description: "This check cannot cause a failover. Correct the script's path, permissions or user, then run `vrrpd reload`."
+          description: "This check cannot cause a failover. Correct the script's path, permissions or user, or its name in `track_script`, then run `vrrpd reload`."
 
       - alert: VrrpTrackFileFailed
         expr: vrrpd_problem{code="track_file_failed"}

@@ -140,6 +140,13 @@ fn a_check_with_init_fail_or_a_reversed_bonus_is_no_problem() {
 }
 
 #[test]
+fn an_omitted_check_that_nothing_tracks_is_no_problem() {
+    let mut lan = pair("", "");
+    lan.reload(0, plain(200, "vrrp_script old {\n interval 1\n}\n", "")).unwrap();
+    assert_stays_healthy(&mut lan, secs(5), "leftover script");
+}
+
+#[test]
 fn a_check_that_the_configuration_omits_is_not_in_effect() {
     let lines = "track_script {\n haproxy\n}";
     let mut lan = pair(CHECK, lines);

@@ -103,6 +103,12 @@ fn a_check_that_cannot_run_is_reported() {
 }
 
 #[test]
+fn a_missing_script_that_nothing_tracks_is_no_problem() {
+    let lab = Lab::new(2);
+    start(&lab, "vrrp_script old {\nscript /missing\n}", "").assert_healthy();
+}
+
+#[test]
 fn a_tracked_file_is_reported() {
     let (lab, directory) = (Lab::new(2), TempDir::new().unwrap());
     let path = directory.path().join("load");

@@ -60,8 +60,11 @@ impl ProblemView<'_> {
                 problems.extend(self.disabled_check(cursor - checks));
             } else {
                 let (since, script) = &self.tracking.omitted_checks()[cursor - omitted];
-                problems
-                    .push(check_disabled(&script.name, *since, &script.reason).affecting(&script.instances));
+                // A leftover script that nothing tracks would have no effect even if it could run.
+                if !script.instances.is_empty() {
+                    let problem = check_disabled(&script.name, *since, &script.reason);
+                    problems.push(problem.affecting(&script.instances));
+                }
             }
             size += problems[before..].iter().map(|problem| 1 + problem.affects().len()).sum::<usize>();
         }
@@ -154,6 +157,9 @@ impl ProblemView<'_> {
     }
 
     fn disabled_check(&self, index: usize) -> Option<Problem> {
+        if self.tracking.check_trackers(index).is_empty() {
+            return None;
+        }
         let check = self.tracking.check(index);
         let (since, reason) = match check.disabled_reason() {
             Some(reason) => (check.since(), reason),
