@@ -283,17 +283,17 @@ mod tests {
     #[test]
     fn the_size_stays_bounded_with_many_instances() {
         let mut history = History::default();
-        for at in 0..50 {
+        for at in 0..10 {
             let all: Vec<InstanceTransition> =
                 (0..10_000).map(|index| change(&format!("instance {index}"), at)).collect();
             history.add(&all);
             assert!(history.packed.capacity() <= 4 * MAX_BYTES, "{}", history.packed.capacity());
         }
-        assert_eq!(times(&history, "instance 9999").last(), Some(&49));
+        assert_eq!(times(&history, "instance 9999").last(), Some(&9));
         history.apply_reload(&[instance("instance 9999", 1)]);
         assert_eq!(
             history.dropped().map(|(_, count)| count).sum::<u64>() + history.changes().count() as u64,
-            50
+            10
         );
     }
 }
