@@ -235,6 +235,8 @@ fn assert_same_counters(protocol: Protocol) {
     for ((what, to_ours), (_, to_theirs)) in kinds {
         wire.send(&to_ours);
         wire.send(&to_theirs);
+        // The first dump request may be handled before the packet, if both are queued.
+        drop(nodes.map(|(_, node)| errors(node)));
         let now = nodes.map(|(_, node)| errors(node));
         let counted = [0, 1].map(|which| increments(&before[which], &now[which]));
         if counted[0] != counted[1] && !UNCOUNTED.contains(&what) {
