@@ -136,27 +136,34 @@ async fn every_failed_run_reports_its_standard_error() {
     }
 }
 
-/// A check often restarts the service that it tests. That service must be able to log for as long as it runs.
+/// A check often restarts the service that it tests. That service must be able to log for as long as it runs, whether the
+/// worker exits after the check or during it.
 #[test]
 fn a_background_process_can_write_after_the_worker_has_exited() {
-    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let mut lab = Fixture::new();
-    let gate = lab.path("gate");
-    nix::unistd::mkfifo(&gate, nix::sys::stat::Mode::S_IRWXU).unwrap();
-    let text = "#!/bin/sh\n(read x <$1/gate; head -c 3000000 /dev/zero >&2; echo $? >$1/status) &\necho $! >$1/child\n";
-    runtime().block_on(async {
-        assert_eq!(lab.outcome_of(text).await, Outcome::Exited(0));
-        let pipe = fs::read_link(format!("/proc/{}/fd/2", lab.process("child").await)).unwrap();
-        let reads_pipe =
-            |process: fs::DirEntry| fs::read_link(process.path().join("fd/0")).is_ok_and(|to| to == pipe);
-        until(|| fs::read_dir("/proc").unwrap().flatten().any(reads_pipe).then_some(())).await;
-    });
-    runtime().block_on(async {
-        open_gate(&gate).await;
-        let status =
-            until(|| fs::read_to_string(lab.path("status")).ok().filter(|text| !text.is_empty())).await;
-        assert_eq!(status, "0\n");
-    });
+    for is_still_running in [false, true] {
+        let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
+        let mut lab = Fixture::new();
+        let gate = lab.path("gate");
+        nix::unistd::mkfifo(&gate, nix::sys::stat::Mode::S_IRWXU).unwrap();
+        let service = "(read x <$1/gate; head -c 3000000 /dev/zero >&2; echo $? >$1/status) &";
+        let end = if is_still_running { "wait" } else { "exit 0" };
+        let script = lab.script("check.sh", &format!("#!/bin/sh\n{service}\necho $! >$1/child\n{end}\n"));
+        runtime().block_on(async {
+            lab.runner.run(A, &script, true);
+            let pipe = fs::read_link(format!("/proc/{}/fd/2", lab.process("child").await)).unwrap();
+            let has_pipe = |process: fs::DirEntry| {
+                ["fd/0", "fd/1"]
+                    .iter()
+                    .any(|fd| fs::read_link(process.path().join(fd)).is_ok_and(|to| to == pipe))
+            };
+            until(|| fs::read_dir("/proc").unwrap().flatten().any(has_pipe).then_some(())).await;
+        });
+        runtime().block_on(async {
+            open_gate(&gate).await;
+            let read_status = || fs::read_to_string(lab.path("status")).ok().filter(|text| !text.is_empty());
+            assert_eq!(until(read_status).await, "0\n");
+        });
+    }
 }
 
 #[tokio::test]
