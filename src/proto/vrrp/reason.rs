@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Priority;
 
-/// The cause of an instance's last state change.
+/// The cause of an instance's last state change. Its JSON names are part of the upgrade handover and the history file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
     /// The instance started, with the daemon or in a reload.
@@ -15,12 +15,14 @@ pub enum Reason {
     Start,
     Stop,
     /// No advert was accepted for the given time. The address is that of the last master, if there was one.
+    #[serde(rename = "Silence", alias = "MasterDown")]
     MasterDown(Duration, Option<IpAddr>),
     /// The instance preempted a lower-priority master. The fields are that master's address and priority.
     Preempted(IpAddr, Priority),
     /// The master with the given address sent a priority 0 advert.
     Release(IpAddr),
     /// Another router won the election. The fields are its address and priority.
+    #[serde(rename = "BetterMaster", alias = "HigherPriority")]
     HigherPriority(IpAddr, Priority),
     /// An interface or a tracked object failed.
     Fault,

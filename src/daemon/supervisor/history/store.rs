@@ -4,6 +4,7 @@
 //! doubled in size, which bounds it. One write runs at a time, on a blocking thread, so a hung disk delays nothing else.
 
 use std::collections::HashMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -109,6 +110,7 @@ impl HistoryStore {
         let writer = Writer {
             shared: shared.clone(),
             has_logged: error.is_some(),
+            has_written: false,
             file: None,
             syncs: (kernel::now(), 0),
         };
@@ -205,12 +207,15 @@ impl Shared {
 /// Appends the changes that an upgrade has handed over to those of the file, which contains most of them already.
 fn merge(mut stored: Vec<InstanceTransition>, inherited: &[InstanceTransition]) -> Vec<InstanceTransition> {
     let mut inherited = inherited.to_vec();
-    let key = |change: &InstanceTransition| (change.at.as_nanos(), change.identity);
-    let positions: HashMap<_, usize> = inherited.iter().map(key).zip(0..).collect();
+    // Earlier versions hand over no identities, and a reload may have renamed an instance since it was saved.
+    let by_name: HashMap<_, usize> =
+        inherited.iter().map(|one| (one.at, one.name.clone())).zip(0..).collect();
+    let by_identity: HashMap<_, usize> =
+        inherited.iter().map(|one| (one.at, one.identity)).zip(0..).collect();
     stored.retain(|change| {
-        let Some(same) = positions.get(&key(change)).and_then(|index| inherited.get_mut(*index)) else {
-            return true;
-        };
+        let position =
+            by_name.get(&(change.at, change.name.clone())).or(by_identity.get(&(change.at, change.identity)));
+        let Some(same) = position.and_then(|index| inherited.get_mut(*index)) else { return true };
         // A version without causes may have run in between.
         same.cause = same.cause.take().or_else(|| change.cause.clone());
         false
@@ -224,6 +229,8 @@ struct Writer {
     shared: Arc<Shared>,
     /// Whether an error has been logged since the last successful write.
     has_logged: bool,
+    /// Whether any write of this process has succeeded.
+    has_written: bool,
     /// The file as this process has last written it.
     file: Option<Written>,
     /// The start of the current [`SYNC_PERIOD`], and the number of syncs in it.
@@ -301,13 +308,18 @@ impl Writer {
     fn record_success(&mut self, file: Written) {
         self.file = Some(file);
         self.has_logged = false;
+        self.has_written = true;
         if self.shared.lock().failure.take().is_some() {
             info!("State changes are being saved again");
         }
     }
 
     fn record_failure(&mut self, error: &WriteError) {
-        let is_supported = !matches!(error, WriteError::NoDirectory(_));
+        let is_supported = match error {
+            WriteError::NoDirectory(_) => false,
+            // A file system that is read-only by design, unlike one that was remounted after an error.
+            WriteError::Io(error) => self.has_written || error.kind() != io::ErrorKind::ReadOnlyFilesystem,
+        };
         if !std::mem::replace(&mut self.has_logged, true) {
             let path = visible_path(&self.shared.path);
             let message = format!(

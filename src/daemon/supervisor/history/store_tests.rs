@@ -67,7 +67,8 @@ async fn changes_survive_a_crash_and_an_upgrade_without_duplicates() {
     assert_eq!(restarted.current_run(), [change(3)]);
     drop(restarted);
 
-    let mut upgraded = open(&path, &[InstanceTransition { cause: None, ..change(3) }, change(4)]);
+    let mut upgraded =
+        open(&path, &[InstanceTransition { cause: None, identity: None, ..change(3) }, change(4)]);
     assert_eq!(times(&upgraded), [(1, true), (2, true), (3, false), (4, false)]);
     assert_eq!(upgraded.current_run(), [change(3), change(4)]);
     upgraded.stop().await;
@@ -130,4 +131,17 @@ async fn changes_of_real_servers_survive_a_restart() {
     let loaded: Vec<_> =
         servers.iter().map(|record| (&record.transition, record.earlier_run.is_some())).collect();
     assert_eq!(loaded, [(&transition, true)]);
+}
+
+#[tokio::test]
+async fn a_read_only_file_system_is_a_problem_only_if_it_was_writable() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = open(&directory.path().join("history"), &[]);
+    for has_written in [false, true] {
+        let shared = store.shared.clone();
+        let mut writer =
+            Writer { shared, has_logged: false, has_written, file: None, syncs: (Instant::ZERO, 0) };
+        writer.record_failure(&WriteError::Io(io::ErrorKind::ReadOnlyFilesystem.into()));
+        assert_eq!(store.problem().is_some(), has_written);
+    }
 }
