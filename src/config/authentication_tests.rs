@@ -92,7 +92,7 @@ fn a_key_file_is_assumed_to_be_valid_when_the_host_is_not_inspected() {
     let text = "vrrp_instance a {\ninterface eth0\nvirtual_router_id 1\nauth_hmac {\nkey 1 file:/missing\nactive_key 1\n}\n\
                 virtual_ipaddress {\n10.0.0.1\n}\n}\n";
     std::fs::write(file.path(), text).unwrap();
-    assert_eq!(crate::read(&crate::Request::offline(file.path())).problems, []);
+    assert_eq!(read(&Request::offline(file.path())).problems, []);
 }
 
 #[test]
