@@ -216,8 +216,8 @@ mod tests {
     /// Returns the errors of an instance with these additional lines and `blocks`, with scripts looked up on this host.
     fn errors_on_host(lines: &str, blocks: &str) -> (ConfigErrors, Reading) {
         let text = format!(
-            "{blocks};vrrp_instance web {{;interface lo;unicast_peer {{;127.0.0.2;}};virtual_router_id 1;{lines};\
-             virtual_ipaddress {{;192.0.2.1;}};}};"
+            "global_defs {{;dynamic_interfaces;}};{blocks};vrrp_instance web {{;interface absent0;\
+             virtual_router_id 1;{lines};virtual_ipaddress {{;192.0.2.1;}};}};"
         );
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text.replace(';', "\n")).unwrap();
@@ -260,7 +260,7 @@ mod tests {
         for (lines, blocks) in [
             ("", "virtual_server 192.0.2.1 80 {;real_server 192.0.2.2 80 {;};}"),
             ("", "virtual_server 192.0.2.1 80 {;lb_algo rr;lb_kind NAT;protocol UDP;}"),
-            ("virtual_ipaddress_excluded {;fe80::1/64 dev lo scope link;}", ""),
+            ("virtual_ipaddress_excluded {;fe80::1/64 dev absent0 scope link;}", ""),
             ("virtual_rules {;from 192.0.2.0/24 table 7;}", ""),
             ("state MASTER;priority 100;nopreempt", ""),
             ("version 3;authentication {;auth_type PASS;auth_pass x;}", ""),
