@@ -50,7 +50,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
         |number, priority| if number == 1 { configuration(priority, "release") } else { wrong.clone() },
     );
     let node = &cluster.nodes[1];
-    let reported = || node.count_log("this node could not acquire the lease");
+    let reported = || node.count_log("this node would be unable to acquire the lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
     let command = |text: &[&str]| crate::cli::run_command(node, text);
     assert!(command(&["why", "web"]).1.contains("etcd_unavailable"));

@@ -52,7 +52,7 @@ pub(super) fn compare_leases(nodes: &[Member<'_>], instances: &[NodeInstance<'_>
     let differing = instances.iter().filter_map(|one @ &(node, instance)| {
         let difference = match lease_name(one) {
             Some(name) if name == expected => return None,
-            Some(name) => format!("{} has a separate one in `{name}`", nodes[node].name),
+            Some(name) => format!("{} has a separate lease in `{name}`", nodes[node].name),
             None => format!("{} has none", nodes[node].name),
         };
         let text = format!(

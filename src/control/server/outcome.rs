@@ -126,12 +126,13 @@ fn message(name: &str, outcome: &TargetOutcome) -> String {
         }
         TargetOutcome::Unconfirmed { peer, priority, is_conclusive, failback: way_back } => {
             let meaning = if *is_conclusive {
-                "It has advertised for longer than their timeouts, so a failed start would have shown by now"
+                "They are probably running, because that node has stayed MASTER for longer than their timeouts"
             } else {
-                "With `on_fail retry` it advertises even if a start fails"
+                "With `on_fail retry` that node stays MASTER even if a service fails to start"
             };
             format!(
-                "{name}: {peer} is MASTER with priority {priority}, but its confirmation that the services have started did not arrive. {meaning}; \
+                "{name}: {peer} is MASTER with priority {priority}, but its confirmation that the services have \
+                 started did not arrive. {meaning}; \
                  check `vrrpd status` there. {}.",
                 undo_hint(name, &peer.to_string(), *way_back)
             )
@@ -306,9 +307,9 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
         ServiceOutcome::Restarted(services) => Outcome::Done(format!("Restarted {}", services.join(", "))),
         ServiceOutcome::Unmanaged { is_active } => {
             let effect = if *is_active {
-                "It is still stopped if the VIP leaves this node"
+                "vrrpd will still stop it if the VIP leaves this node"
             } else {
-                "This node cannot take over meanwhile"
+                "This node cannot take over while the service is unmanaged"
             };
             Outcome::Done(format!(
                 "Service {service} is unmanaged: it is not monitored, started or recovered. {effect}. \
@@ -331,8 +332,9 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
         }
         ServiceOutcome::Interrupted => failed("this node is giving up the VIP".to_owned()),
         ServiceOutcome::Removed => failed("a reload has removed it".to_owned()),
-        ServiceOutcome::TimedOut(limit) => {
-            failed(format!("there is no result after {} s; `vrrpd status` shows its state", limit.as_secs()))
-        }
+        ServiceOutcome::TimedOut(limit) => failed(format!(
+            "the action did not finish within {} s; `vrrpd status` shows its state",
+            limit.as_secs()
+        )),
     }
 }

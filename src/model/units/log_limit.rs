@@ -37,7 +37,7 @@ impl fmt::Display for LeftOut {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
             0 => Ok(()),
-            count => write!(out, " ({count} more of these since the last line)"),
+            count => write!(out, " ({count} similar messages suppressed)"),
         }
     }
 }

@@ -233,7 +233,7 @@ mod tests {
         let cases = [
             (Kind::Kill, "a", "--kill a: expected NODE@TIME[+TIME]"),
             (Kind::Kill, "lb-3@5s", "--kill lb-3@5s: no node `lb-3`; did you mean `lb-1`?"),
-            (Kind::Kill, "a@soon", "--kill a@soon: `soon` is no time; write 5s, 300ms or 1m30s"),
+            (Kind::Kill, "a@soon", "--kill a@soon: `soon` is not a duration such as 5s, 300ms or 1m30s"),
             (Kind::Cut, "a-a@5s", "--cut a-a@5s: expected two different nodes"),
             (Kind::Cut, "a@5s", "--cut a@5s: expected two nodes with a hyphen between them"),
             (Kind::Script, "chk@a@5s", "--script chk@a@5s: expected CHECK=fail|ok@NODE@TIME[+TIME]"),

@@ -124,7 +124,11 @@ fn invalid_events_and_expectations_are_rejected() {
         ),
         (&[], &["master=c@5s"], "--expect master=c@5s: no node `c`; the nodes are a, b"),
         (&[], &["wbe.master=a@5s"], "--expect wbe.master=a@5s: no such instance; did you mean `web`?"),
-        (&[], &["unserved<soon"], "--expect unserved<soon: `soon` is no time; write 5s, 300ms or 1m30s"),
+        (
+            &[],
+            &["unserved<soon"],
+            "--expect unserved<soon: `soon` is not a duration such as 5s, 300ms or 1m30s",
+        ),
         (
             &[],
             &["peace"],

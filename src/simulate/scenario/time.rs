@@ -16,7 +16,7 @@ pub struct Time(pub(super) Duration);
 /// Why a text is not a valid [`Time`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ParseTimeError {
-    #[error("`{0}` is no time; write 5s, 300ms or 1m30s")]
+    #[error("`{0}` is not a duration such as 5s, 300ms or 1m30s")]
     Invalid(String),
     #[error("`{0}` is longer than {days} days", days = MAX_TIME.as_secs() / 86_400)]
     TooLong(String),

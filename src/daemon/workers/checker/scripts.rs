@@ -45,7 +45,10 @@ impl Scripts {
     /// Queues a notify script, and starts it unless it must wait for earlier ones.
     pub(super) fn run(&mut self, script: NotifyScript) {
         if let Some(replaced) = self.queue.push(script) {
-            info!("Script {} reports an outdated state - not run", replaced.command.argv.join(" "));
+            info!(
+                "Script {} is superseded by a newer state change - not run",
+                replaced.command.argv.join(" ")
+            );
         }
         self.start();
     }

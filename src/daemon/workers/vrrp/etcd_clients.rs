@@ -213,7 +213,7 @@ impl EtcdClients {
             }
         }
         if now < self.start_at {
-            return Err(io::Error::other("the previous one has just exited"));
+            return Err(io::Error::other("the previous etcd client process has just exited"));
         }
         self.clients.push(Client::start(query));
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())

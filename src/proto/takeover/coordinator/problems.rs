@@ -50,7 +50,7 @@ fn etcd_unavailable(now: Instant, name: &str, session: &EtcdSession, has_no_mast
     } else if lease.is_failing() && lease.is_granted() {
         (Severity::Warning, "cannot renew its lease")
     } else {
-        (Severity::Warning, "could not acquire its lease in a failover")
+        (Severity::Warning, "would be unable to acquire its lease in a failover")
     };
     let cause = format_args!("etcd is unavailable, so {name} {consequence}: {error}");
     Some(

@@ -163,7 +163,7 @@ impl Probe {
             Some((_, previous)) => *previous = error,
             None => {
                 warn!(
-                    "({takeover}) etcd is unavailable: {error}; this node could not acquire the lease in a failover"
+                    "({takeover}) etcd is unavailable: {error}; this node would be unable to acquire the lease in a failover"
                 );
                 self.error = Some((since, error));
             }

@@ -195,7 +195,7 @@ impl OwnInterfaces {
             self.change(message::set_mac(link.index, mac))?;
             return Ok(Some(link));
         }
-        debug!(interface = %own.name, "another macvlan or ipvlan has the name; removing it");
+        debug!(interface = %own.name, "removing another macvlan or ipvlan with the same name");
         self.change(message::remove(link.index))?;
         Ok(None)
     }
