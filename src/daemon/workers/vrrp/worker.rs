@@ -55,7 +55,7 @@ const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
 pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
-    run_child("worker", name, log, |log| work(log.map(LogHandle::defer)))
+    run_child("VRRP process", name, log, |log| work(log.map(LogHandle::defer)))
 }
 
 async fn work(log: Option<DeferredLog>) -> io::Result<()> {
