@@ -179,7 +179,7 @@ pub static READING: &[Lint] = &[
     },
     Lint {
         code: "not-supported-yet",
-        title: "a keyword is not supported and is unsafe to ignore",
+        title: "a keyword is not supported and cannot be ignored safely",
         why: "Ignoring the keyword would change elections, packets or traffic, so the daemon does not start.",
         example: "global_defs { ... }                           # the message names the keyword",
         remedy: "Remove the keyword. `docs/keywords.md` lists the status of every keyword.",

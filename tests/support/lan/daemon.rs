@@ -66,8 +66,8 @@ impl<'a> Daemon<'a> {
         for (option, suffix) in [("-p", "pid"), ("-r", "vrrp"), ("-c", "checkers"), ("-b", "bfd")] {
             command.arg(option).arg(file(suffix));
         }
-        // Dumps are written to TMPDIR.
-        command.env("TMPDIR", directory);
+        // Dumps are written to TMPDIR, and the history to STATE_DIRECTORY.
+        command.env("TMPDIR", directory).env("STATE_DIRECTORY", directory);
         let libraries = directory.join(LIBRARIES);
         command.envs(libraries.exists().then_some(("LD_LIBRARY_PATH", libraries)));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(file("log"))?);
