@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, CommandFactory, FromArgMatches};
 use vrrpd_control::ControlCommand;
 
-use super::completion::{COMPLETE, Completion};
+use super::completion::{self, COMPLETE, Completion};
 use super::flags::{Flags, IGNORED_OPTIONS};
 use super::format::FormatFlags;
 use super::getopt::{self, Item, ModeFlags, operands};
@@ -229,7 +229,7 @@ fn from_subcommand(
         Subcommand::Explain { code: Some(code) } => {
             return Err(explain::explain(&code, terminal).map_or_else(Outcome::usage, Outcome::output));
         }
-        Subcommand::Completions { shell } => return Err(Outcome::output(shell.script())),
+        Subcommand::Completions { shell } => return Err(Outcome::output(completion::script(shell))),
         Subcommand::Version => return Err(Outcome::output(info::version(name))),
         Subcommand::Help { topic } => return Err(subcommand::help_of(name, topic.as_deref(), terminal)),
     };

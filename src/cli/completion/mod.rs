@@ -12,9 +12,10 @@ mod values;
 use std::ffi::OsString;
 use std::path::Path;
 
-use clap::{Arg, Command, ValueEnum, ValueHint};
+use clap::{Arg, Command, ValueHint};
 
 use self::names::Names;
+use super::subcommand::Shell;
 use super::{Outcome, ProgramName, definition};
 
 /// The first argument of a completion request. It is an option, so that a release without it exits instead of starting a daemon.
@@ -24,25 +25,16 @@ pub(super) const COMPLETE: &str = "--complete";
 const MODES: [(&str, &str); 3] =
     [("check-config", "check"), ("format-config", "fmt"), ("simulate", "simulate")];
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Shell {
-    Bash,
-    Zsh,
-    Fish,
-}
-
-impl Shell {
-    /// Returns the completion script. It lists the subcommands itself, for the case that it cannot run vrrpd.
-    pub(super) fn script(self) -> String {
-        let template = match self {
-            Self::Bash => include_str!("template.bash"),
-            Self::Zsh => include_str!("template.zsh"),
-            Self::Fish => include_str!("template.fish"),
-        };
-        let command = definition(ProgramName::Vrrpd);
-        let names: Vec<&str> = command.get_subcommands().map(Command::get_name).collect();
-        template.replace("@SUBCOMMANDS@", &names.join(" "))
-    }
+/// Returns the completion script. It lists the subcommands itself, for the case that it cannot run vrrpd.
+pub(super) fn script(shell: Shell) -> String {
+    let template = match shell {
+        Shell::Bash => include_str!("template.bash"),
+        Shell::Zsh => include_str!("template.zsh"),
+        Shell::Fish => include_str!("template.fish"),
+    };
+    let command = definition(ProgramName::Vrrpd);
+    let names: Vec<&str> = command.get_subcommands().map(Command::get_name).collect();
+    template.replace("@SUBCOMMANDS@", &names.join(" "))
 }
 
 /// A completion, and its description.

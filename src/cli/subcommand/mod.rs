@@ -15,19 +15,25 @@ use std::ffi::OsString;
 
 use clap::builder::{Resettable, Styles};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _};
+use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _, ValueEnum};
 
 use self::check::CheckArgs;
 use self::commands::CommandArgs;
 pub use self::examples::examples;
 pub use self::queries::Query;
 use self::selection::Selection;
-use super::completion::Shell;
 use super::flags::Flags;
 use super::format::FormatFlags;
 use super::scenario::ScenarioFlags;
 use super::stream::Terminal;
 use super::{Outcome, ProgramName, help};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(super) enum Shell {
+    Bash,
+    Zsh,
+    Fish,
+}
 
 // A doc comment on this enum, or on a type that is part of it, would replace the first line of the help.
 #[derive(Debug, clap::Subcommand)]

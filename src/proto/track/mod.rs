@@ -14,5 +14,5 @@ pub use file::{Effect, effect_of_file, number_in_file};
 pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
 pub use process::{Quorum, matches_process, needs_command_line};
-pub use run_result::{RunEnd, RunResult};
-pub use script::{Outcome, ScriptAction, ScriptMonitor, ScriptState, Signal};
+pub use run_result::{Outcome, RunEnd, RunResult};
+pub use script::{ScriptAction, ScriptMonitor, ScriptState, Signal};

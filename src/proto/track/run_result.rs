@@ -7,7 +7,30 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 
-use super::Outcome;
+/// How one run of a script ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// The command exited with this status; 0 is success.
+    Exited(i32),
+    /// The command was killed by this signal.
+    Killed(i32),
+    /// The command could not be started.
+    NotStarted,
+    /// The command is missing, or its user may not execute it. This is detected and logged when the
+    /// configuration is read.
+    Refused,
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Exited(status) => write!(out, "exited with status {status}"),
+            Self::Killed(signal) => write!(out, "killed by signal {signal}"),
+            Self::NotStarted => out.write_str("could not be started"),
+            Self::Refused => out.write_str("is not allowed to run"),
+        }
+    }
+}
 
 /// The result of one run of a `vrrp_script`. It displays as "exited with status 1: connection refused".
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,5 @@
 //! Schedules the runs of a `vrrp_script` and combines their results into its state.
 
-use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
 
-use super::{RunEnd, RunResult};
+use super::{Outcome, RunEnd, RunResult};
 
 /// Time from `SIGTERM` to `SIGKILL` for a track script, and from the first `SIGKILL` to the second.
 const GRACE: Duration = Duration::from_secs(2);
@@ -19,31 +18,6 @@ const KILL_REPEAT_INTERVAL: Duration = Duration::from_secs(10);
 const STALL_THRESHOLD: Duration = Duration::from_millis(50);
 /// Maximum delay before retrying a track script that could not be started for lack of resources.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-
-/// How one run of a script ended.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The command exited with this status; 0 is success.
-    Exited(i32),
-    /// The command was killed by this signal.
-    Killed(i32),
-    /// The command could not be started.
-    NotStarted,
-    /// The command is missing, or its user may not execute it. This is detected and logged when the
-    /// configuration is read.
-    Refused,
-}
-
-impl fmt::Display for Outcome {
-    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Exited(status) => write!(out, "exited with status {status}"),
-            Self::Killed(signal) => write!(out, "killed by signal {signal}"),
-            Self::NotStarted => out.write_str("could not be started"),
-            Self::Refused => out.write_str("is not allowed to run"),
-        }
-    }
-}
 
 /// An operation on a track script that the caller must perform.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

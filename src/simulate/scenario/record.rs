@@ -11,6 +11,7 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 
 use super::report::{Change, NotifyCall, Span};
 use super::time::{Time, periods};
+use super::traffic::Owners;
 use crate::lan::{Cause, Host, HostState, Observer, Step};
 
 /// Maximum number of state changes and of notify scripts that are recorded. Further ones are only counted.
@@ -34,9 +35,6 @@ pub(super) struct SessionState {
     pub(super) name: String,
     pub(super) up: bool,
 }
-
-/// A timeline of the nodes that hold a VIP. Each entry applies from its time until the next entry.
-pub(super) type Owners = Vec<(Time, Vec<usize>)>;
 
 /// Everything that has been observed in a scenario so far.
 #[derive(Debug, Default)]

@@ -5,8 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::record::Owners;
 use super::time::Time;
+
+/// A timeline of the nodes that hold a VIP. Each entry applies from its time until the next entry.
+pub(super) type Owners = Vec<(Time, Vec<usize>)>;
 
 /// A real server that starts (`true`) or stops getting traffic.
 pub(super) type ServerChange = (String, bool);
