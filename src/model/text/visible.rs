@@ -11,7 +11,8 @@ use crate::units::any_bytes::{byte_of, text_of};
 /// Returns `text` with non-printing characters escaped, for example as `\x1b` or `\u{202e}`.
 #[must_use]
 pub fn visible(text: &str) -> Cow<'_, str> {
-    if !text.contains(needs_escape) {
+    // The first test avoids decoding the usual text, of which a status table has tens of thousands of cells.
+    if text.bytes().all(|byte| matches!(byte, b' '..=b'~')) || !text.contains(needs_escape) {
         return Cow::Borrowed(text);
     }
     let mut escaped = String::with_capacity(text.len() + 8);
