@@ -14,6 +14,11 @@ fail() { printf 'tests/run.sh: %s\n' "$*" >&2; exit 1; }
 [ "$(id -u)" -eq 0 ] || fail "not root: the tests create network namespaces; run it as root (or with sudo)"
 command -v cargo >/dev/null || fail "cargo is missing: see https://rustup.rs"
 
+# Keeps the history files of the daemons under test out of /var/lib/vrrpd.
+STATE_DIRECTORY=$(mktemp -d)
+export STATE_DIRECTORY
+trap 'rm -rf "$STATE_DIRECTORY"' EXIT
+
 # Runs the network tests that match the filters. Most of them wait, so more of them run at a time than there are CPUs.
 # Those in a module named `exclusive` overload the machine or need an idle one, and run one at a time afterwards.
 network_tests() {
