@@ -145,7 +145,6 @@ fn every_log_line_in_the_troubleshooting_table_exists() {
     assert!(missing.is_empty(), "docs/operating.md: {missing:?}");
 }
 
-#[track_caller]
 #[test]
 fn every_problem_code_has_an_alert_a_dashboard_title_and_documentation() {
     let guide = read("docs/operating.md");
@@ -165,6 +164,7 @@ fn every_problem_code_has_an_alert_a_dashboard_title_and_documentation() {
     assert_none(&missing);
 }
 
+#[track_caller]
 fn assert_none(violations: &[String]) {
     assert!(violations.is_empty(), "\n{}", violations.join("\n"));
 }

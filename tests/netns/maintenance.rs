@@ -125,7 +125,9 @@ fn a_daemon_without_root_stores_maintenance_next_to_its_pid_file() {
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
     let run = |arguments: &[&str]| {
         let mut command = Command::new("nsenter");
-        command.args(["-m", "-t", &node.supervisor().to_string(), "-S", "65534", "-G", "65534"]);
+        command.args(["-m", "-t", &node.supervisor().to_string()]);
+        // Unlike nsenter, setpriv can execute a binary below a directory that only root may enter.
+        command.args(["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"]);
         command.args([env!("CARGO_BIN_EXE_vrrpd"), "-r", "/run/vrrp/vrrp.pid"]);
         let output = command.args(arguments).output().unwrap();
         assert!(output.status.success(), "{arguments:?}: {output:?}");

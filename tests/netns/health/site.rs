@@ -49,7 +49,15 @@ impl<'a> Site<'a> {
 
     pub(super) fn start_with(lab: &'a Lab, configuration: impl Fn(usize) -> String) -> Self {
         let configurations = [1, 2].map(configuration);
-        let nodes = [1, 2].map(|number| ObservedNode::start(&lab.host(number), &configurations[number - 1]));
+        let nodes = [1, 2].map(|number| {
+            let text = &configurations[number - 1];
+            let node = ObservedNode::start(&lab.host(number), text);
+            // The master down timers differ by only 0.2 s, and with `nopreempt` the first MASTER stays.
+            if number == 1 && text.contains("nopreempt") {
+                lab.wait(LIMIT, "node 1 holds the VIP", || node.node().has_address(VIP));
+            }
+            node
+        });
         let mut site = Self { nodes, configurations, lab };
         site.wait_for_holders([true, false]);
         site.assert_healthy();

@@ -3,7 +3,7 @@
 use nix::sys::signal::Signal;
 use vrrpd_proto::health::Code;
 
-use super::site::{Site, critical, warning};
+use super::site::{LIMIT, Site, critical, warning};
 use super::views::LISTENER;
 use crate::etcd_server::{self, Etcd};
 use crate::lab::Lab;
@@ -11,13 +11,16 @@ use crate::services::Agents;
 
 /// Starts a pair with the services `fs` and `app`.
 fn start_with_services<'a>(lab: &'a Lab, agents: &Agents) -> Site<'a> {
-    Site::start_with(lab, |number| {
+    let site = Site::start_with(lab, |number| {
         let blocks = agents.configuration(number, [150, 100][number - 1], "nopreempt");
         format!(
             "global_defs {{\nmetrics {LISTENER}\n}}\n{}",
             blocks.replace("advert_int 0.3", "advert_int 1")
         )
-    })
+    });
+    // `app` starts only after the VIP has been added.
+    lab.wait(LIMIT, "both services run on node 1", || agents.is_active(site.node(1), 1));
+    site
 }
 
 #[test]
