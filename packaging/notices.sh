@@ -24,7 +24,7 @@ take() {
 machine=$(rustc -vV | sed -n 's/^host: //p')
 cargo metadata --locked --format-version 1 --filter-platform "$machine" | grep -o '"manifest_path":"[^"]*"' |
     cut -d'"' -f4 > "$work/manifests"
-cargo tree --locked --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' | sort -u > "$work/crates"
+cargo tree --locked -p vrrpd --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' | sort -u > "$work/crates"
 while IFS='|' read -r package licence; do
     read -r name version _ <<< "$package"
     [[ $name != vrrpd && $name != vrrpd-* ]] || continue
