@@ -137,7 +137,7 @@ fn every_path_that_the_documentation_names_exists() {
 fn every_log_line_in_the_troubleshooting_table_exists() {
     let code: String = sources().iter().map(Source::code).collect();
     let guide = read("docs/operating.md");
-    let (_, table) = guide.split_once("| What you see | What the log says |").unwrap();
+    let (_, table) = guide.split_once("| Symptom | Log message |").unwrap();
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let lines: Vec<&str> = rows.filter_map(|row| row.split('|').nth(2)).flat_map(quoted).collect();
     assert!(lines.len() > 10, "the troubleshooting table was not found: {lines:?}");
