@@ -51,7 +51,7 @@ mod exclusive {
         // Without modprobe, the kernel cannot load another scheduler.
         fs::write("/proc/sys/kernel/modprobe", "/bin/false").unwrap();
         site.reload_with(1, "100 81 {\nlb_algo rr", "100 82 {\nlb_algo sed");
-        site.assert_reports(1, warning(Code::IpvsRejected, "10.0.0.100:82/tcp", "sed"));
+        site.assert_reports(1, warning(Code::IpvsRejected, "10.0.0.100:82/tcp", "Scheduler"));
         site.restore(1);
         site.assert_healthy();
     }
