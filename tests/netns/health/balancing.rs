@@ -21,7 +21,9 @@ mod exclusive {
         let (lab, directory) = (Lab::new(2), TempDir::new().unwrap());
         let check = executable(directory.path(), "check", "[ ! -e \"$0.$1\" ]");
         let real_server = |host: u8| {
-            let check = format!("MISC_CHECK {{\nmisc_path \"{} {host}\"\n}}", check.display());
+            // The default timeout is `delay_loop`, in which a busy guest may not even start the script.
+            let check =
+                format!("MISC_CHECK {{\nmisc_path \"{} {host}\"\nmisc_timeout 30\n}}", check.display());
             format!("real_server 10.0.0.{host} 80 {{\n{check}\n}}\n")
         };
         let virtual_server = |port: u16, servers: &str| {
