@@ -14,7 +14,7 @@ use super::scenario::ScenarioFlags;
 use super::stream::{Stream, Terminal};
 use super::subcommand::{self, Query, Subcommand, unknown};
 use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
-use super::{explain, genhash, info, nodes};
+use super::{explain, genhash, info, node_names};
 use crate::exit::Exit;
 
 /// The options that only `--check-config` uses.
@@ -271,7 +271,7 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
         if flags.operands.is_empty() {
             return Err(Outcome::failure("--cluster: no configuration files given; name one for each node"));
         }
-        let nodes = nodes::name_nodes(&flags.operands)
+        let nodes = node_names::name_nodes(&flags.operands)
             .map_err(|error| Outcome::failure(format!("--cluster: {error}")))?;
         return Ok(Action::CheckCluster { nodes });
     }

@@ -20,7 +20,7 @@ mod invocation;
 mod lint_output_tests;
 mod lint_policy;
 mod message;
-mod nodes;
+mod node_names;
 mod options;
 mod outcome;
 mod program_name;

@@ -9,7 +9,7 @@ use clap::{Args, ValueHint};
 use vrrpd_simulate::scenario::{Kind, Plan};
 
 use super::Outcome;
-use super::nodes::name_nodes;
+use super::node_names::name_nodes;
 
 /// The parsed arguments of `vrrpd simulate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
