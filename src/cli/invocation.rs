@@ -109,26 +109,41 @@ pub(super) fn parse_in(
         let has_all = name == ProgramName::Vrrpd && position_of("check-config", before).is_none();
         arg.to_str().is_some_and(if has_all { subcommand::exists } else { subcommand::needs_daemon })
     };
-    let (items, mut subcommand_args) = getopt::read_to_subcommand(&mut command, args, is_subcommand);
-    if let Some(output) = info::first_output(name, &items, environment.stdout) {
+    let (items, subcommand_args) = getopt::read_to_subcommand(&mut command, args, is_subcommand);
+    let is_plugin = subcommand_args.first().is_some_and(|word| subcommand::has_plugin_statuses(word));
+    from_arguments(environment, name, command, &items, subcommand_args).map_err(|outcome| {
+        let is_unknown = is_plugin && outcome.status != Exit::Success;
+        if is_unknown { Outcome { status: Exit::Unreachable, ..outcome } } else { outcome }
+    })
+}
+
+/// Selects the mode from the options in `items` and from the subcommand that follows them, if any.
+fn from_arguments(
+    environment: Environment,
+    name: ProgramName,
+    command: clap::Command,
+    items: &[Item],
+    mut subcommand_args: Vec<OsString>,
+) -> Result<Invocation, Outcome> {
+    if let Some(output) = info::first_output(name, items, environment.stdout) {
         return Err(output);
     }
-    if let Some(position) = position_of(getopt::GENHASH, &items) {
+    if let Some(position) = position_of(getopt::GENHASH, items) {
         let action = Action::Genhash(Box::new(genhash::parse(operands(&items[position..]))?));
         let ignored = "Warning -- `-T` not used as first option, previous options ignored";
         let warnings = (position > 0).then(|| ignored.to_owned()).into_iter().collect();
         return Ok(Invocation { warnings, ..without_options(name, action) });
     }
-    let errors: Vec<String> = getopt::errors(&items).map(ToString::to_string).collect();
+    let errors: Vec<String> = getopt::errors(items).map(ToString::to_string).collect();
     if !errors.is_empty() {
         return Err(Outcome::failure(errors.join("\n")));
     }
-    if let Some(position) = position_of(getopt::SIMULATE, &items) {
+    if let Some(position) = position_of(getopt::SIMULATE, items) {
         let simulation =
             mode_flags::<ScenarioFlags>("simulate", &items[position..], environment)?.into_simulation()?;
         return Ok(without_options(name, Action::Simulate(Box::new(simulation))));
     }
-    if let Some(position) = position_of(getopt::FORMAT, &items) {
+    if let Some(position) = position_of(getopt::FORMAT, items) {
         let default_file = items[..position].iter().rev().find_map(|item| match item {
             Item::Option(name, file) if name == "use-file" => file.clone(),
             _ => None,
@@ -138,7 +153,7 @@ pub(super) fn parse_in(
         return Ok(without_options(name, Action::Format(formatting)));
     }
     let flags = command
-        .try_get_matches_from(getopt::canonical(&items))
+        .try_get_matches_from(getopt::canonical(items))
         .and_then(|matches| Flags::from_arg_matches(&matches))
         .map_err(|error| Outcome::failure(error.to_string().trim_end()))?;
     if let Some(node) = &flags.fenced {
@@ -155,15 +170,15 @@ pub(super) fn parse_in(
     if let Some(word) = subcommand_args.first() {
         let (subcommand, selection) = subcommand::parse(name, &subcommand_args, environment.stdout)?;
         if name == ProgramName::Vrrpd {
-            reject_options_before(&word.to_string_lossy(), &items)?;
+            reject_options_before(&word.to_string_lossy(), items)?;
         }
         return from_subcommand(name, subcommand, selection.apply(flags), environment.stdout);
     }
     if name == ProgramName::Vrrpd {
         unknown::reject_operands(&flags, environment.is_service)?;
     }
-    let invocation = from_flags(name, &flags, &items)?;
-    match CHECK_OPTIONS.iter().find(|option| position_of(option, &items).is_some()) {
+    let invocation = from_flags(name, &flags, items)?;
+    match CHECK_OPTIONS.iter().find(|option| position_of(option, items).is_some()) {
         Some(option) if invocation.action == Action::Run => Err(Outcome::usage(format!(
             "--{option} is not an option of the daemon; use `vrrpd check --{option}`"
         ))),

@@ -11,7 +11,7 @@ mod selection;
 mod tests;
 pub(super) mod unknown;
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 
 use clap::builder::{Resettable, Styles};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
@@ -137,6 +137,12 @@ pub(super) fn exists(name: &str) -> bool {
 /// other arguments and starts.
 pub(super) fn needs_daemon(name: &str) -> bool {
     Query::has_subcommand(name) || CommandArgs::has_subcommand(name)
+}
+
+/// Whether the subcommand `name` has the exit statuses of a monitoring plugin. Its usage errors then have status 3, because 1
+/// and 2 mean that it has found a problem.
+pub(super) fn has_plugin_statuses(name: &OsStr) -> bool {
+    name == "nodes" || name == "doctor"
 }
 
 /// Returns the help of the subcommand `topic`, or of the whole program.
