@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
 use vrrpd_model::config::{
-    Authentication, Command, JsonVersion, ParameterMatch, Preemption, SyncGroup, Test, TrackScript,
+    Authentication, Command, JsonVersion, ParameterMatch, Preemption, Probe, SyncGroup, Test, TrackScript,
     VirtualAddress,
 };
 use vrrpd_model::units::Priority;
@@ -165,6 +165,7 @@ fn test_command(scripts: &mut Scripts, snapshot: &Snapshot, tracked: &TrackScrip
     match &check.settings().test {
         Test::Run(command) => scripts.command_line(command),
         Test::Readable(path) => Some(format!("<{path}")),
+        Test::Probes(probes) => Some(Probe::summary(probes)),
     }
 }
 

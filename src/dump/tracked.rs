@@ -1,7 +1,7 @@
 //! The tracked scripts, files, processes and BFD sessions in `keepalived.data`: their settings, their state,
 //! and the instances that track them.
 
-use vrrpd_model::config::{BfdInstance, ParameterMatch, Test, TrackFile, Tracked, VrrpInstance};
+use vrrpd_model::config::{BfdInstance, ParameterMatch, Probe, Test, TrackFile, Tracked, VrrpInstance};
 use vrrpd_model::units::Weight;
 use vrrpd_proto::track::{Quorum, ScriptMonitor, ScriptState};
 
@@ -15,6 +15,7 @@ pub(super) fn write_script(page: &mut Page, with_state: bool, check: &ScriptMoni
             (page.scripts().command_line(command).unwrap_or_default(), command.account.as_ref())
         }
         Test::Readable(path) => (format!("<{path}"), None),
+        Test::Probes(probes) => (Probe::summary(probes), None),
     };
     page.object("VRRP Script", &script.name);
     page.field("Command", command);

@@ -76,7 +76,7 @@ impl ScriptDraft {
         const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
         let test = match self.test? {
             Test::Run(command) => Test::Run(Command { account: self.account, ..command }),
-            readable @ Test::Readable(_) => readable,
+            other => other,
         };
         if self.unknown_user {
             return None;

@@ -16,6 +16,7 @@ mod model;
 mod netlink_buffers;
 mod notify;
 mod own_interface;
+mod probe;
 mod process;
 mod route;
 mod rule;
@@ -45,6 +46,7 @@ pub use model::{Model, Statics};
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};
+pub use probe::{DnsProbe, HttpProbe, PingProbe, Probe, ProbeEndpoint, ProbeHost};
 pub use process::{Place, ProcessOptions, Scheduling, TimedCommand};
 pub use route::{
     CongestionControl, Encap, MetricValue, NextHop, Placing, Realms, Route, RouteKind, RouteMetric,

@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::Command;
+use super::{Command, Probe};
 use crate::units::Weight;
 
-/// The test that a `vrrp_script` performs: running a command or opening a file.
+/// The test that a `vrrp_script` performs: running a command, opening a file, or probing the network.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub enum Test {
     /// Run a command; exit status 0 is success.
     Run(Command),
     /// `script "</path"`: success when the file can be opened for reading.
     Readable(String),
+    /// `probe` lines: success when all of them succeed. Never empty.
+    Probes(Vec<Probe>),
 }
 
 /// A `vrrp_script` block.
@@ -22,7 +24,7 @@ pub enum Test {
 pub struct VrrpScript {
     /// Name of the `vrrp_script` block.
     pub name: String,
-    /// `script`: the command to run or the file to test.
+    /// The `probe` lines or, without any, the command or file of `script`.
     pub test: Test,
     /// `interval`: time between the starts of two runs of the script. The default is 1 s.
     pub interval: Duration,
@@ -45,6 +47,14 @@ pub struct VrrpScript {
 }
 
 impl VrrpScript {
+    /// Returns the `probe` lines of the check, which are empty if it runs a script.
+    pub fn probes(&self) -> &[Probe] {
+        match &self.test {
+            Test::Probes(probes) => probes,
+            Test::Run(_) | Test::Readable(_) => &[],
+        }
+    }
+
     /// Whether two `vrrp_script` blocks have the same configured settings, ignoring the derived flag
     /// [`Self::unproven`].
     pub fn is_same(&self, other: &Self) -> bool {

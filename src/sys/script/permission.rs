@@ -223,7 +223,7 @@ impl Default for ScriptPermissions {
     }
 }
 
-/// The command that a track script executes; `None` if it only opens a file.
+/// The command that a track script executes; `None` if it only opens a file or has probes.
 pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
     match test {
         Test::Run(command) => Some(Cow::Borrowed(command)),
@@ -231,7 +231,7 @@ pub(super) fn executed(test: &Test) -> Option<Cow<'_, Command>> {
             let argv = vec![SHELL.to_owned(), "-c".to_owned(), format!("<{path}")];
             Some(Cow::Owned(Command { argv, account: None }))
         }
-        Test::Readable(_) => None,
+        Test::Readable(_) | Test::Probes(_) => None,
     }
 }
 

@@ -2,8 +2,8 @@
 //! track them.
 
 use vrrpd_model::config::{
-    Model, ParameterMatch, SyncGroup, Test, TrackFile, TrackInterface, TrackProcess, TrackScript, Tracked,
-    VrrpInstance, VrrpScript,
+    Model, ParameterMatch, Probe, SyncGroup, Test, TrackFile, TrackInterface, TrackProcess, TrackScript,
+    Tracked, VrrpInstance, VrrpScript,
 };
 
 use super::columns::{command, groups, numbered, vrrp};
@@ -70,6 +70,7 @@ fn all_scripts(scripts: &[VrrpScript]) -> Table {
         let (command_line, program) = match &script.test {
             Test::Run(run) => (command(run), run.argv.first().map_or("", String::as_str)),
             Test::Readable(path) => (format!("'<{path}'").as_str().into(), path.as_str()),
+            Test::Probes(probes) => (Probe::summary(probes).as_str().into(), ""),
         };
         table
             .row(&[index])

@@ -127,8 +127,8 @@ impl Default for UdpCheck {
     }
 }
 
-/// Record type that a `DNS_CHECK` queries.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// Record type that a `DNS_CHECK` or a `dns` probe queries.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[allow(missing_docs, reason = "standard DNS record types")]
 pub enum DnsType {
     A,
@@ -141,6 +141,36 @@ pub enum DnsType {
     Aaaa,
     Rrsig,
     Dnskey,
+}
+
+impl DnsType {
+    /// All record types that can be queried.
+    pub const ALL: [Self; 9] = [
+        Self::A,
+        Self::Ns,
+        Self::Cname,
+        Self::Soa,
+        Self::Mx,
+        Self::Txt,
+        Self::Aaaa,
+        Self::Rrsig,
+        Self::Dnskey,
+    ];
+
+    /// Returns the name of the record type, in upper case.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::A => "A",
+            Self::Ns => "NS",
+            Self::Cname => "CNAME",
+            Self::Soa => "SOA",
+            Self::Mx => "MX",
+            Self::Txt => "TXT",
+            Self::Aaaa => "AAAA",
+            Self::Rrsig => "RRSIG",
+            Self::Dnskey => "DNSKEY",
+        }
+    }
 }
 
 /// `DNS_CHECK`: succeeds if a DNS query is answered without error.
