@@ -283,6 +283,8 @@ tests:
       - {series: 'vrrpd_problem{code="process_restarting", severity="warning", object="x", instance="process_restarting"}', values: 1x70}
       - {series: 'vrrpd_problem{code="process_unresponsive", severity="critical", object="x", instance="process_unresponsive"}', values: 1x70}
       - {series: 'vrrpd_problem{code="history_unavailable", severity="warning", object="x", instance="history_unavailable"}', values: 1x70}
+      - {series: 'vrrpd_problem{code="no_standby", severity="warning", object="x", instance="no_standby"}', values: 1x70}
+      - {series: 'vrrpd_problem{code="config_drift", severity="warning", object="x", instance="config_drift"}', values: 1x70}
     promql_expr_test:
       - eval_time: 65m
         expr: count by (alertname, code) (ALERTS{alertstate="firing"} or ALERTS{code="maintenance"})
@@ -320,6 +322,8 @@ tests:
           - {labels: '{alertname="VrrpProcessRestarting", code="process_restarting"}', value: 1}
           - {labels: '{alertname="VrrpProcessUnresponsive", code="process_unresponsive"}', value: 1}
           - {labels: '{alertname="VrrpHistoryUnavailable", code="history_unavailable"}', value: 1}
+          - {labels: '{alertname="VrrpNoStandby", code="no_standby"}', value: 1}
+          - {labels: '{alertname="VrrpConfigDrift", code="config_drift"}', value: 1}
 
   - name: a failing check names itself, and the FAULT that it causes raises no second alert
     interval: 1m
@@ -357,3 +361,34 @@ tests:
           - {labels: '{alertname="VrrpTwoNodesServe"}', value: 1}
           - {labels: '{alertname="VrrpServiceFailed"}', value: 1}
           - {labels: '{alertname="VrrpProcessUnresponsive"}', value: 1}
+
+  - name: a missing standby fires one alert, with or without the nodes line
+    interval: 1m
+    input_series:
+      - {series: 'vrrpd_address_ready{address="10.0.0.100", name="web", instance="a"}', values: 1x10}
+      - {series: 'vrrpd_address_ready{address="10.0.0.101", name="db", instance="a"}', values: 1x10}
+      - {series: 'vrrpd_problem{code="no_standby", severity="warning", object="web", instance="a"}', values: 1x10}
+    promql_expr_test:
+      - eval_time: 8m
+        expr: count by (alertname, address, object) (ALERTS)
+        exp_samples:
+          - {labels: '{alertname="VrrpNoStandby", object="web"}', value: 1}
+          - {labels: '{alertname="VrrpNoReserve", address="10.0.0.101"}', value: 1}
+
+  - name: a node that only its peer cannot reach
+    interval: 1m
+    input_series:
+      - {series: 'vrrpd_node_reachable{node="10.0.0.1:9165", instance="10.0.0.1:9165"}', values: 1x10}
+      - {series: 'vrrpd_node_reachable{node="10.0.0.2:9165", instance="10.0.0.1:9165"}', values: 0x10}
+      - {series: 'vrrpd_node_reachable{node="10.0.0.3:9165", instance="10.0.0.1:9165"}', values: 0x10}
+      - {series: 'up{job="vrrpd", instance="10.0.0.2:9165"}', values: 1x10}
+      - {series: 'up{job="vrrpd", instance="10.0.0.3:9165"}', values: 0x10}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: VrrpNodeUnreachable}
+      - eval_time: 8m
+        alertname: VrrpNodeUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: "10.0.0.1:9165", node: "10.0.0.2:9165"}
+            exp_annotations:
+              summary: "10.0.0.1:9165 cannot poll the node 10.0.0.2:9165"
+              description: "Run `vrrpd nodes` to see the reason. Check that node's `metrics` line and the firewalls between the nodes."

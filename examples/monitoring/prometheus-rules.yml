@@ -31,8 +31,11 @@ groups:
           summary: "No node holds the VIP {{ $labels.address }}"
           description: "Run `vrrpd why {{ $labels.address }}` on each node to see why it is not MASTER."
 
+      # Silent while the MASTER itself reports the missing standby, which it does with a `nodes` line.
       - alert: VrrpNoReserve
-        expr: sum by (address) (vrrpd_address_ready) < 2
+        expr: |
+          sum by (address) (vrrpd_address_ready) < 2
+          unless on (address) (vrrpd_address_ready and on (instance, name) label_replace(vrrpd_problem{code="no_standby"}, "name", "$1", "object", "(.*)"))
         for: 5m
         labels:
           severity: warning
@@ -57,6 +60,33 @@ groups:
         annotations:
           summary: "{{ $labels.name }} is flapping: {{ $labels.instance }} became MASTER {{ $value | humanize }} times in 15 minutes"
           description: "Run `vrrpd why {{ $labels.name }}` to see the cause of each transition."
+
+  # These need the `nodes` line in global_defs.
+  - name: vrrpd-nodes
+    rules:
+      - alert: VrrpNoStandby
+        expr: vrrpd_problem{code="no_standby"}
+        for: 2m
+        annotations:
+          summary: "{{ $labels.object }} is MASTER on {{ $labels.instance }} and has no standby"
+          description: "A failover is not possible. Run `vrrpd nodes` to see why no other node can take over."
+
+      - alert: VrrpConfigDrift
+        expr: vrrpd_problem{code="config_drift"} unless on (instance, object) vrrpd_problem{code="config_mismatch"}
+        for: 1m
+        annotations:
+          summary: "The running configuration of {{ $labels.object }} on {{ $labels.instance }} differs from that of another node"
+          description: "Run `vrrpd nodes` to see the difference, correct the configuration and reload."
+
+      # Silent if Prometheus cannot reach that node either, because VrrpDaemonAway then fires.
+      - alert: VrrpNodeUnreachable
+        expr: vrrpd_node_reachable == 0 unless on (node) label_replace(up{job="vrrpd"} == 0, "node", "$1", "instance", "(.*)")
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot poll the node {{ $labels.node }}"
+          description: "Run `vrrpd nodes` to see the reason. Check that node's `metrics` line and the firewalls between the nodes."
 
   - name: vrrpd-tracking
     rules:

@@ -124,9 +124,17 @@ fn prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries() {
             result(&lab, "ALERTS{alertname=\"VrrpDaemonAway\",alertstate=\"pending\"}").is_some()
         });
         for expression in expressions() {
-            // No packet was rejected, and there are no problems, virtual servers, BFD sessions or services.
-            let silent =
-                ["rejected_by_reason", "_problem", "virtual_server", "real_server", "_bfd_", "_service_"];
+            // No packet was rejected, and there are no problems, virtual servers, BFD sessions, services or polled nodes.
+            let silent = [
+                "rejected_by_reason",
+                "_problem",
+                "virtual_server",
+                "real_server",
+                "_bfd_",
+                "_service_",
+                "_node_",
+                "_standbys",
+            ];
             let is_silent = silent.iter().any(|part| expression.contains(part));
             assert_eq!(result(&lab, &expression).is_none(), is_silent, "{expression}");
         }

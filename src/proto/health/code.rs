@@ -60,6 +60,8 @@ pub enum Code {
     ProcessRestarting,
     ProcessUnresponsive,
     HistoryUnavailable,
+    NoStandby,
+    ConfigDrift,
 }
 
 /// The fixed properties of a [`Code`].
@@ -105,6 +107,8 @@ impl Code {
         Self::ProcessRestarting,
         Self::ProcessUnresponsive,
         Self::HistoryUnavailable,
+        Self::NoStandby,
+        Self::ConfigDrift,
     ];
 
     /// Returns the name used in JSON, metric labels and alert rules. It never changes.
@@ -346,6 +350,18 @@ impl Code {
                 "History not saved",
                 "Free disk space or correct the permissions of the history file. Failover is not \
                  affected.",
+            ),
+            Self::NoStandby => (
+                "no_standby",
+                Warning,
+                "No standby node",
+                "Run `vrrpd nodes` to see why no other node can take over, and repair that node.",
+            ),
+            Self::ConfigDrift => (
+                "config_drift",
+                Warning,
+                "Configurations differ between nodes",
+                "Run `vrrpd nodes` to see the difference, correct the configuration, then run `vrrpd reload` on that node.",
             ),
         };
         Definition { name, severity, title, remedy }
