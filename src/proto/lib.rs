@@ -5,6 +5,7 @@
 
 pub mod balancer;
 pub mod bfd;
+pub mod doctor;
 pub mod engine;
 pub mod health;
 pub mod notify;

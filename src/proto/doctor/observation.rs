@@ -1,0 +1,168 @@
+//! Everything that one run of `vrrpd doctor` observed, without interpretation.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::units::{Family, IfIndex, MacAddr};
+
+use super::adverts::AdvertLog;
+use super::plan::{Endpoint, VipProbe};
+
+/// The result of carrying out a [`super::Plan`]. Times count from the start of the run.
+#[derive(Clone, Debug, Default)]
+pub struct Observation {
+    /// How long adverts were captured.
+    pub duration: Duration,
+    /// The adverts that entered the host, ahead of the firewall, by the [`Endpoint::interface`] they entered on.
+    pub arrived: AdvertLog,
+    /// The adverts that a daemon on this host sent, by the [`Endpoint::interface`] they left on.
+    pub sent: AdvertLog,
+    /// The adverts that a raw socket received, by the interface that the kernel delivered them on. It listens for at
+    /// least as long as the capture, so that no advert is missing merely because of when it arrived.
+    pub delivered: AdvertLog,
+    pub tests: BTreeMap<Endpoint, EndpointTests>,
+    /// The probe rounds of each VIP, oldest first. There are at least three, spread over the whole run.
+    pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,
+    /// The IPv4 senders of captured adverts, and unicast peers, that fail the reverse-path check.
+    pub reverse_paths: Vec<ReversePath>,
+    pub firewall: Firewall,
+    /// `net.ipv4.ip_forward` and `net.ipv6.conf.all.forwarding`. A value that cannot be read is absent.
+    pub forwarding: BTreeMap<Family, bool>,
+    /// What could not be checked.
+    pub skipped: Vec<Skipped>,
+}
+
+/// What became of the test packets for one [`Endpoint`]. They are for VRID 0 and never leave the host.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct EndpointTests {
+    /// The packet from this host's own address to the group. A unicast endpoint uses the default group.
+    pub own: Option<TestResult>,
+    /// For a unicast endpoint, the same packet with each peer's source address.
+    pub peers: Vec<PeerTest>,
+}
+
+/// What became of a test packet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TestResult {
+    /// It passed the output and input chains.
+    Delivered,
+    /// It was sent, but no raw socket received it.
+    Dropped,
+    /// Sending it returned EPERM.
+    SendBlocked,
+}
+
+/// The test packet with the source address of a unicast peer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PeerTest {
+    pub peer: IpAddr,
+    pub result: TestResult,
+    /// Whether connection tracking treats the peer's adverts as replies to this host's own; `None` if unknown. It is
+    /// looked up only if the packet was dropped.
+    pub is_tracked_as_reply: Option<bool>,
+}
+
+/// One duplicate-address probe for a VIP, and its answers.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ProbeRound {
+    /// When the probe was sent, or would have been on an interface without ARP or without privileges.
+    pub at: Duration,
+    /// The interfaces of this host that had the VIP both before the probe and after its answers.
+    pub held_on: Vec<IfIndex>,
+    /// The distinct MAC addresses in answers that came from the link. This host's own are not filtered out.
+    pub answers: Vec<MacAddr>,
+}
+
+/// A source address for which the route lookup with this input interface returned EINVAL.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ReversePath {
+    /// An [`Endpoint::interface`] or [`Endpoint::upper`].
+    pub interface: IfIndex,
+    pub source: IpAddr,
+    /// `net.ipv4.conf.all.rp_filter`.
+    pub filter_of_all: u8,
+    /// The interface's own `rp_filter`.
+    pub filter_of_interface: u8,
+}
+
+/// The base chains of the firewall. Rules are not interpreted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Firewall {
+    /// The nftables base chains of type `filter`, including those of iptables-nft and firewalld.
+    pub chains: Vec<Chain>,
+    /// The `INPUT` and `OUTPUT` chains of the `filter` tables of iptables-legacy and ip6tables-legacy.
+    pub legacy_chains: Vec<LegacyChain>,
+    /// The families for which ufw's chains exist.
+    pub ufw: Vec<Family>,
+}
+
+/// An nftables base chain.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Chain {
+    pub family: TableFamily,
+    /// The table's name, converted by [`vrrpd_model::units::any_bytes::text_of`] and not escaped.
+    pub table: String,
+    /// The chain's name, likewise.
+    pub name: String,
+    pub hook: Hook,
+    /// Whether the policy is drop.
+    pub drops: bool,
+    /// Whether the chain has at least one rule.
+    pub has_rules: bool,
+}
+
+/// A built-in chain of the `filter` table of iptables-legacy or ip6tables-legacy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LegacyChain {
+    pub family: Family,
+    pub hook: Hook,
+    /// Whether the policy is DROP.
+    pub drops: bool,
+    /// Whether the chain has at least one rule.
+    pub has_rules: bool,
+}
+
+/// The nftables families whose chains can drop an advert.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TableFamily {
+    Ip,
+    Ip6,
+    Inet,
+    Netdev,
+}
+
+/// The netfilter hooks that an advert passes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hook {
+    Ingress,
+    Prerouting,
+    Input,
+    Output,
+    Postrouting,
+}
+
+/// A check that could not be made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Skipped {
+    pub check: Check,
+    /// The interface concerned; `None` for all.
+    pub interface: Option<IfIndex>,
+    /// The cause as a lowercase phrase, such as "requires CAP_NET_RAW (run as root)".
+    pub reason: String,
+}
+
+/// The parts of an observation that can fail separately.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Check {
+    /// Capturing adverts, or receiving them on a raw socket.
+    Capture,
+    /// Sending the test packets.
+    TestPacket,
+    /// Sending duplicate-address probes.
+    AddressProbe,
+    ReversePath,
+    /// Listing the firewall's chains, which only hints need.
+    Firewall,
+    Forwarding,
+}

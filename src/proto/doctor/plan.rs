@@ -1,0 +1,47 @@
+//! What `vrrpd doctor` listens for and tests.
+
+use std::net::IpAddr;
+
+use vrrpd_model::units::{Family, IfIndex};
+
+/// The work of one run. Every interface in it existed when the plan was made.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Plan {
+    /// Where adverts are expected. Instances that differ only in their VRID share an entry.
+    pub endpoints: Vec<Endpoint>,
+    /// The VIPs to probe, without duplicates.
+    pub vips: Vec<VipProbe>,
+    /// Whether only to capture adverts and join their groups, as for `--interface` without a configuration. No test
+    /// packet is sent, and nothing else is checked.
+    pub listens_only: bool,
+}
+
+/// One way in which adverts reach this host.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Endpoint {
+    /// The interface on which adverts enter the host; `None` for any (unicast without `interface`).
+    pub interface: Option<IfIndex>,
+    /// The VMAC, ipvlan or VRF on which the daemon receives them instead, if it exists.
+    pub upper: Option<IfIndex>,
+    pub family: Family,
+    /// Whether adverts use IPsec AH (IP protocol 51) instead of plain VRRP (112).
+    pub sealed: bool,
+    /// The source address of this node's adverts, if it has one.
+    pub source: Option<IpAddr>,
+    pub destination: Destination,
+}
+
+/// Where adverts are sent.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Destination {
+    Group(IpAddr),
+    Peers(Vec<IpAddr>),
+}
+
+/// A VIP to look for, on this host and with duplicate-address probes on a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VipProbe {
+    /// The interface on which probes are sent. It is the parent of a VMAC, never the VMAC.
+    pub interface: IfIndex,
+    pub address: IpAddr,
+}
