@@ -77,6 +77,7 @@ mod maintenance;
 mod many_reloads;
 mod many_scripts;
 mod metrics;
+mod nodes;
 mod notify_fifos;
 mod notify_scripts;
 mod options;

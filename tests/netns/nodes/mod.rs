@@ -1,0 +1,3 @@
+//! `nodes`: daemons that poll each other over a management network.
+
+mod site;
