@@ -354,6 +354,13 @@ groups:
           summary: "vrrpd's {{ $labels.object }} process is not responding on {{ $labels.instance }}"
           description: "Check the host for overload, swapping or a stopped process."
 
+      - alert: VrrpResetUnavailable
+        expr: vrrpd_problem{code="reset_unavailable"}
+        for: 15m
+        annotations:
+          summary: "vrrpd cannot reset TCP connections on {{ $labels.instance }}"
+          description: "Use a kernel with CONFIG_INET_DIAG_DESTROY, or remove reset_connections. Failover is not affected."
+
       - alert: VrrpHistoryUnavailable
         expr: vrrpd_problem{code="history_unavailable"}
         for: 15m

@@ -71,6 +71,13 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
          configuration mismatch. Prefix the line with @vrrpd, so that keepalived ignores it.",
     ),
     (
+        "vrrp_instance",
+        "reset_connections",
+        "Resets this host's TCP connections on the instance's VIPs before the VIPs are removed, so that clients \
+         reconnect at once. Needs CONFIG_INET_DIAG_DESTROY. Default: off. Prefix the line with @vrrpd, so that \
+         keepalived ignores it.",
+    ),
+    (
         "/",
         "vrrp_service",
         "A service that fails over with a VIP; see docs/takeover.md. Put it in a separate file that is \

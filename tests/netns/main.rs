@@ -93,6 +93,7 @@ mod reload;
 mod reload_changes;
 mod reload_errors;
 mod reload_options;
+mod reset_connections;
 mod routing;
 mod script_groups;
 mod service_commands;

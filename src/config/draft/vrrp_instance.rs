@@ -103,6 +103,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) address_vmacs: Vec<Located<Option<IfName>>>,
     pub(crate) hmac: Option<HmacDraft>,
     pub(crate) promote_secondaries: Option<Position>,
+    pub(crate) reset_connections: bool,
     pub(crate) vmac_xmit_base: Option<Position>,
     /// `timer_expired_backup`: the highest priority among the other routers.
     pub(crate) timer_expired_backup: Option<Located<Priority>>,
@@ -124,6 +125,7 @@ impl InstanceDraft {
             addresses: values(take(&mut self.addresses)),
             excluded: values(take(&mut self.excluded)),
             promote_secondaries: self.promote_secondaries.is_some(),
+            reset_connections: self.reset_connections,
             routes: take(&mut self.routes),
             rules: take(&mut self.rules),
             dont_track_primary: self.dont_track_primary,

@@ -37,6 +37,9 @@ pub struct Node {
     pub instances: Vec<Instance>,
     #[serde(flatten)]
     pub monitors: Monitors,
+    /// The number of TCP connections that `reset_connections` has reset since the VRRP process started.
+    #[serde(default)]
+    pub connections_reset: u64,
     /// The virtual servers in configuration order.
     #[serde(default)]
     pub virtual_servers: Vec<VirtualServer>,

@@ -41,6 +41,8 @@ pub(super) fn write(
         }
     }
     delays(out, &cache.global().delays);
+    out.counter("vrrpd_connections_reset_total", "TCP connections reset before the removal of their VIP.")
+        .sample(&[], cache.global().connections_reset);
 }
 
 fn daemon(out: &mut Exposition, cache: &StateCache) {

@@ -47,6 +47,7 @@ impl StateCache {
             reload: self.daemon().reload.map(|(at, applied)| Reload { at: self.clock().at(at), applied }),
             instances,
             monitors,
+            connections_reset: self.global().connections_reset,
             virtual_servers,
             virtual_servers_error: self.virtual_servers.error().filter(|_| name.is_none()),
         })

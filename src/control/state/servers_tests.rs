@@ -71,6 +71,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         error: None,
         reload: None,
         monitors: Monitors::default(),
+        connections_reset: 0,
         instances: Vec::new(),
         virtual_servers: servers.to_api(name.map(Selector::new).as_ref(), CLOCK),
         virtual_servers_error: servers.error(),

@@ -103,6 +103,8 @@ pub struct GlobalStatus {
     pub omitted_scripts: Vec<TrackScriptStatus>,
     /// The histogram of how late adverts were sent.
     pub delays: AdvertDelays,
+    /// The number of TCP connections that `reset_connections` has reset.
+    pub connections_reset: u64,
     /// The value of each `track_file` in configuration order, or 0 if it has not been read yet.
     pub file_values: Vec<i32>,
     /// For each `vrrp_track_process` in configuration order: the number of matching processes, and whether

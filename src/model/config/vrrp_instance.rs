@@ -65,6 +65,9 @@ pub struct VrrpInstance {
     pub excluded: Vec<VirtualAddress>,
     /// `promote_secondaries`: set this sysctl on the instance's interface.
     pub promote_secondaries: bool,
+    /// `reset_connections`: reset the TCP connections on a VIP before it is removed.
+    #[serde(default)]
+    pub reset_connections: bool,
     /// `virtual_routes`, in file order. They are added after the VIPs.
     pub routes: Vec<Route>,
     /// `virtual_rules`, in file order. They are added after the routes.
@@ -141,6 +144,7 @@ impl VrrpInstance {
             addresses: Vec::new(),
             excluded: Vec::new(),
             promote_secondaries: false,
+            reset_connections: false,
             routes: Vec::new(),
             rules: Vec::new(),
             dont_track_primary: false,

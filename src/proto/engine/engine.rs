@@ -206,8 +206,12 @@ impl Engine {
 
     /// Whether `address` is a static address, or a VIP that an instance holds at the moment.
     pub fn holds(&self, address: &InterfaceAddress) -> bool {
-        self.instances().any(|instance| instance.held().contains(address))
-            || self.statics.held().addresses.contains(address)
+        self.held_addresses().any(|held| held == address)
+    }
+
+    /// Returns the static addresses, and the VIPs that the instances hold at the moment.
+    pub fn held_addresses(&self) -> impl Iterator<Item = &InterfaceAddress> {
+        self.instances().flat_map(|instance| instance.held().iter()).chain(&*self.statics.held().addresses)
     }
 
     /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.

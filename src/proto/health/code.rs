@@ -41,6 +41,7 @@ pub enum Code {
     VridMismatch,
     ConfigMismatch,
     VipMissing,
+    ResetUnavailable,
     Maintenance,
     SwitchoverHold,
     EtcdUnavailable,
@@ -88,6 +89,7 @@ impl Code {
         Self::VridMismatch,
         Self::ConfigMismatch,
         Self::VipMissing,
+        Self::ResetUnavailable,
         Self::Maintenance,
         Self::SwitchoverHold,
         Self::EtcdUnavailable,
@@ -226,6 +228,13 @@ impl Code {
                 Critical,
                 "VIP or route missing on the MASTER",
                 "Correct the address, route or rule that the kernel rejects, then run `vrrpd reload`.",
+            ),
+            Self::ResetUnavailable => (
+                "reset_unavailable",
+                Warning,
+                "TCP connections cannot be reset",
+                "Use a kernel with `CONFIG_INET_DIAG_DESTROY`, or remove `reset_connections`. Failover is not \
+                 affected.",
             ),
             Self::Maintenance => (
                 "maintenance",

@@ -32,6 +32,7 @@ mod routing;
 mod rule;
 mod sys;
 mod sysctl;
+mod tcp_reset;
 mod timer;
 mod vrrp_socket;
 
@@ -54,6 +55,7 @@ pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
 pub use routing::{AddressChange, RejectedRouting, RoutingError, RoutingTables};
 pub use sysctl::ChangedSetting;
+pub use tcp_reset::{TcpReset, TcpResetError};
 pub(crate) use timer::or_pending;
 pub use timer::{DeadlineTimer, HangTimer, sleep_until};
 pub use vrrp_socket::{AdvertTap, Contents, Received, VrrpSockets};

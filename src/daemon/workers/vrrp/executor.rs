@@ -21,6 +21,7 @@ use vrrpd_sys::notify::{FifoWriters, NotifyRunner};
 use vrrpd_sys::script::{AgentEvent, Agents, Progress, Runner, ScriptPermissions};
 
 use super::backlog::Backlog;
+use super::connection_reset::ConnectionReset;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
 use super::job::{Slice, address_key};
@@ -41,6 +42,7 @@ const ERROR_LOG_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct Executor {
     backlog: Backlog,
     addresses: Addresses,
+    resets: ConnectionReset,
     own_interfaces: OwnInterfaces,
     routing: RoutingTables,
     firewall: Firewall,
@@ -87,6 +89,7 @@ impl Executor {
         let mut executor = Self {
             backlog: Backlog::default(),
             addresses,
+            resets: ConnectionReset::default(),
             own_interfaces: OwnInterfaces::new(changed).context("open a netlink socket for interfaces")?,
             routing: RoutingTables::new().context("open a netlink socket for routes")?,
             firewall: Firewall::new(model.global.firewall.clone()),
@@ -126,6 +129,7 @@ impl Executor {
         self.etcd.tokens().configure(&model.takeovers);
         self.fifos.reopen(&select_fifos(&model.global, fifos, |fifo| !fifo.virtual_servers_only));
         self.watch_routing(model);
+        self.resets.configure(kernel::now(), model);
         let buffers = &model.global.netlink;
         self.addresses.set_receive_buffer(buffers.requests);
         self.own_interfaces.set_receive_buffer(buffers.requests);
@@ -263,6 +267,9 @@ impl Executor {
                 }
             }
             Action::Vrrp(id, action) => {
+                if let vrrp::Action::RemoveAddresses(vips) = &action {
+                    self.resets.push(vips);
+                }
                 if let Some(transmission) = self.backlog.push(id, action) {
                     driver.send(kernel::now(), id, &transmission, states);
                 }
@@ -309,7 +316,7 @@ impl Executor {
         states: &StateWriter,
     ) {
         let now = kernel::now();
-        if self.work(budget, states) {
+        if self.work(budget, engine, states) {
             self.verify_removals(now, monitor);
             if self.are_removals_verified() {
                 self.etcd.send_revocations();
@@ -323,20 +330,26 @@ impl Executor {
 
     /// Executes queued address and route changes for at most `budget`. Returns true if no queued job can run
     /// afterwards.
-    fn work(&mut self, budget: Duration, states: &StateWriter) -> bool {
+    fn work(&mut self, budget: Duration, engine: &Engine, states: &StateWriter) -> bool {
         let until = kernel::now() + budget;
         while kernel::now() < until {
-            // Slices alternate with updates of address lifetimes, so that neither starves the other.
-            match self.backlog.next() {
-                Some(slice) => self.execute(slice, states),
-                None if self.addresses.has_pending_lifetimes() => {}
-                None => break,
+            if self.resets.has_work() {
+                // A reset reaches the client only while the VIP and its routes exist.
+                self.resets.step(kernel::now(), engine);
+            } else if let Some(slice) = self.backlog.next() {
+                self.execute(slice, states);
+            } else if !self.addresses.has_pending_lifetimes() {
+                break;
             }
+            // Updates of address lifetimes alternate with the other work, so that neither starves the other.
             for error in self.addresses.renew_lifetimes(kernel::now()) {
                 error!("cannot renew the lifetime of a VIP: {error}");
             }
         }
         self.begin_firewall();
+        if self.backlog.is_empty() {
+            self.resets.restart_time_limit();
+        }
         self.backlog.is_idle()
     }
 
@@ -508,9 +521,16 @@ impl Executor {
         self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
     }
 
-    /// Returns the health problems of masters whose VIPs, routes or rules the kernel has rejected.
+    /// Returns the health problems of VIPs, routes, rules and connection resets that the kernel has rejected.
     pub(super) fn problems(&self, now: Instant, engine: &Engine) -> Vec<Problem> {
-        rejected::problems(now, engine, &self.addresses, &self.routing)
+        let mut problems = rejected::problems(now, engine, &self.addresses, &self.routing);
+        problems.extend(self.resets.problem(engine.model()));
+        problems
+    }
+
+    /// Returns the number of TCP connections that `reset_connections` has reset.
+    pub(super) fn connections_reset(&self) -> u64 {
+        self.resets.total()
     }
 
     /// Whether no address or route changes are queued, not even ones that wait for firewall rules.
@@ -520,7 +540,7 @@ impl Executor {
 
     /// Whether queued address or route changes, or address lifetime updates, are ready for [`Self::run`].
     pub(super) fn has_work(&self) -> bool {
-        !self.backlog.is_idle() || self.addresses.has_pending_lifetimes()
+        !self.backlog.is_idle() || self.resets.has_work() || self.addresses.has_pending_lifetimes()
     }
 
     /// Returns the earliest deadline of any notify script, retry or timeout. [`Self::run`] must be called by then.
@@ -573,15 +593,15 @@ impl Executor {
         self.announce(&announcements, now);
     }
 
-    /// Finishes all queued host changes at shutdown, then removes the firewall table unless `keeps_firewall` is set.
+    /// Finishes all queued host changes at shutdown, then removes the firewall table unless the VIPs stay (`-V`).
     pub(super) async fn release(
         &mut self,
-        keeps_firewall: bool,
+        engine: &Engine,
         monitor: &mut LinkMonitor,
         states: &StateWriter,
     ) -> io::Result<()> {
         loop {
-            while !self.work(Duration::from_secs(1), states) {}
+            while !self.work(Duration::from_secs(1), engine, states) {}
             if self.backlog.is_empty() {
                 break;
             }
@@ -589,7 +609,7 @@ impl Executor {
             self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
         }
         self.verify_removals(kernel::now(), monitor);
-        if keeps_firewall { Ok(()) } else { self.firewall.remove().await }
+        if engine.model().global.process.keep_at_stop { Ok(()) } else { self.firewall.remove().await }
     }
 
     /// Runs the last notify scripts and flushes the FIFOs at shutdown, then kills all scripts that are still running.

@@ -131,6 +131,7 @@ impl Reporter {
         first: usize,
         engine: &Engine,
         delays: AdvertDelays,
+        connections_reset: u64,
         has_scripts: impl Fn(InstanceId) -> bool,
     ) {
         let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
@@ -146,6 +147,7 @@ impl Reporter {
                 .collect(),
             omitted_scripts: engine.omitted_checks().iter().map(omitted_status).collect(),
             delays,
+            connections_reset,
             file_values: engine.file_values().collect(),
             processes: engine.quorums().collect(),
         });

@@ -334,7 +334,8 @@ impl Worker {
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
                 let has_hooks = |id| self.executor.has_notify_scripts(id);
-                self.reporter.queue_statuses(first, self.driver.engine(), self.driver.delays(), has_hooks);
+                let (delays, resets) = (self.driver.delays(), self.executor.connections_reset());
+                self.reporter.queue_statuses(first, self.driver.engine(), delays, resets, has_hooks);
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();
@@ -538,10 +539,7 @@ impl Worker {
             + executor::FIFO_TIMEOUT
             + REPORT_TIMEOUT;
         self.saved.states().heartbeat(kernel::now() + longest);
-        let keeps_firewall = engine.model().global.process.keep_at_stop;
-        if let Err(error) =
-            self.executor.release(keeps_firewall, &mut self.monitor, self.saved.states()).await
-        {
+        if let Err(error) = self.executor.release(engine, &mut self.monitor, self.saved.states()).await {
             error!("cannot complete the cleanup, so addresses or firewall rules may remain: {error}");
         }
         if self.executor.are_removals_verified() {

@@ -1,0 +1,97 @@
+//! The `sock_diag(7)` messages that list and destroy TCP sockets.
+//!
+//! A socket's ID is returned to the kernel unchanged, and no other field of a reply is decoded. A newer kernel therefore
+//! cannot make a socket unreadable, as it could with a complete parser.
+
+use std::convert::Infallible;
+use std::net::IpAddr;
+
+use netlink_packet_core::{NetlinkDeserializable, NetlinkHeader, NetlinkSerializable};
+use netlink_sys::protocols::NETLINK_SOCK_DIAG;
+use vrrpd_host::netlink::Message;
+use vrrpd_model::units::{Family, IfIndex};
+
+const SOCK_DIAG_BY_FAMILY: u16 = 20;
+const SOCK_DESTROY: u16 = 21;
+
+/// The TCP states in which the peer may still wait for data: `ESTABLISHED`, `FIN_WAIT1` and `CLOSE_WAIT`.
+const OPEN_STATES: u32 = 1 << 1 | 1 << 4 | 1 << 8;
+
+/// Length of `struct inet_diag_sockid`: two ports, two addresses of 16 bytes, the interface and an 8-byte cookie.
+const ID_LEN: usize = 48;
+/// Offsets of that ID in a request (`struct inet_diag_req_v2`) and in a reply (`struct inet_diag_msg`).
+const ID_IN_REQUEST: usize = 8;
+const ID_IN_REPLY: usize = 4;
+
+/// A request, or a socket in the reply to [`DiagMessage::list`].
+#[derive(Clone, Debug)]
+pub(super) struct DiagMessage {
+    message_type: u16,
+    family: u8,
+    id: [u8; ID_LEN],
+}
+
+impl DiagMessage {
+    /// Returns the dump request for all open TCP connections of one address family.
+    pub(super) fn list(family: Family) -> Self {
+        let family = match family {
+            Family::V4 => libc::AF_INET as u8,
+            Family::V6 => libc::AF_INET6 as u8,
+        };
+        Self { message_type: SOCK_DIAG_BY_FAMILY, family, id: [0; ID_LEN] }
+    }
+
+    /// Returns the request that destroys this socket. If the connection has closed meanwhile, the kernel finds the
+    /// listening socket in its place, but spares it because the cookie in the ID differs.
+    pub(super) fn into_destroy(self) -> Self {
+        Self { message_type: SOCK_DESTROY, ..self }
+    }
+
+    /// Returns the socket's local address. For an IPv4 connection of an IPv6 socket, that is the IPv4 address.
+    pub(super) fn local_address(&self) -> IpAddr {
+        if i32::from(self.family) == libc::AF_INET {
+            IpAddr::from(self.field::<4>(4))
+        } else {
+            IpAddr::from(self.field::<16>(4)).to_canonical()
+        }
+    }
+
+    /// Returns the interface to which the socket is bound, as every socket with a link-local address is.
+    pub(super) fn interface(&self) -> Option<IfIndex> {
+        IfIndex::new(u32::from_ne_bytes(self.field(36)))
+    }
+
+    fn field<const N: usize>(&self, offset: usize) -> [u8; N] {
+        std::array::from_fn(|index| self.id[offset + index])
+    }
+}
+
+impl NetlinkSerializable for DiagMessage {
+    fn message_type(&self) -> u16 {
+        self.message_type
+    }
+
+    fn buffer_len(&self) -> usize {
+        ID_IN_REQUEST + ID_LEN
+    }
+
+    fn serialize(&self, buffer: &mut [u8]) {
+        buffer[..4].copy_from_slice(&[self.family, libc::IPPROTO_TCP as u8, 0, 0]);
+        buffer[4..ID_IN_REQUEST].copy_from_slice(&OPEN_STATES.to_ne_bytes());
+        buffer[ID_IN_REQUEST..][..ID_LEN].copy_from_slice(&self.id);
+    }
+}
+
+impl NetlinkDeserializable for DiagMessage {
+    type Error = Infallible;
+
+    fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, Infallible> {
+        let id = payload.get(ID_IN_REPLY..).and_then(<[u8]>::first_chunk).copied();
+        let family = payload.first().copied().unwrap_or_default();
+        Ok(Self { message_type: header.message_type, family, id: id.unwrap_or([0; ID_LEN]) })
+    }
+}
+
+impl Message for DiagMessage {
+    const PROTOCOL: isize = NETLINK_SOCK_DIAG;
+}

@@ -1,0 +1,130 @@
+//! Resets this host's TCP connections on given addresses with `SOCK_DESTROY`, a few at a time.
+
+mod message;
+
+use std::io;
+use std::net::IpAddr;
+
+use message::DiagMessage;
+use netlink_packet_core::{NLM_F_DUMP, NetlinkPayload};
+use nix::errno::Errno;
+use rustc_hash::FxHashSet;
+use vrrpd_host::netlink::RequestSocket;
+use vrrpd_model::units::{Family, IfIndex};
+
+use super::netlink::{NetlinkError, Requests};
+
+/// Number of connections that one step resets. Each sends a packet and wakes the socket's process.
+const RESETS_PER_STEP: usize = 50;
+
+/// Why TCP connections cannot be reset.
+#[derive(Debug, thiserror::Error)]
+pub enum TcpResetError {
+    #[error("the kernel was built without CONFIG_INET_DIAG_DESTROY")]
+    Unsupported,
+    #[error("cannot list sockets: {0}")]
+    List(#[from] io::Error),
+    #[error("cannot destroy a socket: {0}")]
+    Destroy(#[source] NetlinkError),
+}
+
+/// One pass over the host's TCP sockets, which resets the connections on some local addresses. Listening sockets are
+/// not affected.
+pub struct TcpReset {
+    addresses: FxHashSet<LocalAddress>,
+    /// The address families whose sockets have yet to be listed. The last one is being listed.
+    families: Vec<Family>,
+    list: RequestSocket<DiagMessage>,
+    destroy: Requests<DiagMessage>,
+    /// The listed sockets that have yet to be destroyed.
+    found: Vec<DiagMessage>,
+}
+
+/// A local address, with its interface if the address is link-local and other interfaces may have it too.
+#[derive(PartialEq, Eq, Hash)]
+struct LocalAddress(IpAddr, Option<IfIndex>);
+
+impl LocalAddress {
+    fn new(address: IpAddr, interface: Option<IfIndex>) -> Self {
+        let is_link_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
+        Self(address, interface.filter(|_| is_link_local))
+    }
+}
+
+impl TcpReset {
+    /// Checks that the kernel can destroy TCP sockets, without destroying any.
+    pub fn check_support() -> Result<(), TcpResetError> {
+        // No socket has port 0.
+        let request = DiagMessage::list(Family::V4).into_destroy();
+        was_destroyed(Requests::new()?.perform_one(request, 0)).map(drop)
+    }
+
+    /// Starts a pass for `addresses`, which must stay assigned until it is finished: the kernel sends no reset from an
+    /// address that the host does not have.
+    pub fn start(addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) -> Result<Self, TcpResetError> {
+        let local = |(interface, address)| LocalAddress::new(address, Some(interface));
+        let addresses: FxHashSet<_> = addresses.into_iter().map(local).collect();
+        // IPv6 sockets accept IPv4 connections too.
+        let mut families = vec![Family::V6];
+        families.extend(addresses.iter().any(|local| local.0.is_ipv4()).then_some(Family::V4));
+        let (list, destroy) = (RequestSocket::open()?, Requests::new()?);
+        let mut pass = Self { addresses, families, list, destroy, found: Vec::new() };
+        pass.request_list()?;
+        Ok(pass)
+    }
+
+    pub fn is_finished(&self) -> bool {
+        self.families.is_empty() && self.found.is_empty()
+    }
+
+    /// Lists or resets the next few connections, and returns how many it has reset.
+    pub fn step(&mut self) -> Result<u64, TcpResetError> {
+        if self.found.is_empty() {
+            self.read_list()?;
+        }
+        let batch = self.found.drain(self.found.len().saturating_sub(RESETS_PER_STEP)..);
+        let results = self.destroy.perform(batch.map(DiagMessage::into_destroy), 0);
+        results.into_iter().map(|result| was_destroyed(result).map(u64::from)).sum()
+    }
+
+    fn request_list(&mut self) -> io::Result<()> {
+        let Some(family) = self.families.last() else { return Ok(()) };
+        self.list.append(DiagMessage::list(*family), NLM_F_DUMP);
+        self.list.send()
+    }
+
+    /// Reads one datagram of the list. The kernel has then prepared the next, so destroying these sockets does not make it
+    /// skip others.
+    fn read_list(&mut self) -> io::Result<()> {
+        let mut is_complete = false;
+        for message in self.list.receive()? {
+            match message.payload {
+                NetlinkPayload::InnerMessage(socket) => {
+                    let local = LocalAddress::new(socket.local_address(), socket.interface());
+                    self.found.extend(self.addresses.contains(&local).then_some(socket));
+                }
+                NetlinkPayload::Error(error) => return Err(error.to_io()),
+                NetlinkPayload::Done(done) if done.code < 0 => {
+                    return Err(io::Error::from_raw_os_error(-done.code));
+                }
+                NetlinkPayload::Done(_) => is_complete = true,
+                _ => {}
+            }
+        }
+        if is_complete {
+            self.families.pop();
+            self.request_list()?;
+        }
+        Ok(())
+    }
+}
+
+/// Interprets the reply to `SOCK_DESTROY`. Returns false if the connection had already closed.
+fn was_destroyed(result: Result<(), NetlinkError>) -> Result<bool, TcpResetError> {
+    match result {
+        Ok(()) => Ok(true),
+        Err(error) if error.is(Errno::ENOENT) || error.is(Errno::ESTALE) => Ok(false),
+        Err(error) if error.is(Errno::EOPNOTSUPP) => Err(TcpResetError::Unsupported),
+        Err(error) => Err(TcpResetError::Destroy(error)),
+    }
+}
