@@ -11,7 +11,6 @@ use tokio::io::Interest;
 use tokio::net::UdpSocket;
 use vrrpd_proto::balancer::Target;
 
-use super::deadline::Deadline;
 use super::error::{ProbeError, describe, unreachable};
 use super::socket::{open, peer};
 
@@ -31,30 +30,26 @@ pub(super) fn socket(target: &Target, kind: Type, protocol: Protocol) -> Result<
     UdpSocket::from_std(socket.into()).map_err(|error| ProbeError::host("cannot poll the socket", &error))
 }
 
-/// Sends `request` and passes each received datagram to `evaluate`, until that returns a result. Returns
-/// `None` on timeout.
+/// Sends `request` and passes each received datagram to `evaluate`, until that returns a result. The caller
+/// limits the time.
 pub(super) async fn exchange(
     socket: &UdpSocket,
     request: &[u8],
-    deadline: Deadline,
     mut evaluate: impl FnMut(&[u8]) -> Option<Result<(), ProbeError>>,
-) -> Option<Result<(), ProbeError>> {
-    let attempt = async {
-        socket.send(request).await.map_err(|error| unreachable(&error))?;
-        loop {
-            // Any error here comes from an ICMP message, and so from the network.
-            let reply = receive(socket).await.map_err(|error| ProbeError::Server(describe(&error)))?;
-            if let Some(result) = evaluate(&reply) {
-                return result;
-            }
+) -> Result<(), ProbeError> {
+    socket.send(request).await.map_err(|error| unreachable(&error))?;
+    loop {
+        // Any error here comes from an ICMP message, and so from the network.
+        let reply = receive(socket).await.map_err(|error| ProbeError::Server(describe(&error)))?;
+        if let Some(result) = evaluate(&reply) {
+            return result;
         }
-    };
-    deadline.limit(attempt).await
+    }
 }
 
 /// Receives one datagram or ICMP error. It also waits for `Interest::ERROR`, because an ICMP error makes the socket
 /// neither readable nor writable.
-async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
+pub(super) async fn receive(socket: &UdpSocket) -> io::Result<Vec<u8>> {
     let ready = Interest::READABLE.add(Interest::ERROR);
     let read = || {
         // On the stack, so that thousands of waiting checks do not hold a buffer each.

@@ -19,6 +19,11 @@ impl Deadline {
         Self { at: Instant::now() + after, after }
     }
 
+    /// The configured timeout from which this deadline was computed.
+    pub(super) fn timeout(self) -> Duration {
+        self.after
+    }
+
     /// Runs `work` until the deadline; `None` if it times out.
     pub(super) async fn limit<T>(self, work: impl Future<Output = T>) -> Option<T> {
         timeout_at(self.at, work).await.ok()

@@ -48,13 +48,13 @@ pub(super) enum Step {
 
 /// Connects to the real server and runs the protocol exchange of a health check.
 pub(super) async fn run_dialogue(target: &Target, dialogue: &mut impl Dialogue) -> Result<(), ProbeError> {
-    run_dialogue_on(connect(target).await?, target.timeout, dialogue).await
+    run_dialogue_on(&mut connect(target).await?, target.timeout, dialogue).await
 }
 
 /// Runs the protocol exchange of a health check over an open connection. `timeout` applies to each write and
 /// the read that follows it.
 pub(super) async fn run_dialogue_on(
-    mut stream: TcpStream,
+    stream: &mut TcpStream,
     timeout: Duration,
     dialogue: &mut impl Dialogue,
 ) -> Result<(), ProbeError> {
@@ -64,7 +64,7 @@ pub(super) async fn run_dialogue_on(
         let mut input = vec![0; 16 * 1024];
         loop {
             let step = Deadline::after(timeout);
-            let length = match step.limit(exchange(&mut stream, &output, &mut input)).await {
+            let length = match step.limit(exchange(stream, &output, &mut input)).await {
                 None => return Err(step.timeout_error(dialogue.missing())),
                 Some(Err(error)) => return dialogue.aborted(ProbeError::Server(describe(&error))).await,
                 Some(Ok(0)) => return dialogue.closed().await,

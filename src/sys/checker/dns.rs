@@ -26,11 +26,16 @@ const INTERNET: u16 = 1;
 
 pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
+    let result = deadline.limit(resolve(target, kind, name)).await;
+    result.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
+}
+
+/// Sends one DNS query and waits for its response, without a time limit.
+pub(super) async fn resolve(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
     let id = RandomState::new().build_hasher().finish() as u16;
     let query = query(id, kind, name.unwrap_or_default())?;
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
-    let result = exchange(&socket, &query, deadline, |response| evaluate(id, response)).await;
-    result.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
+    exchange(&socket, &query, |response| evaluate(id, response)).await
 }
 
 fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {

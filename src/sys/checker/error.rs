@@ -16,6 +16,8 @@ pub(super) enum ProbeError {
     Server(String),
     /// A local error, which reveals nothing about the real server.
     Host(String),
+    /// A local error that is likely to be temporary: the host is out of file descriptors, memory or threads.
+    Shortage(String),
     /// The health check's source address (`bindto`) is not on this host. This counts as a failed check unless the
     /// address is a VIP, which a backup node normally lacks.
     NoSource(String),
@@ -28,13 +30,17 @@ impl ProbeError {
 
     /// A local error during the operation `context`.
     pub(super) fn host(context: &str, error: &io::Error) -> Self {
-        Self::Host(format!("{context}: {}", describe(error)))
+        Self::local(format!("{context}: {}", describe(error)), error)
     }
 
     /// The host could not create a thread or a process for the check.
     pub(super) fn not_started(error: &io::Error) -> Self {
         let cause = shortage::cause(error).map_or_else(|| describe(error), str::to_owned);
-        Self::Host(format!("cannot be started: {cause}"))
+        Self::local(format!("cannot be started: {cause}"), error)
+    }
+
+    fn local(message: String, error: &io::Error) -> Self {
+        if shortage::is_shortage(error) { Self::Shortage(message) } else { Self::Host(message) }
     }
 }
 
@@ -42,7 +48,7 @@ impl From<ProbeError> for Outcome {
     fn from(failure: ProbeError) -> Self {
         match failure {
             ProbeError::Server(message) | ProbeError::NoSource(message) => Self::Failed(message),
-            ProbeError::Host(message) => Self::Unknown(message),
+            ProbeError::Host(message) | ProbeError::Shortage(message) => Self::Unknown(message),
         }
     }
 }
@@ -111,7 +117,7 @@ mod tests {
             (libc::ECONNREFUSED, ProbeError::server("connection refused")),
             (libc::EHOSTUNREACH, ProbeError::server("no route to host")),
             (libc::ENETUNREACH, ProbeError::server("network is unreachable")),
-            (libc::EMFILE, ProbeError::Host("cannot connect: too many open files".to_owned())),
+            (libc::EMFILE, ProbeError::Shortage("cannot connect: too many open files".to_owned())),
             (libc::ENOBUFS, ProbeError::Host("cannot connect: no buffer space available".to_owned())),
             (libc::EINVAL, ProbeError::server("invalid argument (blackhole route?)")),
             (libc::EACCES, ProbeError::server("permission denied (prohibit route?)")),

@@ -7,6 +7,7 @@
 use std::ffi::{CStr, CString, NulError, c_char, c_int, c_long, c_void};
 use std::io;
 use std::mem::transmute;
+use std::net::IpAddr;
 use std::ptr::{NonNull, null_mut};
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -72,19 +73,22 @@ macro_rules! library {
         impl $library {
             /// Loads the library. The error names the package to install, and is logged once.
             fn loaded() -> Result<&'static Self, MissingLibrary> {
-                static LOADED: OnceLock<$library> = OnceLock::new();
                 static IS_LOGGED: AtomicBool = AtomicBool::new(false);
-                if let Some(loaded) = LOADED.get() {
-                    return Ok(loaded);
-                }
-                let missing = || {
-                    let why = MissingLibrary { file: $file, package: $package };
+                Self::load().inspect_err(|why| {
                     if !IS_LOGGED.swap(true, Ordering::Relaxed) {
                         error!("{}: {why}; {}", $keyword, CONSEQUENCE);
                     }
-                    why
-                };
-                $(let $name = function($file, stringify!($name)).ok_or_else(missing)?;)*
+                })
+            }
+
+            /// Loads the library without logging a failure.
+            fn load() -> Result<&'static Self, MissingLibrary> {
+                static LOADED: OnceLock<$library> = OnceLock::new();
+                if let Some(loaded) = LOADED.get() {
+                    return Ok(loaded);
+                }
+                let missing = MissingLibrary { file: $file, package: $package };
+                $(let $name = function($file, stringify!($name)).ok_or(missing)?;)*
                 // SAFETY: these are the signatures that the manual documents for this version of the library.
                 let found = unsafe {
                     Self {$(
@@ -129,6 +133,7 @@ library!(OpenSsl, "libssl.so.3", "libssl3 or libssl3t64", "SSL_GET", {
     SSL_get_verify_result(Pointer) -> c_long;
     X509_VERIFY_PARAM_set1_ip_asc(Pointer, *const c_char) -> c_int;
     X509_VERIFY_PARAM_set1_host(Pointer, *const c_char, usize) -> c_int;
+    X509_VERIFY_PARAM_set_flags(Pointer, std::ffi::c_ulong) -> c_int;
     X509_verify_cert_error_string(c_long) -> *const c_char;
     BIO_s_mem() -> Pointer;
     BIO_new(Pointer) -> Pointer;
@@ -162,6 +167,11 @@ fn function(file: &str, name: &str) -> Option<NonNull<c_void>> {
         let library = libc::dlopen(file.as_ptr(), libc::RTLD_NOW | libc::RTLD_LOCAL);
         if library.is_null() { null_mut() } else { libc::dlsym(library, name.as_ptr()) }
     })
+}
+
+/// Loads OpenSSL for a caller that reports a failure itself.
+pub(super) fn load_openssl() -> Result<(), MissingLibrary> {
+    OpenSsl::load().map(drop)
 }
 
 /// An OpenSSL client context (`SSL_CTX`), shared by TLS sessions.
@@ -332,8 +342,24 @@ impl TlsSession {
         }
     }
 
+    /// Requires a certificate for `server`, an IP address or a host name.
+    pub(super) fn expect_server(&self, server: &str) -> Result<(), TlsError> {
+        let identity = CString::new(server)?;
+        let is_address = server.parse::<IpAddr>().is_ok();
+        let is_set = if is_address { self.expect_address(&identity) } else { self.expect_host(&identity) };
+        if is_set { Ok(()) } else { Err(TlsError::ServerName(server.to_owned())) }
+    }
+
+    /// Trusts every certificate in the CA file, including one that is not a self-signed root.
+    pub(super) fn allow_partial_chain(&self) {
+        const PARTIAL_CHAIN: std::ffi::c_ulong = 0x8_0000;
+        let Self { library, ssl, .. } = *self;
+        // SAFETY: the session is valid.
+        unsafe { (library.X509_VERIFY_PARAM_set_flags)((library.SSL_get0_param)(ssl), PARTIAL_CHAIN) };
+    }
+
     /// Requires a certificate for this IP address. Returns whether OpenSSL accepts the address.
-    pub(super) fn expect_address(&self, address: &CStr) -> bool {
+    fn expect_address(&self, address: &CStr) -> bool {
         let Self { library, ssl, .. } = *self;
         // SAFETY: the session is valid and copies the string.
         unsafe {
@@ -342,7 +368,7 @@ impl TlsSession {
     }
 
     /// Requires a certificate for this host name. Returns whether OpenSSL accepts the name.
-    pub(super) fn expect_host(&self, name: &CStr) -> bool {
+    fn expect_host(&self, name: &CStr) -> bool {
         let Self { library, ssl, .. } = *self;
         // SAFETY: the session is valid and copies the name. Length 0 means that the name is NUL-terminated.
         unsafe { (library.X509_VERIFY_PARAM_set1_host)((library.SSL_get0_param)(ssl), name.as_ptr(), 0) == 1 }

@@ -1,7 +1,11 @@
 //! Runs one health check probe against a real server: a [`Probe`] goes in and an [`Outcome`] comes out. There
 //! is one file per check type.
 //!
-//! Scheduling, retries and the consequences of a result belong to the balancer.
+//! Scheduling, retries and the consequences of a result belong to the balancer. [`ProbeSet`] uses the same protocol
+//! code for the `probe` lines of a `vrrp_script`.
+//!
+//! [`Probe`]: vrrpd_proto::balancer::Probe
+//! [`Outcome`]: vrrpd_proto::balancer::Outcome
 
 mod client;
 mod datagram;
@@ -15,6 +19,7 @@ mod libraries;
 mod misc;
 mod ping;
 mod probe;
+mod probe_set;
 mod smtp;
 mod socket;
 mod tcp;
@@ -29,6 +34,7 @@ pub use genhash::genhash;
 pub use http::{parse_http_response, pattern_error};
 pub use libraries::TlsError;
 pub use probe::{ProbeContext, begin_connection, run_probe};
+pub use probe_set::{ProbeFailure, ProbeSet};
 pub use tcp::connection_outcome;
 pub use verifying_client::VerifyingClient;
 pub use vips::Vips;

@@ -23,10 +23,7 @@ pub(super) async fn check(target: &Target) -> Result<(), ProbeError> {
     let deadline = Deadline::after(target.timeout);
     // ICMP has no ports.
     let target = Target { port: 0, source_port: 0, ..target.clone() };
-    let (protocol, types) = match target.address {
-        IpAddr::V4(_) => (Protocol::ICMPV4, Types { request: 8, reply: 0 }),
-        IpAddr::V6(_) => (Protocol::ICMPV6, Types { request: 128, reply: 129 }),
-    };
+    let (protocol, types) = Types::of(target.address);
     // A datagram socket needs `ping_group_range`, and a raw socket needs CAP_NET_RAW.
     let open =
         |target| socket(target, Type::DGRAM, protocol).or_else(|_| socket(target, Type::RAW, protocol));
@@ -34,22 +31,29 @@ pub(super) async fn check(target: &Target) -> Result<(), ProbeError> {
     let unbound = Target { source: None, interface: None, ..target.clone() };
     let socket = open(&target).or_else(|_| open(&unbound))?;
     let request = types.request();
-    let result =
-        exchange(&socket, &request, deadline, |packet| types.is_reply(&request, packet).then_some(Ok(())));
-    result.await.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
+    let result = exchange(&socket, &request, |packet| types.is_reply(&request, packet).then_some(Ok(())));
+    deadline.limit(result).await.unwrap_or_else(|| Err(deadline.timeout_error("answer")))
 }
 
 /// The ICMP types of echo request and echo reply for one address family.
 #[derive(Clone, Copy, Debug)]
-struct Types {
+pub(super) struct Types {
     request: u8,
     reply: u8,
 }
 
 impl Types {
+    /// Returns the ICMP protocol and echo types for the family of `address`.
+    pub(super) fn of(address: IpAddr) -> (Protocol, Self) {
+        match address {
+            IpAddr::V4(_) => (Protocol::ICMPV4, Self { request: 8, reply: 0 }),
+            IpAddr::V6(_) => (Protocol::ICMPV6, Self { request: 128, reply: 129 }),
+        }
+    }
+
     /// Builds an ICMP echo request with a random identifier and sequence number. On a datagram socket the
     /// kernel replaces the identifier. The kernel also computes the checksum, except on a raw IPv4 socket.
-    fn request(self) -> Vec<u8> {
+    pub(super) fn request(self) -> Vec<u8> {
         let mut message = vec![0; HEADER + DATA];
         message[0] = self.request;
         let random = RandomState::new().build_hasher().finish().to_be_bytes();
@@ -61,7 +65,7 @@ impl Types {
 
     /// Whether `packet` is the ICMP reply to the echo `request`. `packet` may start with an IPv4 header, as it does on
     /// a raw socket. The echoed data is not compared, because some hosts truncate it.
-    fn is_reply(self, request: &[u8], packet: &[u8]) -> bool {
+    pub(super) fn is_reply(self, request: &[u8], packet: &[u8]) -> bool {
         let header = match packet.first() {
             Some(first) if first >> 4 == 4 => usize::from(first & 0x0f) * 4,
             _ => 0,

@@ -39,15 +39,21 @@ fn is_unroutable(target: &Target) -> bool {
 /// Opens a connection within the target's timeout.
 pub(super) async fn connect(target: &Target) -> Result<TcpStream, ProbeError> {
     let deadline = Deadline::after(target.timeout);
-    let stream = TcpStream::from_std(begin(target)?.into())
-        .map_err(|error| ProbeError::host("cannot poll the socket", &error))?;
-    let writable = deadline.limit(stream.writable()).await;
-    writable.ok_or_else(|| deadline.timeout_error("answer"))?.map_err(|error| unreachable(&error))?;
+    let stream = deadline.limit(handshake(begin(target)?)).await;
+    let stream = stream.ok_or_else(|| deadline.timeout_error("answer"))??;
     match stream.take_error() {
         Ok(None) => Ok(stream),
         // An error at this stage comes from the network or the server, not from this host.
         Ok(Some(error)) | Err(error) => Err(ProbeError::Server(describe(&error))),
     }
+}
+
+/// Waits until the TCP handshake on a socket from [`begin`] has ended. The socket's pending error is the result.
+pub(super) async fn handshake(socket: Socket) -> Result<TcpStream, ProbeError> {
+    let stream = TcpStream::from_std(socket.into())
+        .map_err(|error| ProbeError::host("cannot poll the socket", &error))?;
+    stream.writable().await.map_err(|error| unreachable(&error))?;
+    Ok(stream)
 }
 
 pub(super) fn peer(target: &Target) -> SocketAddr {

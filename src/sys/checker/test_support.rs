@@ -1,10 +1,14 @@
 //! Test helpers: servers on the loopback interface, and functions that probe them.
 
 use std::net::SocketAddr;
+use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
 use socket2::{Domain, Socket, Type};
+use tempfile::TempDir;
+use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use vrrpd_model::config::TlsClient;
 use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
@@ -67,4 +71,36 @@ pub(super) fn unused_port(kind: Type) -> (Target, Socket) {
 /// Connects a datagram socket to itself, so that the kernel rejects datagrams from any other source.
 pub(super) fn refuse(socket: &Socket) {
     socket.connect(&socket.local_addr().unwrap()).unwrap();
+}
+
+/// An `openssl s_server` whose page describes the TLS connection. Dropping it kills the process.
+pub(super) struct TlsServer {
+    pub(super) target: Target,
+    _process: Child,
+    /// Contains `key` and `cert`, a self-signed certificate for `a.example`.
+    pub(super) directory: TempDir,
+}
+
+impl TlsServer {
+    pub(super) async fn start(options: &[&str]) -> Self {
+        let directory = tempfile::tempdir().unwrap();
+        let make = "req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=a.example";
+        let mut openssl = Program::new("openssl");
+        let made = openssl.args(make.split(' ')).current_dir(&directory).stderr(Stdio::null()).status();
+        assert!(made.expect("openssl is installed").success());
+        let serve = "s_server -accept 127.0.0.1:0 -www -cert cert -key key -cert2 cert -key2 key";
+        let mut command = Command::new("openssl");
+        command.args(serve.split(' ')).args(options).current_dir(&directory).kill_on_drop(true);
+        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
+        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
+        let address: SocketAddr = loop {
+            let line = lines.next_line().await.unwrap().expect("it says where it listens");
+            if let Some(address) = line.strip_prefix("ACCEPT ") {
+                break address.parse().unwrap();
+            }
+        };
+        // Keep draining the server's output.
+        tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
+        Self { target: target(address), _process: process, directory }
+    }
 }

@@ -17,6 +17,8 @@ pub(super) struct Tls<'d, D> {
     is_established: bool,
     /// Whether to send `close_notify` before closing (`tls_compliant`).
     sends_close_notify: bool,
+    /// Whether the handshake fails if the server's certificate is invalid.
+    verifies: bool,
 }
 
 impl<'d, D: Dialogue> Tls<'d, D> {
@@ -30,7 +32,21 @@ impl<'d, D: Dialogue> Tls<'d, D> {
         let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
         let name = name.map_err(TlsError::from)?;
         let session = TlsSession::new(context, name.as_deref())?;
-        Ok(Self { session, inner, is_established: false, sends_close_notify })
+        Ok(Self { session, inner, is_established: false, sends_close_notify, verifies: false })
+    }
+
+    /// Requires a certificate for `server`, an IP address or a host name. The context must be a verifying one. As
+    /// with `curl --cacert`, the CA file may contain an intermediate certificate or the server's own.
+    pub(super) fn verify(&mut self, server: &str) -> Result<(), TlsError> {
+        self.verifies = true;
+        self.session.allow_partial_chain();
+        self.session.expect_server(server)
+    }
+
+    /// Continues the handshake. An error names the certificate's defect if that is the cause.
+    fn handshake(&mut self) -> Result<Progress, TlsError> {
+        let progress = self.session.handshake();
+        progress.map_err(|error| self.session.verify_error().filter(|_| self.verifies).unwrap_or(error))
     }
 
     /// Passes all decrypted data to the protocol inside TLS.
@@ -72,7 +88,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
         self.session.receive(bytes);
         if !self.is_established {
-            if self.session.handshake()? == Progress::Wait {
+            if self.handshake()? == Progress::Wait {
                 return Ok(Step::Send(self.session.outgoing()));
             }
             self.is_established = true;

@@ -1,50 +1,16 @@
 //! Tests of `SSL_GET` against `openssl s_server`.
 
-use std::net::SocketAddr;
 use std::process::{Command as Program, Stdio};
 use std::time::Duration;
 
-use tempfile::TempDir;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
 
 use crate::checker::test_support::{
-    PASSED, SHORT, failed, run_probe_kind, run_probe_with_tls, server, target,
+    PASSED, SHORT, TlsServer, failed, run_probe_kind, run_probe_with_tls, server,
 };
-
-/// An `openssl s_server` whose page describes the TLS connection. Dropping it kills the process.
-struct Server {
-    target: Target,
-    _process: Child,
-    directory: TempDir,
-}
-
-impl Server {
-    async fn start(options: &[&str]) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let make = "req -x509 -newkey rsa:2048 -nodes -keyout key -out cert -subj /CN=a.example";
-        let mut openssl = Program::new("openssl");
-        let made = openssl.args(make.split(' ')).current_dir(&directory).stderr(Stdio::null()).status();
-        assert!(made.expect("openssl is installed").success());
-        let serve = "s_server -accept 127.0.0.1:0 -www -cert cert -key key -cert2 cert -key2 key";
-        let mut command = Command::new("openssl");
-        command.args(serve.split(' ')).args(options).current_dir(&directory).kill_on_drop(true);
-        let mut process = command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
-        let mut lines = BufReader::new(process.stdout.take().unwrap()).lines();
-        let address: SocketAddr = loop {
-            let line = lines.next_line().await.unwrap().expect("it says where it listens");
-            if let Some(address) = line.strip_prefix("ACCEPT ") {
-                break address.parse().unwrap();
-            }
-        };
-        // Keep draining the server's output.
-        tokio::spawn(async move { while let Ok(Some(_)) = lines.next_line().await {} });
-        Self { target: target(address), _process: process, directory }
-    }
-}
 
 fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
     HttpProbe {
@@ -66,7 +32,7 @@ async fn tls_1_0_to_1_3_are_supported() {
     for (option, version) in
         [("-tls1", "TLSv1"), ("-tls1_1", "TLSv1.1"), ("-tls1_2", "TLSv1.2"), ("-tls1_3", "TLSv1.3")]
     {
-        let server = Server::start(&[option, "-cipher", "DEFAULT:@SECLEVEL=0"]).await;
+        let server = TlsServer::start(&[option, "-cipher", "DEFAULT:@SECLEVEL=0"]).await;
         for tls_compliant in [false, true] {
             let regex = format!(r"Protocol\s*: {version}\s");
             let probe = HttpProbe { tls_compliant, ..probe(None, &regex) };
@@ -77,7 +43,7 @@ async fn tls_1_0_to_1_3_are_supported() {
 
 #[tokio::test]
 async fn client_certificate_is_presented() {
-    let server = Server::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
+    let server = TlsServer::start(&["-Verify", "1", "-verify_return_error", "-CAfile", "cert"]).await;
     let file = |name: &str| Some(server.directory.path().join(name).to_str().unwrap().to_owned());
     let own = TlsClient { ca: file("cert"), certificate: file("cert"), key: file("key"), password: None };
     let show = async |tls: &TlsClient| {
@@ -111,7 +77,7 @@ async fn client_certificate_is_presented() {
 
 #[tokio::test]
 async fn server_name_is_sent_as_sni() {
-    let server = Server::start(&["-servername", "a.example", "-servername_fatal"]).await;
+    let server = TlsServer::start(&["-servername", "a.example", "-servername_fatal"]).await;
     assert_eq!(check_url(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
     let refused = check_url(&server.target, probe(Some("b.example"), "Cipher")).await;
     assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));

@@ -30,7 +30,7 @@ pub(super) async fn check(
     let payload = if payload.is_empty() { PAYLOAD } else { payload };
     let evaluate = |reply: &[u8]| Some(expected.map_or(Ok(()), |expected| expected.evaluate(reply)));
     let on_timeout = || if expected.is_some() { Err(deadline.timeout_error("reply")) } else { Ok(()) };
-    exchange(&socket, payload, deadline, evaluate).await.unwrap_or_else(on_timeout)
+    deadline.limit(exchange(&socket, payload, evaluate)).await.unwrap_or_else(on_timeout)
 }
 
 impl Expected<'_> {

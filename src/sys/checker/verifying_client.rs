@@ -37,10 +37,7 @@ impl VerifyingClient {
         let is_name = server.parse::<IpAddr>().is_err();
         let identity = CString::new(server)?;
         let mut session = TlsSession::new(&self.0, is_name.then_some(&*identity))?;
-        let is_set = if is_name { session.expect_host(&identity) } else { session.expect_address(&identity) };
-        if !is_set {
-            return Err(TlsError::ServerName(server.to_owned()));
-        }
+        session.expect_server(server)?;
         while session.handshake().map_err(|error| session.verify_error().unwrap_or(error))? == Progress::Wait
         {
             let received = exchange(&session.outgoing())?;

@@ -12,8 +12,8 @@ pub(super) const KEEPALIVED_MAX_HEAD: usize = 4096;
 
 /// The complete header section of an HTTP response.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Head {
-    pub(super) status: u16,
+pub(in crate::checker) struct Head {
+    pub(in crate::checker) status: u16,
     pub(super) framing: Framing,
 }
 
@@ -79,7 +79,7 @@ impl Head {
 
     /// Whether this HTTP response is interim (1xx), so that the final one is still to come (RFC 9110, 15.2).
     /// Status 101, Switching Protocols, counts as final.
-    pub(super) fn is_interim(self) -> bool {
+    pub(in crate::checker) fn is_interim(self) -> bool {
         matches!(self.status, 100 | 102..=199)
     }
 

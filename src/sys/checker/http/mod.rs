@@ -3,15 +3,19 @@
 mod body;
 mod digest;
 mod head;
+mod head_reader;
 mod page;
 mod pattern;
+mod text_search;
 
 use std::net::SocketAddr;
 
-use head::Head;
+pub(super) use head::Head;
+pub(super) use head_reader::{HeadReader, MAX_HEAD};
 use page::Page;
 use pattern::Matcher;
 pub use pattern::pattern_error;
+pub(super) use text_search::TextSearch;
 use tokio::net::TcpStream;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_model::units::any_bytes::bytes_of;
@@ -20,11 +24,9 @@ use vrrpd_proto::balancer::{HttpProbe, Target};
 use super::client::Client;
 use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
-use super::error::{ProbeError, quoted};
+use super::error::ProbeError;
 use super::tls::Tls;
 
-/// Limit for one header section, in bytes.
-const MAX_HEAD: usize = 64 * 1024;
 /// Bytes of a response that `--genhash --verbose` prints.
 const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;
 
@@ -47,7 +49,7 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, client: &Client) -
 /// Fetches a page for `--genhash`. Returns the MD5 digest of the response body, whatever the HTTP status, and
 /// the first bytes of the raw response.
 pub(super) async fn digest(
-    stream: TcpStream,
+    mut stream: TcpStream,
     target: &Target,
     probe: &HttpProbe,
 ) -> (Result<String, ProbeError>, Vec<u8>) {
@@ -57,11 +59,11 @@ pub(super) async fn digest(
     let mut recorder = Recorder { http: Http::new(&probe, target), received: Vec::new() };
     let result = async {
         if !probe.tls {
-            return run_dialogue_on(stream, target.timeout, &mut recorder).await;
+            return run_dialogue_on(&mut stream, target.timeout, &mut recorder).await;
         }
         let context = Client::default().context().await?;
         let mut tls = Tls::new(&context, &mut recorder, probe.sni.as_deref(), false)?;
-        run_dialogue_on(stream, target.timeout, &mut tls).await
+        run_dialogue_on(&mut stream, target.timeout, &mut tls).await
     };
     let result = result.await;
     let digest = recorder.http.page.as_ref().and_then(Page::digest);
@@ -113,8 +115,7 @@ impl Dialogue for Recorder<'_> {
 struct Http<'p> {
     probe: &'p HttpProbe,
     target: &'p Target,
-    /// The received part of an incomplete header section.
-    head: Vec<u8>,
+    head: HeadReader,
     /// The final HTTP response, once its status code has been accepted.
     page: Option<Page<'p>>,
     /// The error from checking the HTTP body up to its declared length, if that check failed. It is not final:
@@ -124,39 +125,20 @@ struct Http<'p> {
 
 impl<'p> Http<'p> {
     fn new(probe: &'p HttpProbe, target: &'p Target) -> Self {
-        Self { probe, target, head: Vec::new(), page: None, mismatch: None }
+        Self { probe, target, head: HeadReader::default(), page: None, mismatch: None }
     }
 
     /// Parses received header bytes. Returns the first body bytes once the final header section is complete.
     fn read_head(&mut self, bytes: &[u8]) -> Result<Option<Vec<u8>>, ProbeError> {
         let url = &self.probe.url;
-        // The empty line may be split across two reads.
-        let mut scanned = self.head.len().saturating_sub(3);
-        self.head.extend(bytes);
-        while let Some(end) = head::end(&self.head, scanned) {
-            let rest = self.head.split_off(end);
-            let head = Head::read(&self.head)?;
-            match head.check_status(url) {
-                // An interim status that `status_code` lists is final, as in keepalived.
-                Ok(()) => {
-                    let matcher =
-                        Matcher::new(url, &self.head, head.framing, !rest.is_empty(), self.target.timeout);
-                    self.page = Some(Page::new(url, &self.head, head.framing, matcher));
-                    return Ok(Some(rest));
-                }
-                Err(_) if head.is_interim() => {
-                    self.head = rest;
-                    scanned = 0;
-                }
-                Err(error) => return Err(error),
-            }
-        }
-        head::check_start(&self.head)?;
-        if self.head.len() > MAX_HEAD {
-            Err(ProbeError::server("the response header is too long"))
-        } else {
-            Ok(None)
-        }
+        // An interim status that `status_code` lists is final, as in keepalived.
+        let is_final = |head: Head| !head.is_interim() || head.check_status(url).is_ok();
+        let Some((head, rest)) = self.head.read(bytes, is_final)? else { return Ok(None) };
+        head.check_status(url)?;
+        let text = self.head.text();
+        let matcher = Matcher::new(url, text, head.framing, !rest.is_empty(), self.target.timeout);
+        self.page = Some(Page::new(url, text, head.framing, matcher));
+        Ok(Some(rest))
     }
 
     async fn read_body(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
@@ -192,17 +174,13 @@ impl Dialogue for Http<'_> {
         if let Some(page) = &mut self.page {
             return page.evaluate().await;
         }
-        if self.head.is_empty() {
-            return Err(ProbeError::server("closed the connection without a response"));
-        }
-        Err(ProbeError::Server(format!("closed the connection within the header: {}", quoted(&self.head))))
+        Err(self.head.closed())
     }
 
     fn missing(&self) -> &'static str {
         match self.page {
             Some(_) => "end of the response body",
-            None if self.head.is_empty() => "answer",
-            None => "end of the header",
+            None => self.head.missing(),
         }
     }
 }

@@ -1,0 +1,122 @@
+//! `probe http://` and `probe https://`: sets up the connection and TLS, and sends the request.
+
+use std::net::IpAddr;
+
+use tokio::net::TcpStream;
+use tokio::sync::OnceCell;
+use vrrpd_host::resources::blocking;
+use vrrpd_model::config::{HttpProbe, ProbeHost, TlsClient};
+use vrrpd_model::units::any_bytes::bytes_of;
+
+use super::connection;
+use super::failure::Cause;
+use super::response::Response;
+use crate::checker::deadline::Deadline;
+use crate::checker::dialogue::{Dialogue, run_dialogue_on};
+use crate::checker::error::ProbeError;
+use crate::checker::libraries::{TlsContext, TlsError, load_openssl};
+use crate::checker::tls::Tls;
+
+/// The TLS context of all probes without `ca_file`.
+static UNVERIFIED: OnceCell<TlsContext> = OnceCell::const_new();
+
+/// Requests the URL and checks the response. `authorities` caches the TLS context for the probe's `ca_file`.
+pub(super) async fn fetch(
+    probe: &HttpProbe,
+    authorities: &OnceCell<TlsContext>,
+    deadline: Deadline,
+) -> Result<(), Cause> {
+    let context = match probe.tls {
+        true => Some(tls_context(probe, authorities, deadline).await?),
+        false => None,
+    };
+    let mut stream = connection::open(&probe.endpoint, deadline).await?;
+    let text = bytes_of(probe.contains.as_deref().unwrap_or_default());
+    let mut response = Response::new(request(probe), &probe.status, &text);
+    if let Some(context) = context {
+        let host = host(probe);
+        let server = without_port(&host);
+        // SNI must not be an address (RFC 6066, 3).
+        let name = server.parse::<IpAddr>().is_err().then_some(server);
+        let mut tls = Tls::new(context, &mut response, name, true)?;
+        if probe.ca_file.is_some() {
+            tls.verify(server)?;
+        }
+        exchange(&mut stream, &mut tls, deadline).await?;
+    } else {
+        exchange(&mut stream, &mut response, deadline).await?;
+    }
+    if !response.is_complete() {
+        connection::drain(stream, deadline).await;
+    }
+    response.result()
+}
+
+async fn exchange(
+    stream: &mut TcpStream,
+    dialogue: &mut impl Dialogue,
+    deadline: Deadline,
+) -> Result<(), Cause> {
+    // Only the deadline limits a probe, so the limit for each step is longer.
+    let step_timeout = deadline.timeout().saturating_mul(2);
+    let result = deadline.limit(run_dialogue_on(stream, step_timeout, dialogue)).await;
+    Ok(result.ok_or(Cause::timeout(dialogue.missing(), deadline))??)
+}
+
+/// Returns the probe's TLS context. It is loaded once, on a helper thread because the file may be on a slow file
+/// server. After a failure the next run tries again.
+async fn tls_context<'c>(
+    probe: &HttpProbe,
+    authorities: &'c OnceCell<TlsContext>,
+    deadline: Deadline,
+) -> Result<&'c TlsContext, Cause> {
+    let cell = if probe.ca_file.is_some() { authorities } else { &UNVERIFIED };
+    let context = cell.get_or_try_init(|| async {
+        let files = TlsClient { ca: probe.ca_file.clone(), ..TlsClient::default() };
+        let load = move || -> Result<TlsContext, TlsError> {
+            load_openssl()?;
+            if files.ca.is_some() { TlsContext::verifying(&files) } else { TlsContext::new(&files) }
+        };
+        let task = blocking::try_spawn(load).map_err(|error| ProbeError::not_started(&error))?;
+        task.await.map_err(Cause::from)
+    });
+    deadline
+        .limit(context)
+        .await
+        .ok_or(Cause::timeout("result from loading OpenSSL and the CA file", deadline))?
+}
+
+fn request(probe: &HttpProbe) -> Vec<u8> {
+    let (path, host) = (&probe.path, host(probe));
+    let text = format!(
+        "GET {path} HTTP/1.1\r\nHost: {host}\r\nUser-Agent: vrrpd\r\nAccept: */*\r\nConnection: close\r\n\r\n"
+    );
+    bytes_of(&text).into_owned()
+}
+
+/// Returns the value of the `Host` header. Like curl's, it has no IPv6 zone and no default port.
+fn host(probe: &HttpProbe) -> String {
+    if let Some(host) = &probe.host {
+        return host.clone();
+    }
+    let host = match &probe.endpoint.host {
+        ProbeHost::Localhost => "localhost".to_owned(),
+        ProbeHost::Address { ip: IpAddr::V4(ip), .. } => ip.to_string(),
+        ProbeHost::Address { ip: IpAddr::V6(ip), .. } => format!("[{ip}]"),
+    };
+    let port = probe.endpoint.port;
+    if port == HttpProbe::default_port(probe.tls) { host } else { format!("{host}:{port}") }
+}
+
+/// Returns the name or address in a `Host` header value, as a certificate lists it.
+fn without_port(host: &str) -> &str {
+    match host.strip_prefix('[') {
+        Some(rest) => rest.split_once(']').map_or(rest, |(address, _)| address),
+        None if host.parse::<IpAddr>().is_ok() => host,
+        None => host.split_once(':').map_or(host, |(name, _)| name).trim_end_matches('.'),
+    }
+}
+
+#[cfg(test)]
+#[path = "request_tests.rs"]
+mod tests;
