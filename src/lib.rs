@@ -22,8 +22,8 @@ pub mod config {
     #[expect(deprecated, reason = "part of the stable API")]
     pub use vrrpd_config::read_again;
     pub use vrrpd_config::{
-        Class, Consequence, Excerpt, Fingerprint, Level, Listed, Origin, Problem, ProblemKind, Reading,
-        Related, ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,
+        Class, Consequence, Excerpt, Fingerprint, InvalidProbe, Level, Listed, Origin, Problem, ProblemKind,
+        Reading, Related, ReloadRefusal, Request, Severity, StartRefusal, Status, keywords, read,
     };
     pub use vrrpd_model::config as model;
     pub use vrrpd_model::text::{visible, visible_path};

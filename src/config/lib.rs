@@ -28,6 +28,7 @@ mod hostile_tests;
 mod incremental;
 #[cfg(test)]
 mod incremental_tests;
+mod invalid_probe;
 #[cfg(any(test, fuzzing))]
 pub mod invariants;
 mod keyword;
@@ -67,6 +68,7 @@ pub use self::consequence::{Class, Consequence};
 pub use self::digest::digest;
 pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
+pub use self::invalid_probe::InvalidProbe;
 pub use self::keyword::{Listed, Status, keywords};
 pub use self::outline::Outline;
 pub use self::problem::{Problem, Related, Severity};

@@ -9,6 +9,7 @@ use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
+use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
 
@@ -232,7 +233,10 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         _ => kind.to_string(),
     };
     let mut problem = warning(lines, *position, kind.code(), &text)?;
-    if matches!(kind, ProblemKind::CutValue { .. }) {
+    if matches!(
+        kind,
+        ProblemKind::CutValue { .. } | ProblemKind::Probe { error: InvalidProbe::Credentials, .. }
+    ) {
         problem.excerpt = problem.excerpt.map(Excerpt::redacted);
     }
     Some(Problem {

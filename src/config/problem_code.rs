@@ -31,6 +31,7 @@ impl ProblemKind {
         "not-supported-yet",
         "nul-byte",
         "odd-character",
+        "probe",
         "redefined",
         "remark",
         "repeated",
@@ -106,6 +107,7 @@ impl ProblemKind {
             Self::TlsFile { .. } => "tls-file",
             Self::SyncGroup { .. } => "sync-group",
             Self::Takeover { .. } => "takeover",
+            Self::Probe { .. } => "probe",
             Self::NoEffectYet { .. } => "no-effect-yet",
             Self::Refused { .. } => "not-supported-yet",
         }

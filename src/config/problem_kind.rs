@@ -1,6 +1,7 @@
 //! The kinds of problem that a configuration can have.
 
 use super::consequence::{Class, Consequence};
+use super::invalid_probe::InvalidProbe;
 
 /// A kind of configuration problem, with the data for its message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -394,6 +395,14 @@ pub enum ProblemKind {
         /// A valid name that resembles the misspelled one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
+    /// A `probe` line is invalid.
+    #[error("invalid `probe`, so the configuration is rejected: {error}")]
+    Probe {
+        /// What is wrong with the line.
+        error: InvalidProbe,
+        /// A valid text that resembles the invalid one, for a "did you mean" hint.
+        suggestion: Option<String>,
+    },
     /// A keyword is recognized but has no effect yet.
     #[error("`{keyword}` is accepted but has no effect yet")]
     NoEffectYet {
@@ -476,6 +485,8 @@ impl ProblemKind {
             // `keepalived -t` accepts these problems, but keepalived then exits at startup. Never start with
             // less protection than is configured.
             Self::Refused { .. } | Self::TlsFile { .. } | Self::Takeover { .. } => Consequence::Refused,
+            // Without its probe, a check would keep the VIP on a node whose service is down.
+            Self::Probe { .. } => Consequence::Refused,
             Self::LongEnd { .. }
             | Self::IncludeLoop { .. }
             | Self::Substitution { .. }
@@ -514,7 +525,9 @@ impl ProblemKind {
     pub(super) fn suggestion(&self) -> Option<String> {
         match self {
             Self::UnknownKeyword { suggestion, .. } => suggestion.map(str::to_owned),
-            Self::Undefined { suggestion, .. } | Self::Takeover { suggestion, .. } => suggestion.clone(),
+            Self::Undefined { suggestion, .. }
+            | Self::Takeover { suggestion, .. }
+            | Self::Probe { suggestion, .. } => suggestion.clone(),
             _ => None,
         }
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use chrono::{DateTime, Local};
 use vrrpd_model::config::TrackFile;
 use vrrpd_model::config::virtual_server::{
-    Checker, DnsType, FileCheck, HttpGet, HttpProtocol, MiscCheck, UdpCheck, Url,
+    Checker, FileCheck, HttpGet, HttpProtocol, MiscCheck, UdpCheck, Url,
 };
 use vrrpd_proto::balancer::{BalancerSnapshot, CheckSnapshot, Outcome, Target};
 
@@ -34,7 +34,7 @@ pub(super) fn write_check(page: &mut Page, checker: &Checker, check: &CheckSnaps
         Checker::Udp(udp) => write_udp(page, udp),
         Checker::Dns(dns) => {
             page.field("Keepalive method", "DNS_CHECK");
-            page.field("Type", dns_type_name(dns.kind));
+            page.field("Type", dns.kind.name());
             page.field("Name", dns.name.as_deref().unwrap_or_default());
         }
         Checker::Smtp(smtp) => {
@@ -225,19 +225,5 @@ fn exit_status(outcome: &Outcome) -> String {
         Outcome::Passed { weight } => weight.map_or(0, |weight| weight + 2).to_string(),
         Outcome::Failed(reason) => reason.strip_prefix("exited with status ").unwrap_or(reason).to_owned(),
         Outcome::Unknown(reason) => reason.clone(),
-    }
-}
-
-fn dns_type_name(kind: DnsType) -> &'static str {
-    match kind {
-        DnsType::A => "A",
-        DnsType::Ns => "NS",
-        DnsType::Cname => "CNAME",
-        DnsType::Soa => "SOA",
-        DnsType::Mx => "MX",
-        DnsType::Txt => "TXT",
-        DnsType::Aaaa => "AAAA",
-        DnsType::Rrsig => "RRSIG",
-        DnsType::Dnskey => "DNSKEY",
     }
 }

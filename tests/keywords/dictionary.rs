@@ -52,6 +52,16 @@ const OTHERS: &[&str] = &[
     "BACKUP",
     "PASS",
     "forever",
+    "tcp ",
+    "dns ",
+    "ping ",
+    "http://",
+    "https://",
+    "localhost",
+    "[::1]:80",
+    "%eth0",
+    "status ",
+    "contains ",
 ];
 
 #[test]

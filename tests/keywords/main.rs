@@ -78,6 +78,13 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
          keepalived ignores it.",
     ),
     (
+        "vrrp_script",
+        "probe",
+        "A TCP, HTTP, HTTPS, DNS or ping check that vrrpd performs itself, instead of running script. Addresses \
+         are numeric or localhost. Several probe lines must all succeed, and an invalid one is a fatal error; see \
+         docs/operating.md. Prefix the line with @vrrpd, so that keepalived ignores it and runs the script.",
+    ),
+    (
         "/",
         "vrrp_service",
         "A service that fails over with a VIP; see docs/takeover.md. Put it in a separate file that is \

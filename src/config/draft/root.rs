@@ -1,6 +1,6 @@
 //! The parsed configuration as a whole, and its `static_*` blocks.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
@@ -23,6 +23,8 @@ use crate::text::Position;
 pub(crate) struct Draft {
     pub(crate) global: GlobalDraft,
     pub(crate) scripts: Vec<Located<VrrpScript>>,
+    /// The names of the `vrrp_script` blocks that have a `probe` but no `script`.
+    pub(crate) checks_without_script: BTreeSet<String>,
     pub(crate) link_delays: Vec<Located<UpDownDelay>>,
     pub(crate) linkbeats: Vec<(IfName, Linkbeat)>,
     /// Top-level `linkbeat_use_polling`: poll the link state of every instance's interface.

@@ -1,5 +1,5 @@
-//! Warns when `!` or `#` starts a comment inside a value of a `vrrp_service` or `vrrp_takeover` block, as in
-//! `password Str0ng!pass`.
+//! Warns when `!` or `#` starts a comment inside a `probe` or a value of a `vrrp_service` or `vrrp_takeover` block, as
+//! in `password Str0ng!pass`.
 
 use crate::context::Context;
 use crate::problem_kind::ProblemKind;
@@ -16,12 +16,18 @@ const TEXT_KEYWORDS: [&str; 6] = ["agent", "user", "password_file", "ca_file", "
 pub(super) fn check(block: &Statement, context: &mut Context<'_>) {
     for statement in block.children() {
         check(statement, context);
-        let is_text = block.keyword() == "params" || TEXT_KEYWORDS.contains(&statement.keyword());
-        if let (true, [name, value, ..]) = (is_text, &statement.words[..])
-            && statement.words.last().is_some_and(|last| is_cut(last, context.lines))
-        {
-            context.problems.add(value.position, ProblemKind::CutValue { name: name.to_string() });
+        if block.keyword() == "params" || TEXT_KEYWORDS.contains(&statement.keyword()) {
+            check_line(&statement.words, context);
         }
+    }
+}
+
+/// Warns if a `!` or `#` comment cuts the last of `words` short. The first word is the keyword.
+pub(super) fn check_line(words: &[Word], context: &mut Context<'_>) {
+    if let [name, value, ..] = words
+        && words.last().is_some_and(|last| is_cut(last, context.lines))
+    {
+        context.problems.add(value.position, ProblemKind::CutValue { name: name.to_string() });
     }
 }
 

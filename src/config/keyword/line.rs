@@ -293,6 +293,11 @@ impl<'l, 'c> Line<'l, 'c> {
         self.first()
     }
 
+    /// Whether a `{` follows the arguments.
+    pub(super) fn has_block(&self) -> bool {
+        self.statement.block.is_some()
+    }
+
     /// Returns the unparsed text after the keyword.
     pub(super) fn rest(&self) -> &'l Word {
         &self.statement.rest

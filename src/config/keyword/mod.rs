@@ -14,6 +14,7 @@ mod global_defs;
 mod iproute;
 mod line;
 mod number;
+mod probe;
 mod root;
 mod route;
 mod route_metric;

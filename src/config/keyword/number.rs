@@ -50,6 +50,13 @@ pub(super) fn decimal(word: &str, places: u32) -> Option<Decimal> {
     Some(Decimal { micros, rounded: next.is_some() })
 }
 
+/// Parses an HTTP status `CODE` or `CODE-CODE` as an inclusive range.
+pub(super) fn status_codes(text: &str) -> Option<(u16, u16)> {
+    let code = |text: &str| text.parse().ok().filter(|code| (100..=599).contains(code));
+    let (first, last) = text.split_once('-').unwrap_or((text, text));
+    code(first).zip(code(last)).filter(|(first, last)| first <= last)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

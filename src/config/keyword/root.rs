@@ -184,12 +184,14 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
             .problems
             .add(statement.position(), ProblemKind::MissingWord { keyword, what, early: false });
     };
-    let mut script = ScriptDraft::default();
-    VRRP_SCRIPT.parse(statement, &mut script, context);
+    let script = ScriptDraft::parse(statement, context);
     if !script.has_test() {
         context.defined.omitted_scripts.add_block(name, "its vrrp_script block has no valid `script` line");
         let what = format!("`{}` has no `script` and is ignored", &**name);
         return context.adjusted(statement.position(), "vrrp_script", what);
+    }
+    if script.has_only_probes() {
+        draft.checks_without_script.insert(name.to_string());
     }
     let Some(script) = script.finish(name.to_string()) else {
         return context

@@ -37,9 +37,22 @@ pub(super) fn words(text: &str) -> Lexed<Vec<String>> {
     split(text, true)
 }
 
-/// Splits text at whitespace outside single or double quotes. With `escapes`, C escape sequences are
-/// interpreted.
+/// Like [`words`], with the byte offset at which each word starts.
+pub(super) fn located_words(text: &str) -> Lexed<Vec<(usize, String)>> {
+    split_located(text, true)
+}
+
 fn split(text: &str, escapes: bool) -> Lexed<Vec<String>> {
+    match split_located(text, escapes) {
+        Lexed::Words(words) => Lexed::Words(words.into_iter().map(|(_, word)| word).collect()),
+        Lexed::OpenQuote => Lexed::OpenQuote,
+    }
+}
+
+/// Splits text at whitespace outside single or double quotes, and returns each word with its byte offset. With
+/// `escapes`, C escape sequences are interpreted.
+fn split_located(text: &str, escapes: bool) -> Lexed<Vec<(usize, String)>> {
+    let mut start = 0;
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut quote = None;
@@ -57,11 +70,14 @@ fn split(text: &str, escapes: bool) -> Lexed<Vec<String>> {
                 quote = Some(c);
                 word.get_or_insert_default();
             }
-            (c, None) if is_blank(c) => words.extend(word.take()),
+            (c, None) if is_blank(c) => {
+                words.extend(word.take().map(|word| (start, word)));
+                start = text.len() - rest.as_str().len();
+            }
             (c, _) => word.get_or_insert_default().push(c),
         }
     }
-    words.extend(word);
+    words.extend(word.map(|word| (start, word)));
     if quote.is_some() { Lexed::OpenQuote } else { Lexed::Words(words) }
 }
 

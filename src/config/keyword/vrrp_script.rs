@@ -3,15 +3,19 @@
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use vrrpd_model::config::{Account, Command, Test, VrrpScript};
+use vrrpd_model::config::{Account, Command, Probe, Test, VrrpScript};
 use vrrpd_model::units::Weight;
 
 use super::line::{Line, LineResult, Rejected, expected, number};
 use super::number::integer;
+use super::probe;
 use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
+use crate::context::Context;
+use crate::draft::Seen;
 use crate::source::KEEPALIVED_MAX_LINE;
 use crate::text::Word;
+use crate::tree::Statement;
 
 type Row = Keyword<ScriptDraft>;
 
@@ -24,6 +28,11 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
     "vrrp_script",
     &[
         Row::words("script", "<command>", script).bare_is_allowed(),
+        Row::words("probe", probe::USAGE, |d, l| {
+            d.probes.get_or_insert_default().push(probe::parse(l)?);
+            Ok(())
+        })
+        .bare_is_allowed(),
         Row::words("interval", "<seconds>", |d, l| {
             d.interval = Some(period(l)?);
             Ok(())
@@ -52,6 +61,10 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
 #[derive(Debug, Default)]
 pub(super) struct ScriptDraft {
     test: Option<Test>,
+    /// The valid `probe` lines. `None` if the block has no such line, valid or not.
+    probes: Option<Vec<Probe>>,
+    /// Whether the block has a `script` that only keepalived runs, because there is also a `probe`.
+    has_fallback_script: bool,
     interval: Option<Duration>,
     timeout: Option<Duration>,
     weight: Weight,
@@ -66,15 +79,37 @@ pub(super) struct ScriptDraft {
 }
 
 impl ScriptDraft {
-    /// Whether the block has a valid `script`.
+    /// Parses the block that `statement` opens.
+    pub(super) fn parse(statement: &Statement, context: &mut Context<'_>) -> Self {
+        let lines = statement.children();
+        let has_probe = lines.iter().any(|line| line.keyword() == "probe");
+        let mut draft = Self { probes: has_probe.then(Vec::new), ..Self::default() };
+        let mut seen = Seen::default();
+        for line in lines {
+            match line.keyword() {
+                // With a probe these lines are only for keepalived, and their program and user need not exist here.
+                "script" if has_probe => draft.has_fallback_script |= !line.rest.is_empty(),
+                "user" if has_probe => {}
+                _ => VRRP_SCRIPT.statement(line, &mut draft, &mut seen, context),
+            }
+        }
+        draft
+    }
+
+    /// Whether the block has a `probe` or a valid `script`.
     pub(super) fn has_test(&self) -> bool {
-        self.test.is_some()
+        self.probes.is_some() || self.test.is_some()
+    }
+
+    /// Whether the block has a `probe` but no `script`.
+    pub(super) fn has_only_probes(&self) -> bool {
+        self.probes.is_some() && !self.has_fallback_script
     }
 
     /// Builds the script. Returns `None` if it has no command or its user does not exist.
     pub(super) fn finish(self, name: String) -> Option<VrrpScript> {
         const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
-        let test = match self.test? {
+        let test = match self.probes.map(Test::Probes).or(self.test)? {
             Test::Run(command) => Test::Run(Command { account: self.account, ..command }),
             other => other,
         };

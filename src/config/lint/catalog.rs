@@ -157,6 +157,33 @@ pub static ALL: &[Lint] = &[
               lint if the nodes reach each other through NAT or secondary addresses.",
     },
     Lint {
+        code: "ping-without-weight",
+        title: "one unreachable host puts every node into FAULT",
+        why: "A check without a weight puts its instances into FAULT when it fails. All nodes ping the same host, so \
+              if that host dies or stops answering pings, no node holds the VIP.",
+        example: "vrrp_script gateway { probe ping 10.0.0.254 ... }      # tracked without a weight",
+        remedy: "Add a `weight`, so that a failure only lowers the priority. If an isolated master must release the \
+              VIP, keep the check without a weight and list a second address, because one answer is enough. Allow \
+              this lint if the VIP is useless without that host.",
+    },
+    Lint {
+        code: "probe-of-own-vip",
+        title: "a probe checks the VIP of its own instance",
+        why: "Only the master has the VIP, so a backup checks the master's service instead of its own. When that \
+              service fails, the check fails on every node, and without a master it never succeeds again.",
+        example: "vrrp_script chk { probe tcp 10.0.0.100:80 ... }\nvrrp_instance web { virtual_ipaddress { 10.0.0.100/24 } track_script { chk } ... }",
+        remedy: "Probe `localhost` or the node's own address, and let the service listen there too.",
+    },
+    Lint {
+        code: "probe-without-script",
+        title: "keepalived drops a check that has only a `probe`",
+        why: "keepalived does not know `probe` and ignores a `vrrp_script` without `script`. A node that runs \
+              keepalived with this file, in a mixed pair or after a rollback, keeps the VIP when its service fails.",
+        example: "vrrp_script chk {\n    @vrrpd probe tcp 127.0.0.1:80\n}",
+        remedy: "Add a `script` that performs the same check. vrrpd never runs it, so the program need not be \
+              installed there. Allow this lint if no node runs keepalived.",
+    },
+    Lint {
         code: "readable-password",
         title: "a file with a password is world-readable",
         why: "Any local user can read the password, and anyone who knows `auth_pass` can take over the VIP.",

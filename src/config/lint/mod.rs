@@ -8,6 +8,7 @@ mod cluster;
 mod cluster_tests;
 mod finding;
 mod instances;
+mod probes;
 mod problem_codes;
 mod routers;
 mod scripts;
@@ -57,6 +58,7 @@ pub fn nothing_to_run(model: &Model) -> Option<Finding> {
 pub fn lint(model: &Model) -> Vec<Finding> {
     let mut found = Vec::new();
     scripts::lint(model, &mut found);
+    probes::lint(model, &mut found);
     instances::lint(model, &mut found);
     servers::lint(model, &mut found);
     bfd::lint(model, &mut found);

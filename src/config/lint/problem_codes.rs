@@ -200,6 +200,16 @@ pub static READING: &[Lint] = &[
         remedy: "Replace it with the ASCII character.",
     },
     Lint {
+        code: "probe",
+        title: "a `probe` line is invalid",
+        why: "Without its probe, a check would keep the VIP on a node whose service is down. The daemon therefore \
+              does not start, and a reload is rejected.",
+        example: "vrrp_script chk {\n    probe tcp 127.0.0.1\n}",
+        remedy: "Write `tcp ADDRESS:PORT`, `http://ADDRESS[:PORT]/PATH`, `https://ADDRESS[:PORT]/PATH`, \
+              `dns ADDRESS[:PORT] NAME [TYPE]` or `ping ADDRESS... [dev INTERFACE]`. An address is numeric or \
+              `localhost`, and an IPv6 address needs brackets before a port and in a URL.",
+    },
+    Lint {
         code: "redefined",
         title: "two blocks have the same name",
         why: "The first definition is used and the second is ignored.",

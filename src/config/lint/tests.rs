@@ -72,7 +72,28 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         format!("bfd_instance up {{\n neighbor_ip 10.0.0.254\n {lines}\n}}\n{}", instance("a", 1, &tracked))
     };
     let both = |second: &str| instance("a", 1, VIP) + &instance("b", 2, &VIP.replace("100", second));
+    let probe = |lines: &str| script(&format!("probe {lines}"));
+    let grouped = |text: String| format!("{GROUP}{text}");
+    let with_other = |text: String| text + &instance("c", 2, &VIP.replace("100", "101"));
     let cases = [
+        (
+            "probe-without-script",
+            probe("tcp localhost:80").replace("script /bin/true", ""),
+            probe("tcp localhost:80"),
+        ),
+        ("probe-of-own-vip", probe("http://10.0.0.100/"), probe("http://10.0.0.1/")),
+        (
+            "probe-of-own-vip",
+            grouped(with_other(probe("ping 10.0.0.1 10.0.0.101"))),
+            with_other(probe("ping 10.0.0.1 10.0.0.101")),
+        ),
+        ("ping-without-weight", probe("ping 10.0.0.254"), probe("ping 10.0.0.254\n weight -60")),
+        ("ping-without-weight", probe("ping 10.0.0.254 10.0.0.254"), probe("ping 10.0.0.254 10.0.0.253")),
+        (
+            "ping-without-weight",
+            probe("ping 10.0.0.254\n weight -60").replace("chk\n", "chk weight 0\n"),
+            probe("ping 10.0.0.254").replace("chk\n", "chk weight -60\n"),
+        ),
         (
             "weight-too-small",
             with_check("priority 150\n track_script {\n chk weight -5\n }"),

@@ -75,6 +75,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         global: global.model,
         scripts,
         omitted_scripts,
+        checks_without_script: draft.checks_without_script,
         track_files,
         track_processes,
         link_delays,

@@ -1,6 +1,6 @@
 //! The root of a validated configuration, and its static addresses, routes and rules.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -23,6 +23,9 @@ pub struct Model {
     pub scripts: Vec<VrrpScript>,
     /// The track scripts that an error has disabled for all or some of their instances, sorted by name. Names are unique.
     pub omitted_scripts: Vec<OmittedScript>,
+    /// The names of the `vrrp_script` blocks that have a `probe` but no `script`, which keepalived drops. This is not
+    /// a field of [`VrrpScript`], so that adding or removing the unused `script` does not restart the check.
+    pub checks_without_script: BTreeSet<String>,
     /// `track_file` blocks, in file order; names are unique.
     pub track_files: Vec<TrackFile>,
     /// `vrrp_track_process` blocks, in file order; names are unique.

@@ -15,7 +15,7 @@ pub enum Test {
     Run(Command),
     /// `script "</path"`: success when the file can be opened for reading.
     Readable(String),
-    /// `probe` lines: success when all of them succeed. Never empty.
+    /// `probe` lines: success when all of them succeed. Never empty in a configuration that the daemon accepts.
     Probes(Vec<Probe>),
 }
 

@@ -10,18 +10,6 @@ use crate::tree::Statement;
 
 type Row = Keyword<Draft<DnsCheck>>;
 
-const TYPES: [(&str, DnsType); 9] = [
-    ("A", DnsType::A),
-    ("NS", DnsType::Ns),
-    ("CNAME", DnsType::Cname),
-    ("SOA", DnsType::Soa),
-    ("MX", DnsType::Mx),
-    ("TXT", DnsType::Txt),
-    ("AAAA", DnsType::Aaaa),
-    ("RRSIG", DnsType::Rrsig),
-    ("DNSKEY", DnsType::Dnskey),
-];
-
 pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
     "virtual_server/real_server/DNS_CHECK",
     &[
@@ -41,9 +29,8 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 
 fn kind(draft: &mut Draft<DnsCheck>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let found = TYPES.into_iter().find(|(name, _)| word.eq_ignore_ascii_case(name));
-    let bad = || expected(word, TYPES.map(|(name, _)| name).join(", "));
-    draft.check.kind = found.map(|(_, kind)| kind).ok_or_else(bad)?;
+    let bad = || expected(word, DnsType::ALL.map(DnsType::name).join(", "));
+    draft.check.kind = DnsType::from_name(word).ok_or_else(bad)?;
     Ok(())
 }
 

@@ -3,10 +3,10 @@
 use vrrpd_model::config::virtual_server::Url;
 
 use super::shared::set_string;
-use crate::keyword::line::{Line, LineResult, Rejected, expected, number};
+use crate::keyword::line::{Line, LineResult, expected, number};
+use crate::keyword::number::status_codes;
 use crate::keyword::script::{Lexed, words};
 use crate::keyword::table::{Keyword, Table};
-use crate::text::Word;
 
 type Row = Keyword<UrlDraft>;
 
@@ -81,18 +81,10 @@ fn digest(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
 
 fn status_code(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     for word in line.arguments() {
-        draft.url.status_codes.push(codes(word)?);
+        let bad = || expected(word, "a status code from 100 to 599, or a range of them");
+        draft.url.status_codes.push(status_codes(word).ok_or_else(bad)?);
     }
     Ok(())
-}
-
-/// Parses `CODE` or `CODE-CODE`.
-fn codes(word: &Word) -> Result<(u16, u16), Rejected> {
-    let bad = || expected(word, "a status code from 100 to 599, or a range of them");
-    let code = |text: &str| text.parse().ok().filter(|code| (100..=599).contains(code)).ok_or_else(bad);
-    let (first, end) = word.split_once('-').unwrap_or((word, word));
-    let (first, end) = (code(first)?, code(end)?);
-    if first <= end { Ok((first, end)) } else { Err(bad()) }
 }
 
 /// Parses `regex`: one word, in single or double quotes. The checker process compiles the pattern.

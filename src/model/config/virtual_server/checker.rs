@@ -157,6 +157,11 @@ impl DnsType {
         Self::Dnskey,
     ];
 
+    /// Looks up a record type by its name, in any case.
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|kind| kind.name().eq_ignore_ascii_case(name))
+    }
+
     /// Returns the name of the record type, in upper case.
     pub const fn name(self) -> &'static str {
         match self {
