@@ -22,7 +22,7 @@ use crate::protocol::{HIGH, LOW, Protocol};
 use crate::wire::Wire;
 
 /// keepalived's signal numbers, which scripts hard-code.
-const DATA: i32 = 10;
+pub(crate) const DATA: i32 = 10;
 const STATS: i32 = 12;
 pub(crate) const JSON: i32 = 36;
 const STATS_CLEAR: i32 = 63;

@@ -19,6 +19,8 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",
         "it has no `upgrade` command",
     ),
+    ("an_invalid_probe_prevents_a_start_and_every_reload", "it has no probes"),
+    ("an_isolated_master_releases_the_vip_when_it_cannot_ping_the_gateway", "it has no probes"),
     ("status_and_why_report_the_master_and_the_reason", "it has no status interface"),
     ("a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end", "it only logs a conflict"),
     ("a_switchover_moves_the_vip_to_frr_and_back", "it accepts commands only as signals"),

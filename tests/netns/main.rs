@@ -85,6 +85,7 @@ mod packets;
 mod pid_files;
 mod preemption;
 mod priority_zero;
+mod probe_configuration;
 mod processes;
 mod real_agents;
 mod recipes;

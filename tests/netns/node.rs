@@ -38,12 +38,15 @@ impl Program {
         }
     }
 
-    fn path(self) -> OsString {
-        let is_vrrpd = match self {
+    pub(crate) fn is_vrrpd(self) -> bool {
+        match self {
             Self::Subject => !Self::is_keepalived_under_test(),
             Self::Peer => std::env::var("PEER").is_ok_and(|peer| peer == "vrrpd"),
-        };
-        if is_vrrpd {
+        }
+    }
+
+    fn path(self) -> OsString {
+        if self.is_vrrpd() {
             return env!("CARGO_BIN_EXE_vrrpd").into();
         }
         let named = std::env::var_os("PEER").filter(|_| self == Self::Peer);

@@ -130,3 +130,36 @@ fn all_processes(processes: &[TrackProcess]) -> Table {
     }
     table
 }
+
+#[cfg(test)]
+mod tests {
+    use std::num::NonZeroU32;
+    use std::time::Duration;
+
+    use vrrpd_model::config::{ProbeEndpoint, ProbeHost};
+    use vrrpd_model::units::Weight;
+
+    use super::*;
+    use crate::snmp::objects::Objects;
+
+    #[test]
+    fn probes_are_shown_as_the_command_of_their_check() {
+        let tcp = |port| Probe::Tcp(ProbeEndpoint { host: ProbeHost::Localhost, port });
+        let check = VrrpScript {
+            name: "chk".to_owned(),
+            test: Test::Probes(vec![tcp(80), tcp(443)]),
+            interval: Duration::from_secs(1),
+            timeout: None,
+            weight: Weight::default(),
+            reverse: false,
+            rise: NonZeroU32::MIN,
+            fall: NonZeroU32::MIN,
+            init_fail: false,
+            unproven: false,
+        };
+        let objects = Objects::new(vec![all_scripts(&[check])]);
+        let (name_column, _) = objects.next(&[], false, &|_| None).unwrap();
+        let (_, command) = objects.next(&name_column, false, &|_| None).unwrap();
+        assert_eq!(command, "probe tcp localhost:80; probe tcp localhost:443".into());
+    }
+}
