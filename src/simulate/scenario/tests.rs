@@ -83,6 +83,28 @@ fn crash_stop_freeze_and_script_events_differ_from_a_power_loss() {
 }
 
 #[test]
+fn the_gateway_probe_resolves_an_isolation_but_not_a_cut_between_the_nodes() {
+    let file = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples/gateway-tie-breaker.conf");
+    let node = |config_id: &str| {
+        let model = read(&Request { config_id, ..Request::offline(file.as_ref()) }).for_start().unwrap();
+        Node { name: config_id.to_owned(), model }
+    };
+    let assert_met = |events: &[(Kind, &str)], expectations: &[&str]| {
+        let report = run_scenario(vec![node("node1"), node("node2")], &plan(events, expectations)).unwrap();
+        assert!(report.expectations.iter().all(|one| one.met), "{}", report.text());
+    };
+    let cut = (Kind::Cut, "node1-node2@10s+10s");
+    let [first_fails, second_fails] =
+        ["gateway=fail@node1@10s+10s", "gateway=fail@node2@10s+10s"].map(|event| (Kind::Script, event));
+    assert_met(
+        &[cut, first_fails],
+        &["one-owner", "fault=node1@13s", "master=node2@15s", "master=node1@35s"],
+    );
+    assert_met(&[cut], &["master=node1@15s", "master=node2@15s"]);
+    assert_met(&[first_fails, second_fails], &["fault=node1@15s", "fault=node2@15s"]);
+}
+
+#[test]
 fn the_report_renders_as_text_json_and_svg() {
     let mut nodes = pair("");
     nodes[1].name = "<b>".to_owned();

@@ -11,6 +11,7 @@ use tempfile::TempDir;
 
 use super::Auxiliary;
 use super::cloud_mock::CloudMock;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
 use crate::node::{Node, Program};
@@ -202,4 +203,24 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     backup.output("conntrack -F");
     client.write_all(b"ping").unwrap();
     lab.wait(LIMIT, "the firewall drops the connection", || !dropped_nothing());
+}
+
+#[test]
+fn an_isolated_master_releases_the_vip_when_it_cannot_ping_the_gateway() {
+    fails_in_keepalived("an_isolated_master_releases_the_vip_when_it_cannot_ping_the_gateway", || {
+        // The bridge is the gateway, and the second address never answers.
+        let lab = Lab::new(2);
+        let example = include_str!("../../../examples/gateway-tie-breaker.conf");
+        let [first, second] = start_pair(&lab, VIP, |node| match node {
+            1 => lab.host(1).start(Program::Subject, &recipe("The gateway", 0, 1)),
+            _ => lab.host(2).start_with(Program::Subject, example, &["-i", "node2"]),
+        });
+
+        lab.bridge.ip("link set port1 nomaster");
+        lab.wait(LIMIT, "node 2 holds the VIP alone", || second.has_address(VIP) && !first.has_address(VIP));
+        assert!(first.host().ip_output("link show eth0").contains("LOWER_UP"));
+
+        lab.bridge.ip("address del 10.0.0.254/24 dev br0");
+        lab.wait(LIMIT, "without the gateway no node holds the VIP", || !second.has_address(VIP));
+    });
 }
