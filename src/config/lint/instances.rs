@@ -4,11 +4,12 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
+use vrrpd_model::cluster::PriorityRange;
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
+use vrrpd_model::text::seconds;
 use vrrpd_model::units::Priority;
 
 use super::Finding;
-use super::scripts::seconds;
 
 /// Shortest advert interval that is safe without real-time scheduling.
 const MIN_SAFE_INTERVAL: Duration = Duration::from_millis(50);
@@ -47,7 +48,10 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 }
 
 fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static str, String)) {
-    let Some(PriorityRange { min: least, max: most, keyword }) = priority_range(instance) else { return };
+    let Some(PriorityRange { min: least, max: most, keyword: Some(keyword) }) = PriorityRange::of(instance)
+    else {
+        return;
+    };
     if instance.preemption == Preemption::Never {
         let text = "with `nopreempt` a weighted check never causes a failover; remove the weight, so that a \
              failure puts the instance into FAULT";
@@ -64,35 +68,4 @@ fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static 
         );
         add("weight-too-small", keyword, text);
     }
-}
-
-/// The range of effective priorities that an instance's weights allow.
-pub(super) struct PriorityRange {
-    /// The priority when every check fails.
-    pub(super) min: u8,
-    /// The priority when every check passes.
-    pub(super) max: u8,
-    /// The keyword, such as `track_script`, of the instance's first tracking block that has a weight.
-    pub(super) keyword: &'static str,
-}
-
-/// Returns the priority range of an instance, or `None` if it has no weights.
-pub(super) fn priority_range(instance: &VrrpInstance) -> Option<PriorityRange> {
-    let scripts = instance.track_scripts.iter().map(|one| (one.weight, one.reverse, "track_script"));
-    let interfaces = instance.track_interfaces.iter().map(|one| (one.weight, one.reverse, "track_interface"));
-    let processes = instance.track_processes.iter().map(|one| (one.weight, one.reverse, "track_process"));
-    let sessions = instance.track_bfds.iter().map(|one| (one.weight, one.reverse, "track_bfd"));
-    let all = scripts.chain(interfaces).chain(processes).chain(sessions);
-    let weights: Vec<(i64, &str)> = all
-        .filter(|(weight, ..)| !weight.is_fault())
-        .map(|(weight, reverse, keyword)| {
-            let weight = i64::from(weight.get());
-            (if reverse { -weight } else { weight }, keyword)
-        })
-        .collect();
-    let (_, keyword) = *weights.first()?;
-    let with = |sum: i64| Priority::clamped(i64::from(instance.priority.get()) + sum).get();
-    let least = with(weights.iter().map(|(weight, _)| (*weight).min(0)).sum());
-    let most = with(weights.iter().map(|(weight, _)| (*weight).max(0)).sum());
-    Some(PriorityRange { min: least, max: most, keyword })
 }

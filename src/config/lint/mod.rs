@@ -10,10 +10,8 @@ mod finding;
 mod instances;
 mod probes;
 mod problem_codes;
-mod routers;
 mod scripts;
 mod servers;
-mod split_brain;
 mod subnets;
 mod takeovers;
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, VrrpInstance, VrrpScript};
+use vrrpd_model::text::seconds;
 use vrrpd_model::units::master_down;
 
 use super::Finding;
@@ -51,8 +52,4 @@ fn slowest_part(script: &VrrpScript) -> &'static str {
 
 fn failover_time(instance: &VrrpInstance) -> Duration {
     master_down(instance.priority, instance.advert_interval, instance.down_timer_adverts)
-}
-
-pub(super) fn seconds(time: Duration) -> String {
-    format!("{} s", (time.as_secs_f64() * 100.0).round() / 100.0)
 }

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::{Checker, RealServer, Service, VirtualServer};
+use vrrpd_model::text::seconds;
 
 use super::Finding;
-use super::scripts::seconds;
 
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     if model.virtual_servers.is_empty() {
@@ -49,11 +49,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
 
 /// Formats a service as it is written after `virtual_server`.
 pub fn name(service: &Service) -> String {
-    match service {
-        Service::Address { address, port } => format!("{address} {port}"),
-        Service::Fwmark(mark) => format!("fwmark {mark}"),
-        Service::Group(name) => format!("group {name}"),
-    }
+    service.block_name()
 }
 
 /// Returns the longest configured health check timeout of a real server, with that check's interval.

@@ -4,7 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{Model, Prefix};
-use vrrpd_model::units::{Family, IfName};
+use vrrpd_model::units::{Family, IfName, is_link_local};
 
 use super::Finding;
 
@@ -46,13 +46,6 @@ fn permanent_addresses(model: &Model) -> HashMap<(&IfName, Family), Vec<Prefix>>
         known.entry((device, own.family())).or_default().push(own);
     }
     known
-}
-
-pub(super) fn is_link_local(address: IpAddr) -> bool {
-    match address {
-        IpAddr::V4(address) => address.is_link_local(),
-        IpAddr::V6(address) => address.is_unicast_link_local(),
-    }
 }
 
 /// Whether two addresses appear to share a subnet: either prefix contains the other's address. Also true for two host

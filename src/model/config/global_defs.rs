@@ -1,5 +1,6 @@
 //! `global_defs`: daemon-wide settings, and the instance defaults that are still needed after validation.
 
+use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -75,6 +76,9 @@ pub struct GlobalDefs {
     pub control_group: Option<ControlGroup>,
     /// Settings of the Prometheus endpoint.
     pub metrics: Metrics,
+    /// `nodes`: the metrics listeners of all nodes of the cluster, including this one. There are at most
+    /// [`Self::MAX_NODES`], without duplicates.
+    pub nodes: Vec<SocketAddr>,
     /// SNMP settings.
     pub snmp: Snmp,
     /// D-Bus settings.
@@ -93,6 +97,8 @@ pub struct ControlGroup {
 impl GlobalDefs {
     /// Default of `child_wait_time`.
     pub const CHILD_WAIT_TIME: Duration = Duration::from_secs(5);
+    /// Limit on the addresses in `nodes`.
+    pub const MAX_NODES: usize = 16;
 
     /// Whether the process that serves status requests must run permanently, because D-Bus or SNMP is enabled
     /// and their clients expect unsolicited events.
@@ -127,6 +133,7 @@ impl Default for GlobalDefs {
             control: true,
             control_group: None,
             metrics: Metrics::default(),
+            nodes: Vec::new(),
             snmp: Snmp::default(),
             message_bus: MessageBus::default(),
         }

@@ -30,6 +30,17 @@ pub enum Service {
     Group(String),
 }
 
+impl Service {
+    /// Formats the arguments of the `virtual_server` line, which identify the block.
+    pub fn block_name(&self) -> String {
+        match self {
+            Self::Address { address, port } => format!("{address} {port}"),
+            Self::Fwmark(mark) => format!("fwmark {mark}"),
+            Self::Group(name) => format!("group {name}"),
+        }
+    }
+}
+
 /// Transport protocol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Protocol {

@@ -5,19 +5,16 @@
 
 use std::net::IpAddr;
 
-use vrrpd_host::Offline;
-use vrrpd_model::config::{
-    Authentication, Hmac, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers, VrrpInstance,
-};
-use vrrpd_model::units::{Family, Version};
-
-use super::scripts::seconds;
+use super::settings::{AuthSettings, HmacSettings, InstanceSettings};
+use crate::config::{Authentication, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers};
+use crate::text::seconds;
+use crate::units::{Family, Version};
 
 /// One node's instance of a virtual router.
 #[derive(Clone, Copy)]
 pub(super) struct Side<'m> {
     pub(super) node: &'m str,
-    pub(super) instance: &'m VrrpInstance,
+    pub(super) instance: &'m InstanceSettings,
 }
 
 /// A difference that causes split brain.
@@ -39,23 +36,24 @@ impl Mismatch {
 
 /// Whether two multicast instances send and accept the same adverts, so that only one of them has to be compared with
 /// the other nodes.
-pub(super) fn are_interchangeable(one: &VrrpInstance, other: &VrrpInstance) -> bool {
-    matches!(one.transport, Transport::Multicast { .. })
+pub(super) fn are_interchangeable(one: &InstanceSettings, other: &InstanceSettings) -> bool {
+    one.is_multicast()
         && one.transport == other.transport
         && one.advert_interval == other.advert_interval
         && one.authentication == other.authentication
+        && one.secrets == other.secrets
         && !one.priority.is_owner()
         && !other.priority.is_owner()
         && shared_source(one, other).is_none()
 }
 
 /// Returns the source address of the adverts if both instances configure the same.
-pub(super) fn shared_source(one: &VrrpInstance, other: &VrrpInstance) -> Option<IpAddr> {
+pub(super) fn shared_source(one: &InstanceSettings, other: &InstanceSettings) -> Option<IpAddr> {
     one.source.filter(|_| one.source == other.source)
 }
 
 /// Whether an instance can never leave FAULT, and therefore cannot be a second MASTER.
-pub(super) fn stays_in_fault(instance: &VrrpInstance) -> bool {
+pub(super) fn stays_in_fault(instance: &InstanceSettings) -> bool {
     instance.authentication_unusable
         || matches!(&instance.transport, Transport::Unicast(unicast) if unicast.peers.is_empty())
 }
@@ -165,7 +163,7 @@ fn version_or_interval(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
 
 /// Returns the keyword and the reason if `receiver` rejects the authentication of `sender`.
 fn authentication(sender: Side<'_>, receiver: Side<'_>) -> Option<(&'static str, String)> {
-    use Authentication::{Ah, Hmac, None as Plain, Pass};
+    use AuthSettings::{Ah, Hmac, None as Plain, Pass, Unknown};
     let (a, b) = (sender.node, receiver.node);
     let (sent, wanted) = (&sender.instance.authentication, &receiver.instance.authentication);
     let kinds_differ = || {
@@ -181,9 +179,10 @@ fn authentication(sender: Side<'_>, receiver: Side<'_>) -> Option<(&'static str,
         ))
     };
     match (sent, wanted) {
+        (Unknown, _) | (_, Unknown) => None,
         // VRRPv2 adverts over IPv6 have no field for the password.
-        (Pass(_), Pass(_)) if sender.instance.family == Family::V6 => None,
-        (Pass(one), Pass(other)) | (Ah(one), Ah(other)) => (one != other).then(|| {
+        (Pass, Pass) if sender.instance.family == Family::V6 => None,
+        (Pass, Pass) | (Ah, Ah) => (sender.instance.secrets != receiver.instance.secrets).then(|| {
             (
                 "authentication",
                 format!("{a} and {b} have different passwords; use the same `auth_pass` on all nodes"),
@@ -200,12 +199,13 @@ fn authentication(sender: Side<'_>, receiver: Side<'_>) -> Option<(&'static str,
     }
 }
 
-fn describe(authentication: &Authentication) -> &'static str {
+fn describe(authentication: &AuthSettings) -> &'static str {
     match authentication {
-        Authentication::None => "no authentication",
-        Authentication::Pass(_) => "`auth_type PASS`",
-        Authentication::Ah(_) => "`auth_type AH`",
-        Authentication::Hmac(hmac) => match hmac.mode {
+        AuthSettings::Unknown => "an unknown authentication",
+        AuthSettings::None => "no authentication",
+        AuthSettings::Pass => "`auth_type PASS`",
+        AuthSettings::Ah => "`auth_type AH`",
+        AuthSettings::Hmac(hmac) => match hmac.mode {
             HmacMode::Enforce => "`auth_hmac` with `mode enforce`",
             HmacMode::Permissive => "`auth_hmac` with `mode permissive`",
             HmacMode::ReceiveOnly => "`auth_hmac` with `mode receive-only`",
@@ -213,18 +213,26 @@ fn describe(authentication: &Authentication) -> &'static str {
     }
 }
 
-fn hmac_key(sender: Side<'_>, own: &Hmac, receiver: Side<'_>, other: &Hmac) -> Option<String> {
+fn hmac_key(
+    sender: Side<'_>,
+    own: &HmacSettings,
+    receiver: Side<'_>,
+    other: &HmacSettings,
+) -> Option<String> {
     let (a, b, id) = (sender.node, receiver.node, own.active);
-    let signing = own.keys.iter().find(|key| key.id == id)?;
-    let Some(verifying) = other.keys.iter().find(|key| key.id == id) else {
+    if !other.key_ids.contains(&id) {
         return Some(format!(
             "{a} signs adverts with HMAC key {id}, which {b} does not have; add the key on {b}"
         ));
-    };
-    // Key files are not read offline, so their content cannot be compared.
-    let is_known = |key: &HmacKey| key.secret != Offline::SECRET;
-    (is_known(signing) && is_known(verifying) && signing != verifying)
+    }
+    (known_key(sender.instance, id)? != known_key(receiver.instance, id)?)
         .then(|| format!("HMAC key {id} differs between {a} and {b}; use the same secret on all nodes"))
+}
+
+/// Returns an HMAC key of an instance if its secret is available for the comparison.
+fn known_key(instance: &InstanceSettings, id: u8) -> Option<&HmacKey> {
+    let Authentication::Hmac(hmac) = &instance.secrets else { return None };
+    hmac.keys.iter().find(|key| key.id == id)
 }
 
 fn owners(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {

@@ -1,0 +1,98 @@
+//! The result of a rule that compares nodes.
+
+use std::collections::BTreeSet;
+use std::fmt::Display;
+
+use super::routers::NodeInstance;
+
+/// Settings of two nodes that do not work together.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Inconsistency {
+    /// Index of the node whose configuration is to be corrected.
+    pub node: usize,
+    /// Index of the node that it was compared with, unless the inconsistency concerns all others.
+    pub other: Option<usize>,
+    /// The lint code.
+    pub code: &'static str,
+    /// The kind of block to correct.
+    pub block: Block,
+    /// Name of that block on `node`. Empty if the node has no such block.
+    pub name: String,
+    /// The keyword to correct.
+    pub keyword: &'static str,
+    /// The consequence for the cluster.
+    pub effect: Effect,
+    /// Describes the inconsistency and its remedy. It never contains a secret.
+    pub text: String,
+    /// A description for a reader who is not looking at the files, if `text` is not suitable.
+    pub summary: Option<String>,
+}
+
+/// A kind of block in the configuration.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Block {
+    /// `global_defs`.
+    Global,
+    /// `vrrp_instance`.
+    Instance,
+    /// `vrrp_sync_group`.
+    SyncGroup,
+    /// `virtual_server`.
+    VirtualServer,
+}
+
+impl Block {
+    /// Returns the keyword that opens the block.
+    pub fn keyword(self) -> &'static str {
+        match self {
+            Self::Global => "global_defs",
+            Self::Instance => "vrrp_instance",
+            Self::SyncGroup => "vrrp_sync_group",
+            Self::VirtualServer => "virtual_server",
+        }
+    }
+}
+
+/// The consequence of an [`Inconsistency`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// Two nodes can be MASTER at the same time.
+    SplitBrain,
+    /// Two nodes would be MASTER at the same time if they did not need the same etcd lease.
+    SplitBrainWithoutLease,
+    /// The nodes behave differently where they should not.
+    Difference,
+    /// The nodes agree, but their priorities are badly chosen.
+    PoorPriorities,
+    /// The node shares no virtual router with any other.
+    NoPartner,
+}
+
+impl Inconsistency {
+    /// Creates a difference between an instance and its counterpart on the node `other`.
+    pub(super) fn of_instance(
+        (node, instance): NodeInstance<'_>,
+        other: usize,
+        code: &'static str,
+        keyword: &'static str,
+        text: String,
+    ) -> Self {
+        Self {
+            node,
+            other: Some(other),
+            code,
+            block: Block::Instance,
+            name: instance.name.clone(),
+            keyword,
+            effect: Effect::Difference,
+            text,
+            summary: None,
+        }
+    }
+}
+
+/// Formats addresses in ascending order, without duplicates.
+pub(super) fn list<T: Ord + Display>(addresses: impl IntoIterator<Item = T>) -> String {
+    let addresses: BTreeSet<T> = addresses.into_iter().collect();
+    addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}

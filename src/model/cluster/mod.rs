@@ -1,0 +1,23 @@
+//! Compares the configurations of the nodes of a cluster. `vrrpd check --cluster` applies these rules to files, and
+//! `vrrpd nodes` to the settings that running daemons report.
+
+mod comparison;
+mod election;
+mod groups;
+mod inconsistency;
+mod leases;
+mod node_wide;
+mod priority_range;
+mod routers;
+mod settings;
+mod split_brain;
+mod tolerated;
+
+pub use comparison::Comparison;
+pub use inconsistency::{Block, Effect, Inconsistency};
+pub use priority_range::PriorityRange;
+pub use routers::{ContestedVip, NodeInstance, Router};
+pub use settings::{
+    AuthSettings, GroupSettings, HmacSettings, InstanceSettings, LeaseSettings, Node, NodeSettings,
+    ServerSettings,
+};

@@ -1,0 +1,101 @@
+//! Compares the settings that belong to no instance: the virtual servers and the `nodes` line.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::inconsistency::{Block, Effect, Inconsistency, list};
+use super::routers::Router;
+use super::settings::Node;
+
+/// Checks that every node shares a virtual router with another.
+pub(super) fn check_partners(
+    nodes: &[Node<'_>],
+    routers: &[Vec<Router<'_>>],
+    found: &mut Vec<Inconsistency>,
+) {
+    let shared = routers.iter().flatten().map(Router::members).filter(|members| members.len() > 1);
+    let paired: BTreeSet<usize> = shared.flatten().map(|(node, _)| *node).collect();
+    for (node, Node { name, settings }) in nodes.iter().enumerate() {
+        if nodes.len() > 1 && !paired.contains(&node) {
+            found.push(Inconsistency {
+                node,
+                other: None,
+                code: "alone",
+                block: Block::Instance,
+                name: settings.instances.first().map(|one| one.name.clone()).unwrap_or_default(),
+                keyword: "virtual_ipaddress",
+                effect: Effect::NoPartner,
+                text: format!(
+                    "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
+                ),
+                summary: None,
+            });
+        }
+    }
+}
+
+/// Checks that all nodes have the same virtual servers and real servers.
+pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
+    let mut known = nodes.iter().enumerate().filter_map(|(node, Node { settings, .. })| {
+        let servers = settings.virtual_servers.as_ref()?.iter();
+        Some((node, servers.map(|one| (&one.name, one.real_servers)).collect::<BTreeMap<_, _>>()))
+    });
+    let Some((first, theirs)) = known.next() else { return };
+    for (node, ours) in known {
+        let (a, b) = (nodes[first].name, nodes[node].name);
+        let names: BTreeSet<&String> = theirs.keys().chain(ours.keys()).copied().collect();
+        for name in names.into_iter().filter(|name| theirs.get(name) != ours.get(name)) {
+            let (text, summary) = match (theirs.contains_key(name), ours.contains_key(name)) {
+                (true, false) => {
+                    (format!("is defined on {a} but not on {b}"), format!("{a} has it and {b} does not"))
+                }
+                (false, _) => {
+                    (format!("is defined on {b} but not on {a}"), format!("{b} has it and {a} does not"))
+                }
+                (true, true) => (
+                    format!("has different real servers on {a} and {b}"),
+                    format!("{a} and {b} have different real servers"),
+                ),
+            };
+            found.push(Inconsistency {
+                node,
+                other: Some(first),
+                code: "servers-differ",
+                block: Block::VirtualServer,
+                name: name.clone(),
+                keyword: "real_server",
+                effect: Effect::Difference,
+                text: format!("virtual server {name} {text}"),
+                summary: Some(summary),
+            });
+        }
+    }
+}
+
+/// Checks that the nodes that have a `nodes` line list the same addresses in it.
+pub(super) fn compare_node_lists(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
+    let lists = nodes.iter().map(|node| node.settings.nodes.iter().collect::<BTreeSet<_>>());
+    let mut lists = lists.enumerate().filter(|(_, addresses)| !addresses.is_empty());
+    let Some((first, theirs)) = lists.next() else { return };
+    for (node, ours) in lists {
+        let (a, b) = (nodes[first].name, nodes[node].name);
+        for (has, lacks, missing) in [(a, b, &theirs - &ours), (b, a, &ours - &theirs)] {
+            if missing.is_empty() {
+                continue;
+            }
+            let missing = list(missing);
+            found.push(Inconsistency {
+                node,
+                other: Some(first),
+                code: "nodes-differ",
+                block: Block::Global,
+                name: String::new(),
+                keyword: "nodes",
+                effect: Effect::Difference,
+                text: format!(
+                    "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
+                ),
+                summary: Some(format!("{has} lists {missing} in `nodes` and {lacks} does not")),
+            });
+        }
+    }
+}

@@ -1,0 +1,233 @@
+//! The settings of one node that are compared with those of the others.
+//!
+//! Nodes exchange these types as JSON, also between versions, so fields may only be added and need a default.
+
+use std::collections::{BTreeSet, HashMap};
+use std::net::{IpAddr, SocketAddr};
+
+use serde::{Deserialize, Serialize};
+
+use super::priority_range::PriorityRange;
+use crate::config::{
+    Authentication, HmacMode, Model, Preemption, StoreLoss, Transport, VirtualAddress, VirtualServer,
+    VrrpInstance,
+};
+use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, stable_hash};
+
+/// One node of a cluster.
+#[derive(Clone, Copy, Debug)]
+pub struct Node<'s> {
+    /// The name of the node in messages.
+    pub name: &'s str,
+    /// The node's settings.
+    pub settings: &'s NodeSettings,
+}
+
+/// The part of a configuration that must be consistent across a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct NodeSettings {
+    /// The instances, in file order.
+    pub instances: Vec<InstanceSettings>,
+    /// The sync groups, in file order.
+    pub sync_groups: Vec<GroupSettings>,
+    /// The virtual servers, or `None` if they are not known and therefore not compared.
+    pub virtual_servers: Option<Vec<ServerSettings>>,
+    /// The addresses in the `nodes` line.
+    pub nodes: Vec<SocketAddr>,
+}
+
+/// The settings of a `vrrp_instance`. See [`VrrpInstance`] for the fields of the same name.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstanceSettings {
+    /// Name of the `vrrp_instance` block.
+    pub name: String,
+    /// `virtual_router_id`.
+    pub vrid: Vrid,
+    /// Address family of the adverts.
+    pub family: Family,
+    pub(super) interface: Option<IfName>,
+    pub(super) priority: Priority,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) priority_range: Option<PriorityRange>,
+    pub(super) advert_interval: AdvertInterval,
+    pub(super) down_timer_adverts: u8,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) nopreempt: bool,
+    pub(super) transport: Transport,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) source: Option<IpAddr>,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) authentication: AuthSettings,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) authentication_unusable: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) v3_checksum_as_v2: bool,
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub(super) owner_ignore_adverts: bool,
+    pub(super) addresses: Vec<IpAddr>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) excluded: Vec<IpAddr>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) lease: Option<LeaseSettings>,
+    /// The password or the HMAC keys, as far as they are to be compared. Empty unless the caller fills it in, and never
+    /// serialized.
+    #[serde(skip)]
+    pub secrets: Authentication,
+}
+
+/// How an instance authenticates adverts, without its secrets.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "type", rename_all = "lowercase")]
+pub enum AuthSettings {
+    /// No authentication.
+    #[default]
+    None,
+    /// `auth_type PASS`.
+    Pass,
+    /// `auth_type AH`.
+    Ah,
+    /// `auth_hmac`.
+    Hmac(HmacSettings),
+    /// A method of a later version, which is not compared.
+    #[serde(other)]
+    Unknown,
+}
+
+/// An `auth_hmac` block without its secrets.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HmacSettings {
+    pub(super) mode: HmacMode,
+    pub(super) active: u8,
+    pub(super) key_ids: Vec<u8>,
+}
+
+/// The etcd lease that an instance needs to become MASTER.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct LeaseSettings {
+    /// Name of the `vrrp_takeover` block, which is the lease's key in etcd.
+    pub(super) name: String,
+    /// Whether the lease is needed even while etcd is down.
+    pub(super) is_strict: bool,
+}
+
+/// A `vrrp_sync_group`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GroupSettings {
+    /// Name of the sync group.
+    pub name: String,
+    /// Names of the member instances.
+    pub members: Vec<String>,
+}
+
+/// A `virtual_server`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServerSettings {
+    pub(super) name: String,
+    /// A hash of the real servers' addresses and ports, of which there can be too many to send.
+    pub(super) real_servers: u64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}
+
+impl NodeSettings {
+    /// Extracts the settings from a configuration. The result contains no secret.
+    pub fn of(model: &Model) -> Self {
+        let mut leases = HashMap::new();
+        for takeover in &model.takeovers {
+            let Some(lease) = &takeover.lease else { continue };
+            for member in &takeover.members {
+                leases.entry(member).or_insert_with(|| LeaseSettings {
+                    name: takeover.name.clone(),
+                    is_strict: lease.on_loss != StoreLoss::Vrrp,
+                });
+            }
+        }
+        let instances = model.instances.iter().map(|one| InstanceSettings::of(one, leases.remove(&one.name)));
+        let groups = model.sync_groups.iter();
+        Self {
+            instances: instances.collect(),
+            sync_groups: groups
+                .map(|group| GroupSettings { name: group.name.clone(), members: group.members.clone() })
+                .collect(),
+            virtual_servers: Some(model.virtual_servers.iter().map(ServerSettings::of).collect()),
+            nodes: model.global.nodes.clone(),
+        }
+    }
+
+    /// Iterates over all free text, so that the text received from another node can be bounded and escaped.
+    pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let instances = self.instances.iter_mut().flat_map(|one| {
+            std::iter::once(&mut one.name).chain(one.lease.as_mut().map(|lease| &mut lease.name))
+        });
+        let groups = self.sync_groups.iter_mut();
+        let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
+        let servers = self.virtual_servers.iter_mut().flatten().map(|server| &mut server.name);
+        instances.chain(groups).chain(servers)
+    }
+
+    pub(super) fn instances_by_name(&self) -> HashMap<&str, &InstanceSettings> {
+        self.instances.iter().map(|one| (one.name.as_str(), one)).collect()
+    }
+}
+
+impl InstanceSettings {
+    fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
+        let addresses = |vips: &[VirtualAddress]| vips.iter().map(|vip| vip.prefix.address()).collect();
+        Self {
+            name: instance.name.clone(),
+            vrid: instance.vrid,
+            family: instance.family,
+            interface: instance.interface.clone(),
+            priority: instance.priority,
+            priority_range: PriorityRange::of(instance),
+            advert_interval: instance.advert_interval,
+            down_timer_adverts: instance.down_timer_adverts,
+            nopreempt: instance.preemption == Preemption::Never,
+            transport: instance.transport.clone(),
+            source: instance.source,
+            authentication: match &instance.authentication {
+                Authentication::None => AuthSettings::None,
+                Authentication::Pass(_) => AuthSettings::Pass,
+                Authentication::Ah(_) => AuthSettings::Ah,
+                Authentication::Hmac(hmac) => AuthSettings::Hmac(HmacSettings {
+                    mode: hmac.mode,
+                    active: hmac.active,
+                    key_ids: hmac.keys.iter().map(|key| key.id).collect(),
+                }),
+            },
+            authentication_unusable: instance.authentication_unusable,
+            v3_checksum_as_v2: instance.v3_checksum_as_v2,
+            owner_ignore_adverts: instance.owner_ignore_adverts,
+            addresses: addresses(&instance.addresses),
+            excluded: addresses(&instance.excluded),
+            lease,
+            secrets: Authentication::None,
+        }
+    }
+
+    /// Iterates over all VIPs, including the excluded ones.
+    pub fn vips(&self) -> impl Iterator<Item = IpAddr> {
+        self.addresses.iter().chain(&self.excluded).copied()
+    }
+
+    pub(super) fn version(&self) -> Version {
+        self.advert_interval.version()
+    }
+
+    pub(super) fn is_multicast(&self) -> bool {
+        matches!(self.transport, Transport::Multicast { .. })
+    }
+}
+
+impl ServerSettings {
+    /// Extracts the settings of a virtual server.
+    pub fn of(server: &VirtualServer) -> Self {
+        let real_servers: BTreeSet<SocketAddr> =
+            server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
+        let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
+        Self { name: server.service.block_name(), real_servers: stable_hash(bytes) }
+    }
+}
