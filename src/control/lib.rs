@@ -9,6 +9,7 @@ pub mod api;
 pub mod client;
 mod dbus;
 mod metrics;
+pub mod nodes;
 mod server;
 #[cfg(test)]
 mod service_tests;

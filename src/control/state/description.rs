@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{
     InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, Tracked, VrrpInstance,
 };
@@ -38,6 +39,25 @@ pub struct Description {
     pub(crate) is_always_needed: bool,
     /// The D-Bus settings, or `None` if D-Bus is disabled.
     pub(crate) message_bus: Option<BusSettings>,
+    /// What other nodes compare with their own settings, including the `nodes` line.
+    #[serde(with = "as_json")]
+    pub(crate) settings: NodeSettings,
+}
+
+/// Serializes a field as JSON text, for types with optional fields, which postcard cannot represent.
+mod as_json {
+    use serde::de::DeserializeOwned;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
+
+    pub(super) fn serialize<S: Serializer>(value: &impl Serialize, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&serde_json::to_string(value).map_err(ser::Error::custom)?)
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>, T: DeserializeOwned>(
+        deserializer: D,
+    ) -> Result<T, D::Error> {
+        serde_json::from_str(&String::deserialize(deserializer)?).map_err(de::Error::custom)
+    }
 }
 
 /// The name and object paths of the daemon on D-Bus.
@@ -92,6 +112,14 @@ impl Description {
         Self { has_virtual_servers, ..self }
     }
 
+    /// Sets the virtual servers that other nodes compare, for a description built from a configuration that omits them.
+    /// Unpacking them takes time, so they are read only if this node has a `nodes` line.
+    #[must_use]
+    pub fn with_compared_servers(mut self, servers: impl Iterator<Item = ServerSettings>) -> Self {
+        self.settings.virtual_servers = (!self.settings.nodes.is_empty()).then(|| servers.collect());
+        self
+    }
+
     /// Extracts the non-secret settings from the configuration `model`. `node` is the host name.
     pub fn of(model: &Model, node: &str) -> Self {
         let mut groups = HashMap::new();
@@ -125,6 +153,7 @@ impl Description {
             instance_traps: model.global.snmp.traps && model.global.snmp.vrrp,
             is_always_needed: model.global.always_answers(),
             message_bus: bus.enabled.then(bus_settings),
+            settings: NodeSettings::of(model),
         }
     }
 }

@@ -6,6 +6,7 @@ mod earlier_runs;
 mod history;
 mod identity;
 mod monitors;
+mod node_report;
 mod replies;
 mod server_history;
 mod servers;
@@ -16,6 +17,7 @@ pub use description::Description;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;
+pub(crate) use node_report::node_report;
 pub use server_history::{ServerHistory, ServerRecord};
 pub(crate) use servers::{ServerCache, server_change};
 pub use updates::{

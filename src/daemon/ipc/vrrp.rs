@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint};
 use vrrpd_control::{Description, InstanceTransition, StatusBatch};
+use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
@@ -102,13 +103,16 @@ impl WorkerConfig {
         self.virtual_servers.iter().map(|one| &one.service)
     }
 
-    /// Describes the configuration for the control process. Only SNMP needs the virtual servers to be deserialized.
+    /// Describes the configuration for the control process. Only SNMP and `nodes` need the virtual servers to be deserialized.
     pub(crate) fn description(&self, node: &str) -> Description {
         let model = self.model.without_servers();
         if model.global.snmp.checkers {
             return Description::of(&self.clone().into_model(), node);
         }
-        Description::of(model, node).with_virtual_servers(!self.virtual_servers.is_empty())
+        let servers = self.virtual_servers.iter().map(|one| ServerSettings::of(&one.server.unpack()));
+        Description::of(model, node)
+            .with_virtual_servers(!self.virtual_servers.is_empty())
+            .with_compared_servers(servers)
     }
 
     /// Deserializes all virtual servers and returns the complete model.

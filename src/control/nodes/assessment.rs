@@ -1,0 +1,105 @@
+//! Draws conclusions from the reports of all nodes.
+
+use std::collections::{HashMap, HashSet};
+
+use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Node, NodeInstance};
+
+use super::cluster::{Cluster, Member};
+use super::drift;
+use super::finding::Finding;
+use super::report::{InstanceReport, NodeReport};
+use super::router::VirtualRouter;
+use super::view::NodeView;
+
+/// The virtual routers of a cluster and what is wrong with them.
+#[derive(Debug)]
+pub struct Assessment<'a> {
+    /// The virtual routers of this node in configuration order, followed by those that only other nodes have.
+    pub routers: Vec<VirtualRouter<'a>>,
+    /// The findings, the most serious kind first.
+    pub findings: Vec<Finding>,
+}
+
+impl<'a> Assessment<'a> {
+    /// Assesses a cluster, in time linear in the number of instances.
+    pub fn of(views: &'a [NodeView]) -> Self {
+        let cluster = Cluster::new(views);
+        let known: Vec<(usize, &NodeReport)> =
+            views.iter().enumerate().filter_map(|(node, view)| Some((node, view.report()?))).collect();
+        let nodes = known
+            .iter()
+            .map(|(node, report)| Node { name: cluster.label(*node), settings: &report.settings });
+        let comparison = Comparison::new(&nodes.collect::<Vec<_>>());
+        let table = Table::new(views, &known, &comparison);
+
+        let mut findings: Vec<Finding> = cluster.unknown_nodes().collect();
+        let mut held_elsewhere = HashSet::new();
+        for &ContestedVip { vip, first, second } in comparison.contested_vips() {
+            let position = |(node, one): NodeInstance<'_>| table.position(known[node].0, &one.name);
+            let (Some(first), Some(second)) = (position(first), position(second)) else { continue };
+            let masters: Vec<Member<'_>> = [first, second]
+                .iter()
+                .filter_map(|position| table.routers[*position].masters().next())
+                .collect();
+            if !masters.is_empty() {
+                held_elsewhere.extend([first, second]);
+            }
+            findings.extend(cluster.split_brain(&vip.to_string(), &masters));
+        }
+        for (position, router) in table.routers.iter().enumerate() {
+            findings.extend(cluster.assess(router, held_elsewhere.contains(&position)));
+        }
+        for found in comparison.inconsistencies() {
+            let (node, other) = (known[found.node].0, found.other.map(|other| known[other].0));
+            let position = table.position(node, &found.name).filter(|_| found.block == Block::Instance);
+            let router = position.map(|position| &table.routers[position]);
+            findings.extend(drift::finding(&cluster, found, (node, other), router));
+        }
+        findings.sort_by_key(|finding| finding.kind);
+        Self { routers: table.routers, findings }
+    }
+}
+
+/// The reported instances, grouped into virtual routers.
+struct Table<'a> {
+    routers: Vec<VirtualRouter<'a>>,
+    /// For each node, the index in `routers` of each instance name.
+    positions: Vec<HashMap<&'a str, usize>>,
+}
+
+impl<'a> Table<'a> {
+    /// `known` has the nodes of `comparison`, each with its index in `views`.
+    fn new(views: &[NodeView], known: &[(usize, &'a NodeReport)], comparison: &Comparison<'_>) -> Self {
+        let mut matched = HashMap::new();
+        for (number, router) in comparison.routers().enumerate() {
+            matched.extend(
+                router.members().iter().map(|(node, one)| ((known[*node].0, one.name.as_str()), number)),
+            );
+        }
+        let mut table = Self { routers: Vec::new(), positions: vec![HashMap::new(); views.len()] };
+        let mut local_first = known.to_vec();
+        local_first.sort_by_key(|(node, _)| !views[*node].is_local());
+        let mut placed = HashMap::new();
+        for (node, report) in local_first {
+            for instance in &report.instances {
+                let Some(number) = matched.get(&(node, instance.name.as_str())) else { continue };
+                let position = *placed.entry(*number).or_insert(table.routers.len());
+                table.insert(position, node, instance);
+            }
+        }
+        table
+    }
+
+    fn insert(&mut self, position: usize, node: usize, instance: &'a InstanceReport) {
+        if position == self.routers.len() {
+            self.routers
+                .push(VirtualRouter { name: &instance.name, instances: vec![None; self.positions.len()] });
+        }
+        self.routers[position].instances[node] = Some(instance);
+        self.positions[node].insert(&instance.name, position);
+    }
+
+    fn position(&self, node: usize, name: &str) -> Option<usize> {
+        self.positions[node].get(name).copied()
+    }
+}

@@ -1,0 +1,47 @@
+//! Turns the inconsistencies that `vrrpd check --cluster` would report into findings.
+
+use vrrpd_model::cluster::{Block, Effect, Inconsistency};
+use vrrpd_model::text::visible_within;
+
+use super::cluster::Cluster;
+use super::finding::{Finding, FindingKind};
+use super::router::VirtualRouter;
+
+/// Limit on the description of a difference, which may list any number of addresses.
+const MAX_TEXT_LEN: usize = 600;
+
+/// Returns the finding for an inconsistency between two nodes of `cluster`, unless it is not a difference. `router` is
+/// the virtual router that it concerns, if any.
+pub(super) fn finding(
+    cluster: &Cluster<'_>,
+    found: &Inconsistency,
+    (node, other): (usize, Option<usize>),
+    router: Option<&VirtualRouter<'_>>,
+) -> Option<Finding> {
+    match found.effect {
+        Effect::PoorPriorities => return None,
+        // The partner may be the node that does not answer.
+        Effect::NoPartner if !cluster.is_complete() => return None,
+        Effect::NoPartner | Effect::SplitBrain | Effect::SplitBrainWithoutLease | Effect::Difference => {}
+    }
+    let subject = match (found.block, router) {
+        (Block::Instance, Some(router)) => router.name.to_owned(),
+        (Block::SyncGroup, _) if !found.name.is_empty() => format!("sync group {}", found.name),
+        (Block::VirtualServer, _) => format!("virtual server {}", found.name),
+        _ => "the configuration".to_owned(),
+    };
+    let compared = || std::iter::once(node).chain(other);
+    let difference = visible_within(found.summary.as_ref().unwrap_or(&found.text), MAX_TEXT_LEN);
+    let instance = router.and_then(|router| cluster.local_name(router.members()));
+    // Each node is compared only with the first, so a difference between two others concerns this node as well.
+    let alerts = instance.is_some() || router.is_none() || compared().any(|node| cluster.is_local(node));
+    let text = format!("{subject} differs: {difference}");
+    Some(Finding {
+        kind: FindingKind::ConfigDrift,
+        subject,
+        instance,
+        peer: cluster.peer(compared()),
+        alerts,
+        text,
+    })
+}

@@ -1,0 +1,59 @@
+//! A conclusion that is drawn from the reports of all nodes.
+
+use std::net::SocketAddr;
+
+use vrrpd_proto::health::Severity;
+
+/// Something that is wrong with the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    pub kind: FindingKind,
+    /// What the finding is about: the name of a virtual router, sync group or node, or a virtual server.
+    pub subject: String,
+    /// This node's name for the instance that is affected, if it has one.
+    pub instance: Option<String>,
+    /// The other node that is involved, or the first of several.
+    pub peer: Option<SocketAddr>,
+    /// Whether this node raises an alert if the finding lasts.
+    pub alerts: bool,
+    /// One sentence without a full stop, bounded and escaped.
+    pub text: String,
+}
+
+/// The kinds of [`Finding`], the most serious first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum FindingKind {
+    /// A VIP is on several nodes.
+    SplitBrain,
+    /// Every node has answered, and none holds the VIP.
+    NoMaster,
+    /// No other node could take over from the master.
+    NoStandby,
+    /// The running configurations differ in a way that `vrrpd check --cluster` reports.
+    ConfigDrift,
+    /// A node does not answer.
+    UnknownNode,
+    /// A node could not take over, but it is not known to be the last one.
+    NodeDegraded,
+    /// A node is in maintenance.
+    Maintenance,
+}
+
+impl FindingKind {
+    /// Returns the name used in JSON. It never changes.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::SplitBrain => "split_brain",
+            Self::NoMaster => "no_master",
+            Self::NoStandby => "no_standby",
+            Self::ConfigDrift => "config_drift",
+            Self::UnknownNode => "unknown_node",
+            Self::NodeDegraded => "node_degraded",
+            Self::Maintenance => "maintenance",
+        }
+    }
+
+    pub fn severity(self) -> Severity {
+        if matches!(self, Self::SplitBrain | Self::NoMaster) { Severity::Critical } else { Severity::Warning }
+    }
+}

@@ -1,0 +1,17 @@
+//! The view of the whole cluster: what each node reports about itself, and what follows from all reports together.
+//!
+//! Nothing here does I/O, and nothing here affects an election.
+
+mod assessment;
+mod cluster;
+mod drift;
+mod finding;
+mod report;
+mod router;
+mod view;
+
+pub use assessment::Assessment;
+pub use finding::{Finding, FindingKind};
+pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
+pub use router::VirtualRouter;
+pub use view::{Contact, NodeView};

@@ -1,0 +1,122 @@
+//! The JSON of `GET /v1/node`. Nodes of different versions read each other's reports, so fields are only added and have a
+//! default, and states are strings.
+
+use serde::{Deserialize, Serialize};
+use vrrpd_model::cluster::NodeSettings;
+use vrrpd_model::text::visible_within;
+use vrrpd_proto::takeover::services::ServiceState;
+use vrrpd_proto::vrrp::State;
+
+use crate::api::{Timestamp, service_state_name};
+use crate::state::state_name;
+
+/// Limit on a name or description in a report, in bytes.
+const MAX_TEXT_LEN: usize = 200;
+
+/// What a node tells the other nodes about itself. It has no password, password digest or command line.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeReport {
+    /// Version of the JSON schema.
+    pub schema: u8,
+    /// The node name: `router_id`, or the host name if that is not set.
+    pub node: String,
+    pub version: String,
+    /// Distinguishes daemons that have the same name, and identifies one that is listed under two addresses.
+    #[serde(default)]
+    pub daemon_id: String,
+    /// When the report was made, by the reporting node's clock.
+    pub at: Timestamp,
+    pub instances: Vec<InstanceReport>,
+    #[serde(default)]
+    pub checks: Vec<CheckReport>,
+    /// The settings that `vrrpd check --cluster` compares.
+    pub settings: NodeSettings,
+}
+
+/// The state of one instance.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct InstanceReport {
+    pub name: String,
+    /// The VRRP state: `init`, `backup`, `master` or `fault`.
+    pub state: String,
+    /// When the instance entered its state, by the reporting node's clock.
+    pub since: Timestamp,
+    /// The effective priority.
+    pub priority: u8,
+    /// Whether the instance is MASTER and the kernel has accepted its VIPs, routes and rules, except those with `no_track`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub holds_vip: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub maintenance: bool,
+    /// Whether the instance stays out of the election because a service has failed or is unmanaged.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub abstains: bool,
+    /// Whether adverts for the instance reach the interface but are dropped by the host.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub adverts_blocked: bool,
+    /// What is failing, with or without a weight, such as `check haproxy` or `service db`. Nodes compare these strings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub failing: Vec<String>,
+    /// What the instance is waiting for in a takeover, such as `service db to start`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
+    /// The services of the instance's `vrrp_takeover` block.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<ServiceReport>,
+}
+
+/// The state of a `vrrp_script`, as in [`Check`](crate::api::Check).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CheckReport {
+    pub name: String,
+    pub state: String,
+}
+
+/// The state of a `vrrp_service`, as in [`Service`](crate::api::Service).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ServiceReport {
+    pub name: String,
+    pub state: String,
+}
+
+impl NodeReport {
+    /// Parses another node's reply. All text in the result is bounded and escaped.
+    ///
+    /// # Errors
+    /// The reply is not a report. The error may quote the reply, and is not escaped.
+    pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
+        serde_json::from_slice(json).map(Self::escaped)
+    }
+
+    /// Bounds and escapes all text.
+    pub(crate) fn escaped(mut self) -> Self {
+        let own = [&mut self.node, &mut self.version, &mut self.daemon_id].into_iter();
+        let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
+        let checks = self.checks.iter_mut().flat_map(|check| [&mut check.name, &mut check.state]);
+        for text in own.chain(instances).chain(checks).chain(self.settings.texts_mut()) {
+            *text = visible_within(text, MAX_TEXT_LEN);
+        }
+        self
+    }
+}
+
+impl InstanceReport {
+    pub fn is(&self, state: State) -> bool {
+        self.state == state_name(state)
+    }
+
+    fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let services = self.services.iter_mut().flat_map(|service| [&mut service.name, &mut service.state]);
+        [&mut self.name, &mut self.state]
+            .into_iter()
+            .chain(&mut self.failing)
+            .chain(&mut self.waits_for)
+            .chain(services)
+    }
+}
+
+impl ServiceReport {
+    pub fn is(&self, state: ServiceState) -> bool {
+        self.state == service_state_name(state)
+    }
+}

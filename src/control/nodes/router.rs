@@ -1,0 +1,94 @@
+//! One virtual router on all nodes, and which of them could take it over.
+
+use vrrpd_proto::vrrp::State;
+
+use super::report::InstanceReport;
+
+/// Limit on the failures that a sentence names for one node.
+const MAX_FAILURES_SHOWN: usize = 3;
+/// Limit on the failures of one instance that are compared with those of another, which takes quadratic time.
+const MAX_FAILURES_COMPARED: usize = 256;
+
+/// The instances of all nodes that have the same VRID and VIPs.
+#[derive(Clone, Debug)]
+pub struct VirtualRouter<'a> {
+    /// This node's name for the instance, or else that of the first node that has it.
+    pub name: &'a str,
+    /// The instance of each node, in the order of the views. `None` if the node is unknown or does not have it.
+    pub instances: Vec<Option<&'a InstanceReport>>,
+}
+
+impl<'a> VirtualRouter<'a> {
+    /// Iterates over the instances, each with the index of its node.
+    pub fn members(&self) -> impl Iterator<Item = (usize, &'a InstanceReport)> {
+        self.instances.iter().enumerate().filter_map(|(node, instance)| Some((node, (*instance)?)))
+    }
+
+    /// Iterates over the instances that are MASTER.
+    pub fn masters(&self) -> impl Iterator<Item = (usize, &'a InstanceReport)> {
+        self.members().filter(|(_, instance)| instance.is(State::Master))
+    }
+
+    /// Counts the nodes that could take over from the master.
+    pub fn standbys(&self) -> usize {
+        let master = self.masters().next().map(|(_, instance)| instance);
+        self.members().filter(|(_, instance)| Obstacle::of(instance, master).is_none()).count()
+    }
+}
+
+/// Why an instance is not a standby.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Obstacle<'a> {
+    Maintenance,
+    /// The instance is not BACKUP.
+    State(&'a InstanceReport),
+    Abstains(&'a InstanceReport),
+    /// The instance has these failures, and the master does not.
+    Failing(Vec<&'a str>),
+}
+
+impl<'a> Obstacle<'a> {
+    /// Returns why `instance` could not take over from `master`, or `None` if it could.
+    pub(super) fn of(instance: &'a InstanceReport, master: Option<&InstanceReport>) -> Option<Self> {
+        if instance.maintenance {
+            return Some(Self::Maintenance);
+        }
+        if !instance.is(State::Backup) {
+            return Some(Self::State(instance));
+        }
+        if instance.abstains {
+            return Some(Self::Abstains(instance));
+        }
+        let shared = master.map_or(&[][..], |master| &master.failing);
+        let failing = instance.failing.iter().take(MAX_FAILURES_COMPARED);
+        let own: Vec<&str> = failing.filter(|one| !shared.contains(one)).map(String::as_str).collect();
+        (!own.is_empty()).then_some(Self::Failing(own))
+    }
+
+    /// Describes the obstacle in a clause, such as `lb2 is in FAULT (check haproxy)`.
+    pub(super) fn describe(&self, node: &str) -> String {
+        let cause = |instance: &InstanceReport| match &instance.failing[..] {
+            [] => String::new(),
+            failing => format!(" ({})", shorten(failing)),
+        };
+        match self {
+            Self::Maintenance => format!("{node} is in maintenance"),
+            Self::State(instance) => {
+                format!("{node} is in {}{}", instance.state.to_ascii_uppercase(), cause(instance))
+            }
+            Self::Abstains(instance) => format!("{node} stays out of the election{}", cause(instance)),
+            Self::Failing(failing) => {
+                let verb = if failing.len() == 1 { "is" } else { "are" };
+                format!("{} {verb} failing on {node}", shorten(failing))
+            }
+        }
+    }
+}
+
+fn shorten(failures: &[impl AsRef<str>]) -> String {
+    let shown: Vec<&str> = failures.iter().take(MAX_FAILURES_SHOWN).map(AsRef::as_ref).collect();
+    match failures.len() - shown.len() {
+        0 => shown.join(", "),
+        more => format!("{} and {more} more", shown.join(", ")),
+    }
+}
