@@ -10,7 +10,6 @@ use crate::cli::run_command;
 use crate::guest;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
-use crate::pair::wait_for_vip;
 use crate::protocol::{HIGH, LOW, Protocol};
 
 const LIMIT: Duration = Duration::from_secs(20);
@@ -51,7 +50,7 @@ fn listen(node: &Node, address: &str) -> TcpListener {
 fn start_master(lab: &Lab, protocol: Protocol, lines: &[&str]) -> Node {
     lab.bridge.ip("address replace 2001:db8::fe/64 dev br0 nodad");
     let node = lab.host(1).start(Program::Subject, &protocol.configuration(1, HIGH, lines));
-    wait_for_vip(lab, &node, protocol);
+    lab.wait(LIMIT, "node 1 holds the VIP", || node.has_address(protocol.vip()));
     node
 }
 
