@@ -85,7 +85,7 @@ impl ProblemKind {
             Self::UnknownKeyword { .. } => "unknown-keyword",
             Self::Misplaced { .. } => "misplaced-keyword",
             Self::MissingWord { .. } | Self::Incomplete { .. } => "missing-word",
-            Self::Expected { .. } => "bad-value",
+            Self::Expected { .. } | Self::NodeAddress { .. } => "bad-value",
             Self::UnknownOption { .. } => "unknown-option",
             Self::SurplusWord { .. } => "surplus-word",
             Self::Repeated { .. } => "repeated",

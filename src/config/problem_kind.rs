@@ -395,6 +395,16 @@ pub enum ProblemKind {
         /// A valid name that resembles the misspelled one, for a "did you mean" hint.
         suggestion: Option<String>,
     },
+    /// An address in `nodes` is invalid, so the line is ignored.
+    #[error("expected {want}, found `{found}`")]
+    NodeAddress {
+        /// Describes the valid addresses.
+        want: &'static str,
+        /// The invalid argument.
+        found: String,
+        /// A valid text that resembles the invalid one, for a "did you mean" hint.
+        suggestion: Option<String>,
+    },
     /// A `probe` line is invalid.
     #[error("invalid `probe`, so the configuration is rejected: {error}")]
     Probe {
@@ -473,7 +483,7 @@ impl ProblemKind {
                 Consequence::Reported(Class::UnknownKeyword)
             }
             Self::MissingWord { early, .. } => Consequence::MissingWord { early: *early },
-            Self::Expected { .. } => Consequence::Reported(Class::InvalidNumber),
+            Self::Expected { .. } | Self::NodeAddress { .. } => Consequence::Reported(Class::InvalidNumber),
             Self::Doubtful { .. } | Self::Redundant { .. } => Consequence::Reported(Class::Warning),
             Self::Deprecated { .. } => Consequence::Reported(Class::Deprecated),
             Self::Unusable { .. } => Consequence::EndsDaemon(Class::General),
@@ -527,6 +537,7 @@ impl ProblemKind {
             Self::UnknownKeyword { suggestion, .. } => suggestion.map(str::to_owned),
             Self::Undefined { suggestion, .. }
             | Self::Takeover { suggestion, .. }
+            | Self::NodeAddress { suggestion, .. }
             | Self::Probe { suggestion, .. } => suggestion.clone(),
             _ => None,
         }

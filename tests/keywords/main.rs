@@ -54,6 +54,13 @@ const OWN_KEYWORDS: &[(&str, &str, &str)] = &[
     ),
     (
         "global_defs",
+        "nodes",
+        "The metrics listeners of all nodes of the cluster, including this one; at most 16. Each node polls the \
+         others, for vrrpd nodes, for the alerts no_standby, split_brain and config_drift, and before a switchover. \
+         Use the same line on all nodes, and prefix it with @vrrpd, so that keepalived ignores it.",
+    ),
+    (
+        "global_defs",
         "control_group",
         "Members of this group may send commands to the daemon, such as vrrpd reload and vrrpd announce. \
          Prefix the line with @vrrpd, so that keepalived ignores it.",

@@ -120,6 +120,23 @@ pub static ALL: &[Lint] = &[
         remedy: "Give one node the highest priority for all members, or remove the sync group.",
     },
     Lint {
+        code: "nodes-differ",
+        title: "nodes have different `nodes` lines",
+        why: "A node polls only the addresses in its own line. It misses a split brain with a node that it does not \
+              list, and does not count that node as a standby.",
+        example: "a.conf: nodes 10.0.0.1:9165 10.0.0.2:9165\nb.conf: nodes 10.0.0.2:9165 10.0.0.3:9165",
+        remedy: "Use the same line on all nodes. It lists every node, including the one that reads it.",
+    },
+    Lint {
+        code: "nodes-without-metrics",
+        title: "the other nodes cannot poll this node",
+        why: "Nodes poll each other at their `metrics` listeners. A node without a listener at its address in `nodes` \
+              is unknown to the others, and a master does not count it as a standby.",
+        example: "global_defs {\n    metrics 127.0.0.1:9165\n    nodes 10.0.0.1:9165 10.0.0.2:9165\n}",
+        remedy: "Add this node's address and port from `nodes` to `metrics`, and remove `control off`. Allow the lint \
+              if the other nodes reach the listener through NAT or a proxy.",
+    },
+    Lint {
         code: "nopreempt-with-weight",
         title: "a weighted check cannot cause a failover under `nopreempt`",
         why: "A weighted check only lowers the priority of the MASTER and relies on a higher-priority node to \

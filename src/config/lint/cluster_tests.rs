@@ -211,3 +211,22 @@ fn a_shared_lease_turns_the_error_into_a_warning() {
     assert_eq!(found.errors, []);
     assert!(matches!(&found.findings[..], [(1, one)] if one.code == "interval-differs"), "{found:?}");
 }
+
+#[test]
+fn nodes_lines_must_list_the_same_addresses_in_any_order() {
+    let findings = |one: &str, other: &str| {
+        let text = |priority, line: &str| format!("global_defs {{\n{line}\n}}\n{}", node(priority, ""));
+        let found = cluster(&[text(150, one), text(100, other)]).findings;
+        found
+            .into_iter()
+            .map(|(node, found)| format!("{node} {}: {}", found.code, found.text))
+            .collect::<Vec<_>>()
+    };
+    let both = "nodes 10.0.0.1:1 10.0.0.2:1";
+    assert_eq!(findings(both, "nodes 10.0.0.2:1 10.0.0.1:1"), [""; 0]);
+    assert_eq!(findings(both, ""), [""; 0]);
+    assert_eq!(
+        findings(both, "nodes 10.0.0.2:1"),
+        ["1 nodes-differ: `nodes` lists 10.0.0.1:1 on a but not on b; use the same line on all nodes"]
+    );
+}

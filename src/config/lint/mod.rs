@@ -8,6 +8,7 @@ mod cluster;
 mod cluster_tests;
 mod finding;
 mod instances;
+mod nodes;
 mod probes;
 mod problem_codes;
 mod scripts;
@@ -62,5 +63,6 @@ pub fn lint(model: &Model) -> Vec<Finding> {
     bfd::lint(model, &mut found);
     subnets::lint(model, &mut found);
     takeovers::lint(model, &mut found);
+    nodes::lint(model, &mut found);
     found
 }

@@ -72,6 +72,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         format!("bfd_instance up {{\n neighbor_ip 10.0.0.254\n {lines}\n}}\n{}", instance("a", 1, &tracked))
     };
     let both = |second: &str| instance("a", 1, VIP) + &instance("b", 2, &VIP.replace("100", second));
+    let nodes = |lines: &str| format!("global_defs {{\n nodes 10.0.0.1:9165 10.0.0.2:9165\n {lines}\n}}\n");
     let probe = |lines: &str| script(&format!("probe {lines}"));
     let grouped = |text: String| format!("{GROUP}{text}");
     let with_other = |text: String| text + &instance("c", 2, &VIP.replace("100", "101"));
@@ -170,6 +171,10 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
                 instance("a", 1, &VIP.replace("/24", "/24 dev eth1"))
             ),
         ),
+        ("nodes-without-metrics", nodes(""), nodes("metrics 10.0.0.1:9165")),
+        ("nodes-without-metrics", nodes("metrics 127.0.0.1:9165"), nodes("metrics 0.0.0.0:9165")),
+        ("nodes-without-metrics", nodes("metrics 0.0.0.0:9166"), nodes("metrics [::1]:1 10.0.0.2:9165")),
+        ("nodes-without-metrics", nodes("metrics 0.0.0.0:9165\n control off"), nodes("metrics 0.0.0.0:9165")),
         (
             "virtual-server-without-address",
             server("10.0.0.101", "delay_loop 6"),
@@ -190,6 +195,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "checksum-differs",
         "lease-differs",
         "multicast-differs",
+        "nodes-differ",
         "nothing-to-run",
         "readable-password",
         "ttl-rejected",

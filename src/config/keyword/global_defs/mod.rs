@@ -3,6 +3,7 @@
 mod balancing;
 mod firewall;
 mod metrics;
+mod nodes;
 mod value;
 
 use std::time::Duration;
@@ -12,6 +13,7 @@ use vrrpd_model::units::Version;
 
 use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_table};
 use self::metrics::{metrics, metrics_names};
+use self::nodes::nodes;
 use self::value::{
     cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval,
     fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path, process_name,
@@ -372,6 +374,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         .bare_is_error(),
         Row::words("metrics", "<address>:<port> ...", metrics).bare_is_error(),
         Row::words("metrics_names", "vrrpd|mehdy|gen2brain ...", metrics_names).bare_is_error(),
+        Row::words("nodes", "<address>:<port> ...", nodes).bare_is_error(),
         // Reading and reloading the configuration.
         Row::words("include_check", "[[+|-]<flag> ...]", include_check).bare_is_allowed(),
         Row::words("reload_check_config", "[<log file>]", |g, l| {
