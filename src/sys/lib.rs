@@ -5,6 +5,7 @@
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
 pub mod checker;
+pub mod doctor;
 pub mod kernel;
 pub mod log;
 pub mod notify;

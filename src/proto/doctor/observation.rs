@@ -21,6 +21,9 @@ pub struct Observation {
     /// The adverts that a raw socket received, by the interface that the kernel delivered them on. It listens for at
     /// least as long as the capture, so that no advert is missing merely because of when it arrived.
     pub delivered: AdvertLog,
+    /// The [`Endpoint::upper`] interfaces that are up, but on which no daemon has joined the group. Such a VMAC takes the
+    /// adverts from its own MAC address and delivers none, whatever the firewall does.
+    pub idle_uppers: Vec<IfIndex>,
     pub tests: BTreeMap<Endpoint, EndpointTests>,
     /// The probe rounds of each VIP, oldest first. There are at least three, spread over the whole run.
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,

@@ -3,18 +3,33 @@
 use socket2::SockFilter;
 
 pub(super) const LOAD_WORD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
-pub(super) const LOAD_BYTE: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_ABS;
-pub(super) const IF_EQUAL: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
+pub(crate) const LOAD_BYTE: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_ABS;
+pub(crate) const IF_EQUAL: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
 const IF_AT_LEAST: u32 = libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K;
 const IF_ABOVE: u32 = libc::BPF_JMP | libc::BPF_JGT | libc::BPF_K;
+const IF_ANY_BIT: u32 = libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K;
 const RETURN: u32 = libc::BPF_RET | libc::BPF_K;
 
-pub(super) const DROP: SockFilter = operation(RETURN, 0, 0, 0);
-const PASS: SockFilter = operation(RETURN, 0, 0, u32::MAX);
+pub(crate) const DROP: SockFilter = operation(RETURN, 0, 0, 0);
+pub(crate) const PASS: SockFilter = operation(RETURN, 0, 0, u32::MAX);
 
-pub(super) const fn operation(code: u32, if_true: u8, if_false: u8, value: u32) -> SockFilter {
+pub(crate) const fn operation(code: u32, if_true: u8, if_false: u8, value: u32) -> SockFilter {
     SockFilter::new(code as u16, if_true, if_false, value)
 }
+
+/// Returns the instruction that loads a field of the packet's metadata (`SKF_AD_*`).
+pub(crate) const fn load_metadata(field: i32) -> SockFilter {
+    operation(LOAD_WORD, 0, 0, (libc::SKF_AD_OFF + field).cast_unsigned())
+}
+
+/// Drops a frame with a VLAN ID. A trunk interface shows the frames of all its VLANs, which are separate links.
+pub(crate) const DROP_OTHER_VLANS: [SockFilter; 5] = [
+    load_metadata(libc::SKF_AD_VLAN_TAG_PRESENT),
+    operation(IF_EQUAL, 3, 0, 0),
+    load_metadata(libc::SKF_AD_VLAN_TAG),
+    operation(IF_ANY_BIT, 0, 1, 0xfff),
+    DROP,
+];
 
 /// Returns instructions that pass the packet if the accumulator is one of `numbers`, and otherwise fall through. If
 /// that takes more than `max_ranges` ranges, the values between the closest numbers pass too.

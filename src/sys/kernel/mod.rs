@@ -5,7 +5,7 @@
 
 mod address;
 mod bfd_socket;
-mod bpf;
+pub(crate) mod bpf;
 mod clock;
 mod connections;
 mod device;
@@ -17,10 +17,10 @@ mod linkbeat;
 mod local_igmp;
 mod marks;
 mod neighbour;
-mod netlink;
+pub(crate) mod netlink;
 mod network_manager;
 mod network_namespace;
-mod nftables;
+pub(crate) mod nftables;
 mod own_interface;
 mod owners;
 mod process_watch;
@@ -30,11 +30,11 @@ mod retry_queue;
 mod route;
 mod routing;
 mod rule;
-mod sys;
-mod sysctl;
+pub(crate) mod sys;
+pub(crate) mod sysctl;
 mod tcp_reset;
 mod timer;
-mod vrrp_socket;
+pub(crate) mod vrrp_socket;
 
 pub use address::{AddressError, Addresses, OwnRemovals};
 pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver};

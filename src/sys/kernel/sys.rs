@@ -114,7 +114,7 @@ pub(super) fn packet_address(interface: IfIndex, ether_type: u16, destination: M
 }
 
 /// The `sockaddr_ll` for receiving frames of all protocols on `interface`, or on all interfaces.
-pub(super) fn capture_address(interface: Option<IfIndex>) -> SockAddr {
+pub(crate) fn capture_address(interface: Option<IfIndex>) -> SockAddr {
     link_address(interface, libc::ETH_P_ALL as u16, MacAddr([0; 6]))
 }
 
@@ -155,14 +155,24 @@ fn set_option<T>(socket: &Socket, level: i32, option: i32, value: &T) -> io::Res
     if set == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
 }
 
+/// Reads a socket option into `value`, whose contents some options take as their argument.
+pub(crate) fn get_option(socket: &Socket, level: i32, option: i32, value: &mut [u8]) -> io::Result<()> {
+    let mut length = libc::socklen_t::try_from(value.len()).map_err(|_| io::ErrorKind::InvalidInput)?;
+    // SAFETY: the kernel accesses at most `length` bytes of `value`, which outlives the call.
+    let got = unsafe {
+        libc::getsockopt(socket.as_raw_fd(), level, option, value.as_mut_ptr().cast(), &raw mut length)
+    };
+    if got == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
 /// The metadata of a received packet. A field is set only if the corresponding socket option is enabled.
 #[derive(Debug, Default)]
-pub(super) struct Message {
-    pub(super) length: usize,
-    pub(super) source: Option<IpAddr>,
-    pub(super) destination: Option<IpAddr>,
+pub(crate) struct Message {
+    pub(crate) length: usize,
+    pub(crate) source: Option<IpAddr>,
+    pub(crate) destination: Option<IpAddr>,
     /// Index of the receiving interface, or 0 if it was not reported.
-    pub(super) interface: u32,
+    pub(crate) interface: u32,
     /// TTL or hop limit.
     pub(super) hop_limit: Option<u8>,
     /// The kernel's receive timestamp, in wall-clock time.
@@ -171,7 +181,7 @@ pub(super) struct Message {
 
 /// Receives a packet without blocking. This runs for every advert, and the generic `recvmsg` wrappers of
 /// crates take three times as long.
-pub(super) fn receive(socket: &impl AsRawFd, buffer: &mut [u8]) -> nix::Result<Message> {
+pub(crate) fn receive(socket: &impl AsRawFd, buffer: &mut [u8]) -> nix::Result<Message> {
     // Large enough for all control messages below, and aligned for `cmsghdr`.
     let mut control = [0_u64; 32];
     // SAFETY: both structs consist of integers, integer arrays and pointers, for which all zeros are valid.

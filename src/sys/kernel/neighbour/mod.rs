@@ -68,16 +68,21 @@ impl Announcer {
 
     /// Sends a duplicate address probe. A lost probe is harmless, because probes are repeated.
     pub fn probe(&self, probe: &AddressProbe) {
+        if let Err(error) = self.try_probe(probe) {
+            debug!(target = %probe.target, interface = probe.interface.get(), %error,
+                "cannot send a duplicate address probe");
+        }
+    }
+
+    /// Sends a duplicate address probe, and returns the kernel's error.
+    pub(crate) fn try_probe(&self, probe: &AddressProbe) -> io::Result<()> {
         let AddressProbe { interface, mac, source, target } = *probe;
-        let sent = match (source, target) {
+        match (source, target) {
             (_, IpAddr::V4(target)) => self.send(&arp_probe(mac, target), interface, libc::ETH_P_ARP),
             (IpAddr::V6(source), IpAddr::V6(target)) => {
                 self.send(&solicitation(mac, source, target), interface, libc::ETH_P_IPV6)
             }
             (IpAddr::V4(_), IpAddr::V6(_)) => Err(io::ErrorKind::InvalidInput.into()),
-        };
-        if let Err(error) = sent {
-            debug!(%target, interface = interface.get(), %error, "cannot send a duplicate address probe");
         }
     }
 

@@ -8,11 +8,11 @@ mod requests;
 mod resync;
 mod subscription;
 
-pub(super) use attributes::{Attributes, attribute, message_type, sender_port};
+pub(crate) use attributes::{Attributes, attribute, message_type, sender_port};
 pub(super) use buffer::set_receive_buffer;
 pub(super) use convert::{address_of, link_of, request_link};
 pub use requests::NetlinkError;
-pub(super) use requests::{Requests, ack_result, send_error};
+pub(crate) use requests::{Requests, ack_result, send_error};
 pub(super) use resync::Resync;
 pub(super) use subscription::{Notification, Subscription};
 pub(super) use vrrpd_host::netlink::{

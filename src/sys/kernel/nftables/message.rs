@@ -9,9 +9,10 @@ use crate::kernel::netlink::Attributes;
 
 /// Message types (`NFT_MSG_*`).
 const NEW_TABLE: u16 = 0;
-const GET_TABLE: u16 = 1;
+pub(super) const GET_TABLE: u16 = 1;
 const DELETE_TABLE: u16 = 2;
 const NEW_CHAIN: u16 = 3;
+pub(super) const GET_CHAIN: u16 = 4;
 const NEW_RULE: u16 = 6;
 const NEW_SET: u16 = 9;
 const NEW_ELEMENTS: u16 = 12;

@@ -38,7 +38,7 @@ pub struct ChangedSetting {
 
 /// Why a sysctl could not be set.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum SettingError {
+pub(crate) enum SettingError {
     /// The sysctl at `path`, relative to `/proc/sys`, cannot be read or written, for example in a container.
     #[error("{path}: {source}")]
     Io { path: String, source: io::Error },
@@ -211,7 +211,7 @@ fn restore(setting: &ChangedSetting) -> Result<(), SettingError> {
 }
 
 /// Reads a sysctl, without the trailing newline.
-pub(super) fn read(path: &str) -> Result<String, SettingError> {
+pub(crate) fn read(path: &str) -> Result<String, SettingError> {
     let text = fs::read_to_string(file(path));
     text.map(|text| text.trim_end().to_owned())
         .map_err(|source| SettingError::Io { path: path.to_owned(), source })

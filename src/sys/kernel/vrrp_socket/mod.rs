@@ -3,6 +3,7 @@
 
 mod control;
 mod filter;
+mod loopback;
 mod options;
 mod receive_socket;
 mod received;
@@ -13,6 +14,9 @@ mod tap;
 mod tap_filter;
 mod unwanted;
 
+pub(crate) use loopback::LoopedPacket;
+pub(crate) use options::{AUTHENTICATION_HEADER, VRRP};
 pub use received::{Contents, Received};
 pub use sockets::VrrpSockets;
 pub use tap::AdvertTap;
+pub(crate) use tap_filter::any_advert;

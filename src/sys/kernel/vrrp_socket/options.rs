@@ -7,10 +7,10 @@ use tracing::debug;
 use vrrpd_proto::packet::authentication_header;
 
 /// IP protocol number of VRRP (RFC 9568 §5.1.1.4).
-pub(super) const VRRP: i32 = 112;
+pub(crate) const VRRP: i32 = 112;
 
 /// IP protocol number of the authentication header (RFC 2402 §2).
-pub(super) const AUTHENTICATION_HEADER: i32 = authentication_header::PROTOCOL as i32;
+pub(crate) const AUTHENTICATION_HEADER: i32 = authentication_header::PROTOCOL as i32;
 
 /// TOS and traffic class of adverts: internetwork control, as in keepalived.
 pub(super) const INTERNETWORK_CONTROL: u8 = 0xc0;

@@ -13,7 +13,7 @@ use super::options::{INTERNETWORK_CONTROL, VRRP, receive_nothing};
 use crate::kernel::sys::set_multicast_interface;
 
 /// Length of an IPv4 header without options.
-const HEADER: usize = 20;
+pub(super) const HEADER: usize = 20;
 /// Default TTL of adverts (RFC 9568 §5.1.1.3).
 const TTL: u8 = 255;
 
@@ -101,7 +101,7 @@ fn address(destination: Ipv4Addr) -> (Ipv4Addr, SockAddr) {
 
 /// Builds the IPv4 header as keepalived sends it, without fragmentation flags. The kernel fills in the
 /// checksum.
-fn header(
+pub(super) fn header(
     total: u16,
     id: u16,
     ttl: u8,

@@ -57,7 +57,7 @@ impl SendIpv6 {
 }
 
 /// Builds a `struct in6_pktinfo` with the source address and the outgoing interface.
-fn packet_info(source: Ipv6Addr, interface: Option<IfIndex>) -> [u8; 20] {
+pub(super) fn packet_info(source: Ipv6Addr, interface: Option<IfIndex>) -> [u8; 20] {
     let mut info = [0; 20];
     info[..16].copy_from_slice(&source.octets());
     info[16..].copy_from_slice(&interface.map_or(0, IfIndex::get).to_ne_bytes());

@@ -10,7 +10,9 @@ use vrrpd_proto::engine::Tap;
 use vrrpd_proto::packet::authentication_header;
 
 use super::options::{AUTHENTICATION_HEADER, VRRP};
-use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_BYTE, LOAD_WORD, operation, pass_any_of};
+use crate::kernel::bpf::{
+    DROP, DROP_OTHER_VLANS, IF_EQUAL, LOAD_BYTE, PASS, load_metadata, operation, pass_any_of,
+};
 
 /// Maximum number of key ranges in each of the filter's two lists. It covers any set of VRIDs on one interface, and
 /// keeps the filter within the default `net.core.optmem_max`.
@@ -29,7 +31,6 @@ const COPY_FROM_X: u32 = libc::BPF_MISC | libc::BPF_TXA;
 const OR_X: u32 = libc::BPF_ALU | libc::BPF_OR | libc::BPF_X;
 const SHIFT_LEFT: u32 = libc::BPF_ALU | libc::BPF_LSH | libc::BPF_K;
 const SHIFT_RIGHT: u32 = libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K;
-const IF_ANY_BIT: u32 = libc::BPF_JMP | libc::BPF_JSET | libc::BPF_K;
 const JUMP: u32 = libc::BPF_JMP | libc::BPF_JA;
 
 /// Builds a filter that passes only the adverts that `taps` describe. Offsets count from the IP header.
@@ -40,6 +41,24 @@ pub(super) fn filter(taps: &[Tap]) -> Vec<SockFilter> {
     let keys = |has_interface| {
         taps.iter().filter(|tap| tap.interface.is_some() == has_interface).map(key).collect::<Vec<_>>()
     };
+    let mut program = drop_other_packets();
+    program.push(step(COPY_FROM_X, 0));
+    program.extend(pass_any_of(keys(false), MAX_RANGES));
+    program.extend([load_metadata(libc::SKF_AD_IFINDEX), step(SHIFT_LEFT, INTERFACE_SHIFT), step(OR_X, 0)]);
+    program.extend(pass_any_of(keys(true), MAX_RANGES));
+    program.push(DROP);
+    program
+}
+
+/// Builds a filter that passes the adverts of all virtual routers.
+pub(crate) fn any_advert() -> Vec<SockFilter> {
+    let mut program = drop_other_packets();
+    program.push(PASS);
+    program
+}
+
+/// Returns instructions that drop everything but VRRP, and put an advert's key, without the interface, into X.
+fn drop_other_packets() -> Vec<SockFilter> {
     let mut program = vec![
         load_metadata(libc::SKF_AD_PROTOCOL),
         operation(IF_EQUAL, 0, IPV4.len() as u8 + 1, libc::ETH_P_IP.cast_unsigned()),
@@ -49,11 +68,6 @@ pub(super) fn filter(taps: &[Tap]) -> Vec<SockFilter> {
     program.extend(IPV6);
     program.extend([step(OR_X, 0), step(COPY_TO_X, 0)]);
     program.extend(DROP_OTHER_VLANS);
-    program.push(step(COPY_FROM_X, 0));
-    program.extend(pass_any_of(keys(false), MAX_RANGES));
-    program.extend([load_metadata(libc::SKF_AD_IFINDEX), step(SHIFT_LEFT, INTERFACE_SHIFT), step(OR_X, 0)]);
-    program.extend(pass_any_of(keys(true), MAX_RANGES));
-    program.push(DROP);
     program
 }
 
@@ -108,19 +122,6 @@ const IPV6: [SockFilter; 11] = [
     step(LOAD_VALUE, IS_IPV6),
 ];
 
-/// Drops a frame with a VLAN ID. A trunk interface shows the frames of all its VLANs, whose VRIDs are independent.
-const DROP_OTHER_VLANS: [SockFilter; 5] = [
-    load_metadata(libc::SKF_AD_VLAN_TAG_PRESENT),
-    operation(IF_EQUAL, 3, 0, 0),
-    load_metadata(libc::SKF_AD_VLAN_TAG),
-    operation(IF_ANY_BIT, 0, 1, 0xfff),
-    DROP,
-];
-
 const fn step(code: u32, value: u32) -> SockFilter {
     operation(code, 0, 0, value)
-}
-
-const fn load_metadata(field: i32) -> SockFilter {
-    step(LOAD_WORD, (libc::SKF_AD_OFF + field).cast_unsigned())
 }

@@ -1,0 +1,78 @@
+//! Receives VRRP packets on raw sockets, behind the firewall, as a daemon does.
+//!
+//! The sockets are not bound to an interface, because a VMAC takes the adverts from its own MAC address away from its
+//! parent.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::time::Duration;
+
+use vrrpd_model::units::{Family, IfIndex};
+use vrrpd_proto::doctor::{AdvertLog, Plan};
+use vrrpd_proto::packet::{Datagram, ipv4_datagram};
+
+use super::socket::Receiver;
+use crate::kernel::sys::Message;
+use crate::kernel::vrrp_socket::{AUTHENTICATION_HEADER, VRRP};
+
+/// One raw socket for each family and IP protocol in use, and the adverts that they have received.
+pub(super) struct Delivery {
+    sockets: Vec<(Family, Receiver)>,
+    delivered: AdvertLog,
+}
+
+impl Delivery {
+    pub(super) fn open(plan: &Plan) -> io::Result<Self> {
+        let kinds: BTreeSet<_> =
+            plan.endpoints.iter().map(|endpoint| (endpoint.family, endpoint.sealed)).collect();
+        let mut sockets = Vec::new();
+        for (family, sealed) in kinds {
+            match Receiver::raw(family, if sealed { AUTHENTICATION_HEADER } else { VRRP }) {
+                // A host without IPv6 really delivers nothing of that family.
+                Err(error) if error.raw_os_error() == Some(libc::EAFNOSUPPORT) => {}
+                opened => sockets.push((family, opened?)),
+            }
+        }
+        Ok(Self { sockets, delivered: AdvertLog::default() })
+    }
+
+    pub(super) fn sockets(&self) -> impl Iterator<Item = &Receiver> {
+        self.sockets.iter().map(|(_, socket)| socket)
+    }
+
+    /// Reads a batch from each socket, and passes each VRRP message to `on_message`. Returns whether more may be queued.
+    pub(super) fn read(&mut self, at: Duration, mut on_message: impl FnMut(&[u8])) -> bool {
+        let mut has_more = false;
+        for (family, socket) in &self.sockets {
+            has_more |= socket.read_packets(|message, bytes| {
+                let Some(datagram) = datagram(*family, message, bytes) else { return };
+                on_message(datagram.payload);
+                if let Some(interface) = IfIndex::new(message.interface) {
+                    self.delivered.record(at, interface, &datagram);
+                }
+            });
+        }
+        has_more
+    }
+
+    /// Reads the remaining packets. Returns the delivered adverts, and whether a socket has lost packets.
+    pub(super) fn finish(mut self, at: Duration, mut on_message: impl FnMut(&[u8])) -> (AdvertLog, bool) {
+        let mut has_lost = self.sockets().any(Receiver::has_overflowed);
+        if self.sockets().all(Receiver::stop) {
+            while self.read(at, &mut on_message) {}
+        } else {
+            has_lost = true;
+        }
+        if has_lost {
+            self.delivered.mark_incomplete();
+        }
+        (self.delivered, has_lost)
+    }
+}
+
+fn datagram<'a>(family: Family, message: &Message, bytes: &'a [u8]) -> Option<Datagram<'a>> {
+    match family {
+        Family::V4 => ipv4_datagram(bytes).ok(),
+        Family::V6 => Some(Datagram::new(message.source?, message.destination?, bytes)),
+    }
+}

@@ -1,0 +1,78 @@
+//! Observes this host and its links for `vrrpd doctor`.
+//!
+//! No rule, sysctl or address is changed. Only membership reports and duplicate-address probes leave the host.
+
+mod capture;
+mod conntrack;
+mod delivery;
+mod firewall;
+mod groups;
+mod iptables;
+mod routes;
+mod run;
+mod skips;
+mod socket;
+mod test_packets;
+mod vip_probes;
+
+use std::collections::BTreeMap;
+use std::io;
+use std::time::Duration;
+
+use vrrpd_model::units::Family;
+use vrrpd_proto::doctor::{Check, Observation, Plan};
+use vrrpd_proto::track::Interfaces;
+
+use self::groups::Groups;
+use self::run::Run;
+use self::skips::Skips;
+use crate::kernel::netlink::Requests;
+use crate::kernel::sysctl;
+
+/// Reads the interfaces and addresses of this network namespace.
+///
+/// # Errors
+/// The kernel rejected the netlink socket or a dump.
+pub fn interfaces() -> io::Result<Interfaces> {
+    let mut requests = Requests::new()?;
+    let mut interfaces = Interfaces::default();
+    for link in requests.links()? {
+        interfaces.insert(link);
+    }
+    for address in requests.addresses()? {
+        interfaces.insert_address(address);
+    }
+    Ok(interfaces)
+}
+
+/// Carries out `plan`, and calls `progress` with the elapsed time at least ten times a second.
+///
+/// It blocks for `duration`, and longer if thousands of VIPs must be probed. Without `CAP_NET_RAW` it returns at once.
+/// A check that fails is listed in [`Observation::skipped`].
+pub fn observe(
+    plan: &Plan,
+    interfaces: &Interfaces,
+    duration: Duration,
+    progress: &mut dyn FnMut(Duration),
+) -> Observation {
+    let mut skips = Skips::default();
+    let groups = Groups::join(plan, interfaces, &mut skips);
+    let mut observation = Run::start(plan, interfaces, &groups, &mut skips).complete(duration, progress);
+    if !plan.listens_only {
+        observation.idle_uppers = groups.idle_uppers().to_vec();
+        let has_joined = |interface, group| groups.has_joined((interface, group));
+        match routes::failing_reverse_paths(plan, interfaces, has_joined, &observation.arrived) {
+            Ok(paths) => observation.reverse_paths = paths,
+            Err(error) => skips.add(Check::ReversePath, None, format!("cannot look up a route: {error}")),
+        }
+        observation.firewall = firewall::read(plan, interfaces, &mut skips);
+        observation.forwarding = forwarding();
+    }
+    observation.skipped = skips.into_list();
+    observation
+}
+
+fn forwarding() -> BTreeMap<Family, bool> {
+    let sysctls = [(Family::V4, "net/ipv4/ip_forward"), (Family::V6, "net/ipv6/conf/all/forwarding")];
+    sysctls.into_iter().filter_map(|(family, path)| Some((family, sysctl::read(path).ok()? != "0"))).collect()
+}

@@ -1,0 +1,114 @@
+//! Route lookups: the interface that leads to a peer, and the kernel's reverse-path check.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::net::IpAddr;
+
+use netlink_packet_route::AddressFamily;
+use netlink_packet_route::route::{RouteAttribute, RouteMessage};
+use vrrpd_host::netlink::RouteNetlinkMessage;
+use vrrpd_model::units::IfIndex;
+use vrrpd_proto::doctor::{AdvertLog, Destination, Plan, ReversePath};
+use vrrpd_proto::track::Interfaces;
+
+use crate::kernel::netlink::Requests;
+use crate::kernel::sysctl;
+
+/// Maximum number of reverse-path lookups. A flood from many addresses would multiply with the number of VMACs.
+const MAX_LOOKUPS: usize = 50_000;
+
+/// Returns the interface through which `peer` is routed, within `vrf` if that is given.
+pub(super) fn output_interface(peer: IpAddr, vrf: Option<IfIndex>) -> Option<IfIndex> {
+    let mut request = lookup(peer);
+    request.attributes.extend(vrf.map(|vrf| RouteAttribute::Oif(vrf.get())));
+    let reply = Requests::new().ok()?.get(RouteNetlinkMessage::GetRoute(request)).ok()?;
+    let RouteNetlinkMessage::NewRoute(route) = reply else { return None };
+    route.attributes.iter().find_map(|attribute| match attribute {
+        RouteAttribute::Oif(index) => IfIndex::new(*index),
+        _ => None,
+    })
+}
+
+/// Returns the senders of `arrived` adverts, and the unicast peers, whose packets `rp_filter` drops.
+///
+/// The lookup for a group fails on an interface that is not a member, so only those that `has_joined` accepts are made.
+pub(super) fn failing_reverse_paths(
+    plan: &Plan,
+    interfaces: &Interfaces,
+    has_joined: impl Fn(IfIndex, IpAddr) -> bool,
+    arrived: &AdvertLog,
+) -> io::Result<Vec<ReversePath>> {
+    let mut requests = Requests::new()?;
+    let (filter_of_all, mut filters) = (rp_filter("all"), BTreeMap::new());
+    let mut failing = BTreeMap::new();
+    for (interface, source, destination) in paths(plan, arrived) {
+        let Some(link) = interfaces.by_index(interface) else { continue };
+        let filter_of_interface = *filters.entry(interface).or_insert_with(|| rp_filter(link.name.as_str()));
+        let is_received = if destination.is_multicast() {
+            has_joined(interface, destination)
+        } else {
+            interfaces.holding(destination).is_some()
+        };
+        // The lookup also fails for a local source, whatever `rp_filter` is.
+        if filter_of_all.max(filter_of_interface) == 0 || !is_received || interfaces.holding(source).is_some()
+        {
+            continue;
+        }
+        if is_rejected(&mut requests, interface, source, destination) {
+            failing.insert(
+                (interface, source),
+                ReversePath { interface, source, filter_of_all, filter_of_interface },
+            );
+        }
+    }
+    Ok(failing.into_values().collect())
+}
+
+/// Returns the input interface, source and destination of the IPv4 adverts that arrived or that peers would send.
+fn paths(plan: &Plan, arrived: &AdvertLog) -> Vec<(IfIndex, IpAddr, IpAddr)> {
+    let mut direct: BTreeSet<_> =
+        arrived.iter().map(|(key, _)| (key.interface, key.source, key.destination)).collect();
+    let mut uppers = BTreeMap::<_, BTreeSet<_>>::new();
+    for endpoint in &plan.endpoints {
+        let Some(interface) = endpoint.interface else { continue };
+        match (&endpoint.destination, endpoint.source) {
+            (Destination::Group(group), _) => {
+                uppers.entry((interface, *group)).or_default().extend(endpoint.upper)
+            }
+            (Destination::Peers(peers), Some(own)) => {
+                direct.extend(peers.iter().map(|peer| (interface, *peer, own)))
+            }
+            (Destination::Peers(_), None) => {}
+        }
+    }
+    direct.retain(|(_, source, _)| source.is_ipv4());
+    let stacked = direct.iter().flat_map(|&(interface, source, group)| {
+        uppers.get(&(interface, group)).into_iter().flatten().map(move |upper| (*upper, source, group))
+    });
+    direct.iter().copied().chain(stacked).take(MAX_LOOKUPS).collect()
+}
+
+/// Whether the kernel rejects the source of a packet that arrives on `interface`.
+fn is_rejected(requests: &mut Requests, interface: IfIndex, source: IpAddr, destination: IpAddr) -> bool {
+    let mut request = lookup(destination);
+    request.header.source_prefix_length = request.header.destination_prefix_length;
+    request.attributes.extend([RouteAttribute::Source(source.into()), RouteAttribute::Iif(interface.get())]);
+    // Older kernels return EXDEV.
+    let reply = requests.get(RouteNetlinkMessage::GetRoute(request));
+    reply.is_err_and(|error| matches!(error.raw_os_error(), Some(libc::EINVAL | libc::EXDEV)))
+}
+
+fn lookup(destination: IpAddr) -> RouteMessage {
+    let (family, bits) =
+        if destination.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
+    let mut request = RouteMessage::default();
+    request.header.address_family = family;
+    request.header.destination_prefix_length = bits;
+    request.attributes.push(RouteAttribute::Destination(destination.into()));
+    request
+}
+
+fn rp_filter(interface: &str) -> u8 {
+    let value = sysctl::read(&format!("net/ipv4/conf/{interface}/rp_filter"));
+    value.ok().and_then(|value| value.parse().ok()).unwrap_or(0)
+}
