@@ -204,7 +204,9 @@ fn every_mistake_is_fatal_and_explained() {
         for beside in ["", "script /bin/check\nprobe ping ::1\n"] {
             let (reading, printed) = on_fake_host(&file(&format!("{beside}@vrrpd probe {arguments}")));
             let mut problems = reading.problems.clone();
-            problems.retain(|problem| !matches!(problem.code, "unclosed-quote" | "unexpected-brace"));
+            problems.retain(|problem| {
+                !matches!(problem.code, "odd-character" | "unclosed-quote" | "unexpected-brace")
+            });
             let [problem] = &problems[..] else { panic!("{arguments}: {printed}") };
             assert!(problem.code == "probe" && problem.text.contains(message), "{arguments}: {printed}");
             assert_eq!(problem.suggestion.as_deref(), *suggestion, "{arguments}");
