@@ -56,6 +56,7 @@ mod control_commands;
 mod control_process;
 mod crashes;
 mod dbus;
+mod doctor;
 mod dumps;
 mod etcd_access;
 mod etcd_loss;

@@ -1,0 +1,6 @@
+//! `vrrpd doctor` names each fault, its suggestions repair it, and it changes nothing itself.
+
+mod addresses;
+mod adverts;
+mod side_effects;
+mod site;
