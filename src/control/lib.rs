@@ -33,5 +33,5 @@ pub use snmp::Agent;
 pub use snmp::invariants as agentx_invariants;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
-    ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
+    NodeCondition, PollRound, RaisedAlert, ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
 };

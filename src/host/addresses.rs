@@ -22,7 +22,7 @@ impl OwnAddresses {
     ///
     /// # Errors
     /// The netlink request fails.
-    pub(super) fn read() -> io::Result<Self> {
+    pub fn read() -> io::Result<Self> {
         let mut socket = RequestSocket::open()?;
         let links = links::dump(&mut socket)?;
         let (names, mut found) = (links::names(&links), Self::default());

@@ -196,7 +196,8 @@ pub struct FenceStatus {
 /// A conflict between an instance and another host, such as split brain or mismatched VRRP settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
-    /// The conflict type: `second_master`, `address_claimed`, `foreign_router`, `disagreement` or `adverts_blocked`.
+    /// The conflict type: `second_master`, `address_claimed`, `foreign_router`, `disagreement` or `adverts_blocked`;
+    /// with `nodes` also `split_brain`, `no_standby` or `config_drift`.
     pub kind: String,
     /// IP address of the other router, or MAC address of the other host.
     pub with: String,

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use std::fmt::Display;
 
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::vrrp::{AdminState, Counters, State};
+use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
 
 use super::exposition::{Exposition, Family};
 use super::series::{InstanceView, Vip};
@@ -121,8 +121,9 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
     let help = "1 while the instance is in conflict with another host, as in split brain.";
     let mut conflicts = out.gauge("vrrpd_instance_conflict", help);
     for (described, status) in instances {
-        for (_, conflict) in &status.conflicts {
-            conflicts.sample(&[("name", &described.name), ("kind", conflict.code())], 1);
+        let on_link = status.conflicts.iter().map(|(_, conflict)| conflict.code());
+        for kind in on_link.chain(cache.node_alerts.kinds(described.identity).map(NodeAlert::code)) {
+            conflicts.sample(&[("name", &described.name), ("kind", kind)], 1);
         }
     }
     let mut master = out.gauge(

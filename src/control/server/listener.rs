@@ -63,8 +63,8 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
     }
 }
 
-/// Accepts and serves connections on a `metrics` TCP port forever. Only the metrics and the status page are
-/// available there.
+/// Accepts and serves connections on a `metrics` TCP port forever. Only the metrics, the status page and the
+/// reports about nodes are available there.
 pub async fn serve_remote(service: Rc<ControlService>, listener: TcpListener) {
     loop {
         let (mut stream, from) = retry_accept(async || listener.accept().await).await;
@@ -124,6 +124,7 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
         }
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
+        Ok(Route::Node) => report_response(service).await,
     };
     if is_head { http::write_head(stream, &response).await } else { http::write(stream, &response).await }
 }
@@ -136,8 +137,13 @@ async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) 
     let response = match routes::route(&request) {
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
+        Ok(Route::Node) => report_response(service).await,
         Err(response) if response.status != 404 => response,
-        _ => http::error_response(404, "unknown_path", "unknown path; this port serves only / and /metrics"),
+        _ => http::error_response(
+            404,
+            "unknown_path",
+            "unknown path; this port serves only /, /metrics and /v1/node",
+        ),
     };
     if request.method == "HEAD" {
         return http::write_head(stream, &response).await;
@@ -164,6 +170,14 @@ async fn page_response(service: &ControlService) -> Response {
     let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
     let body = web::document(&service.cache(), is_fresh, Utc::now());
     Response { status: 200, content_type: web::CONTENT_TYPE, extra_headers: &web::SECURITY_HEADERS, body }
+}
+
+async fn report_response(service: &ControlService) -> Response {
+    if service.refresh_report().await {
+        http::json(200, &service.cache().node_report())
+    } else {
+        http::json(503, &ErrorBody::vrrp_unresponsive())
+    }
 }
 
 async fn json_response<T: serde::Serialize>(

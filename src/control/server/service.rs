@@ -16,7 +16,7 @@ use super::queries::{QueryQueue, StatusQuery};
 use crate::api::Change;
 use crate::dbus::InstanceEvent;
 use crate::snmp::{TrapEvent, group_changed};
-use crate::state::{Description, InstanceTransition, StateCache, server_change};
+use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
 
 /// Number of state changes queued for a slow subscriber.
 const EVENT_QUEUE_LEN: usize = 1024;
@@ -24,6 +24,10 @@ const EVENT_QUEUE_LEN: usize = 1024;
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a poll of the health problems. It may have to wait for an earlier one, and each for a hung worker.
 const PROBLEM_POLL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Timeout for a poll of the other nodes. It may have to wait for an earlier one, and each for a silent node.
+const NODES_POLL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Maximum age of the cached status in a report for other nodes. An old state would look like a split brain.
+const MAX_REPORT_AGE: Duration = Duration::from_millis(100);
 
 /// What the latest health problems imply for the cached status.
 #[derive(Clone, Copy, Debug, Default)]
@@ -42,12 +46,15 @@ struct ProblemDigest {
 pub struct ControlService {
     cache: RefCell<StateCache>,
     poll_requested: Notify,
+    instances_requested: Notify,
     queries: QueryQueue,
     instances_polled: watch::Sender<Option<Instant>>,
     servers_polled: watch::Sender<Option<Instant>>,
     problems_requested: Notify,
     problems_polled: watch::Sender<Option<Instant>>,
     problem_digest: Cell<ProblemDigest>,
+    nodes_requested: Notify,
+    nodes_polled: watch::Sender<Option<Instant>>,
     /// When the configuration last changed or an operator command last ended. Cached status from before that
     /// time is stale.
     invalidated_at: Cell<Option<Instant>>,
@@ -64,12 +71,15 @@ impl Default for ControlService {
         Self {
             cache: RefCell::default(),
             poll_requested: Notify::new(),
+            instances_requested: Notify::new(),
             queries: QueryQueue::default(),
             instances_polled: watch::Sender::new(None),
             servers_polled: watch::Sender::new(None),
             problems_requested: Notify::new(),
             problems_polled: watch::Sender::new(None),
             problem_digest: Cell::default(),
+            nodes_requested: Notify::new(),
+            nodes_polled: watch::Sender::new(None),
             invalidated_at: Cell::default(),
             changes: broadcast::Sender::new(EVENT_QUEUE_LEN),
             bus_events: broadcast::Sender::new(EVENT_QUEUE_LEN),
@@ -97,6 +107,9 @@ impl ControlService {
             self.publish_change(&transition);
         }
         self.invalidate();
+        if self.cache().nodes.is_enabled() {
+            self.nodes_requested.notify_one();
+        }
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
 
@@ -340,5 +353,46 @@ impl ControlService {
             }
         }
         true
+    }
+}
+
+/// Polling between nodes.
+impl ControlService {
+    /// Polls the other nodes, and returns when each has answered or timed out. Concurrent callers share one poll. Not
+    /// for TCP clients, which must not be able to make this node send requests.
+    pub async fn refresh_nodes(&self) {
+        if self.cache().nodes.is_enabled() {
+            self.await_poll(&self.nodes_requested, &self.nodes_polled, Instant::now(), NODES_POLL_TIMEOUT)
+                .await;
+        }
+    }
+
+    /// Waits until the other nodes must be polled out of turn. Cancel-safe.
+    pub async fn nodes_requested(&self) {
+        self.nodes_requested.notified().await;
+    }
+
+    /// Records the end of a poll of the other nodes that began at `started`.
+    pub fn nodes_polled(&self, started: Instant) {
+        self.nodes_polled.send_replace(Some(started));
+    }
+
+    /// Polls what this node's report needs, which excludes the virtual servers. Returns false if the supervisor or the
+    /// VRRP process does not respond.
+    pub async fn refresh_report(&self) -> bool {
+        let since = Instant::now() - MAX_REPORT_AGE;
+        let instances =
+            self.await_poll(&self.instances_requested, &self.instances_polled, since, POLL_TIMEOUT);
+        tokio::join!(instances, self.refresh_problems(since)) == (true, true)
+    }
+
+    /// Waits until the status of all instances must be polled, without that of the virtual servers. Cancel-safe.
+    pub async fn instances_requested(&self) {
+        self.instances_requested.notified().await;
+    }
+
+    /// Returns what the last replies of the other nodes show, for the supervisor.
+    pub fn poll_round(&self) -> PollRound {
+        poll_round(&self.cache())
     }
 }

@@ -16,6 +16,8 @@ use super::description::{Description, InstanceDescription};
 use super::earlier_runs::EarlierRuns;
 use super::history::MAX_CHANGES;
 use super::identity::Identity;
+use super::node_alerts::RaisedAlerts;
+use super::nodes::PolledNodes;
 use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
@@ -47,6 +49,8 @@ pub struct StateCache {
     changes: HashMap<Arc<str>, VecDeque<Change>>,
     earlier_runs: EarlierRuns,
     pub virtual_servers: ServerCache,
+    pub nodes: PolledNodes,
+    pub node_alerts: RaisedAlerts,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.
     pub(crate) links: Links,
@@ -90,6 +94,10 @@ impl StateCache {
         if !self.has_virtual_servers() {
             self.virtual_servers = ServerCache::default();
         }
+        self.nodes.configure(&self.description.settings.nodes, &self.description.listeners);
+        if !self.nodes.is_enabled() {
+            self.node_alerts = RaisedAlerts::default();
+        }
         removed
     }
 
@@ -131,8 +139,8 @@ impl StateCache {
         self.description.has_virtual_servers
     }
 
-    /// Whether the control process must keep running while no client is connected, as it must for SNMP and
-    /// D-Bus.
+    /// Whether the control process must keep running while no client is connected, as it must for SNMP, D-Bus
+    /// and `nodes`.
     pub fn is_always_needed(&self) -> bool {
         self.description.is_always_needed
     }
@@ -297,7 +305,7 @@ impl StateCache {
             weights: contributions.iter().map(weight).collect(),
             hold: admin_status(status, AdminState::Hold),
             maintenance,
-            conflicts: conflicts.collect(),
+            conflicts: conflicts.chain(self.node_alerts.conflicts(described.identity, self.clock)).collect(),
             waits_for: status.pending.as_ref().map(|pending| {
                 Box::new(PendingService {
                     service: pending.service.clone(),

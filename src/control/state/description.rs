@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 use std::collections::HashMap;
+use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
@@ -22,6 +23,8 @@ pub struct Description {
     pub node: String,
     /// Which metric names to export by default: vrrpd's own, those of a keepalived exporter, or several sets.
     pub(crate) metric_names: Vec<MetricNames>,
+    /// The addresses of the `metrics` listeners.
+    pub(crate) listeners: Vec<SocketAddr>,
     pub(crate) instances: Vec<InstanceDescription>,
     /// The names of the `track_file` and `vrrp_track_process` blocks, in configuration order.
     pub(crate) track_files: Vec<String>,
@@ -35,7 +38,7 @@ pub struct Description {
     pub(crate) traps: bool,
     /// Whether KEEPALIVED-MIB's traps for instances and sync groups are enabled.
     pub(crate) instance_traps: bool,
-    /// Whether the control process must keep running without clients, as it must for SNMP and D-Bus.
+    /// Whether the control process must keep running without clients, as it must for SNMP, D-Bus and `nodes`.
     pub(crate) is_always_needed: bool,
     /// The D-Bus settings, or `None` if D-Bus is disabled.
     pub(crate) message_bus: Option<BusSettings>,
@@ -143,6 +146,7 @@ impl Description {
         Self {
             node: node.to_owned(),
             metric_names: model.global.metrics.names.clone(),
+            listeners: model.global.metrics.addresses.clone(),
             instances: instances.collect(),
             track_files: model.track_files.iter().map(|file| file.name.clone()).collect(),
             track_processes: model.track_processes.iter().map(|process| process.name.clone()).collect(),

@@ -9,10 +9,12 @@ use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::history::MAX_CHANGES;
 use super::monitors;
+use super::node_report::node_report;
 use crate::api::{
     Change, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation, Problem, Reload,
     SCHEMA, Selector, ServerExplanation, Unavailable,
 };
+use crate::nodes::{NodeReport, NodeView};
 
 impl StateCache {
     /// Returns the status of the whole node, or of what `name` selects: an instance, a sync group, a virtual
@@ -90,6 +92,16 @@ impl StateCache {
             }));
         }
         Ok(Explanation::Node(NodeExplanation { changes: self.recent_changes(&node, MAX_CHANGES), node }))
+    }
+
+    /// Returns what this node tells other nodes about itself.
+    pub(crate) fn node_report(&self) -> NodeReport {
+        node_report(self, self.nodes.daemon_id())
+    }
+
+    /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
+    pub fn node_views(&self) -> Vec<NodeView> {
+        if self.nodes.is_enabled() { self.nodes.views(self.node_report()) } else { Vec::new() }
     }
 
     /// Returns the node's verdict and all its problems.

@@ -4,7 +4,8 @@ use std::io;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::{
-    BusCommand, DaemonStatus, Description, History, InstanceTransition, ServerHistory, StatusBatch,
+    BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
+    ServerHistory, StatusBatch,
 };
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
@@ -68,6 +69,8 @@ pub(crate) enum ToControl {
     Servers(StatusPage),
     /// All health problems of the node, in response to [`FromControl::Problems`].
     Problems { requested_at: Instant, problems: Vec<Problem> },
+    /// The raised alerts about other nodes. With `nodes`, they precede each [`Self::Problems`].
+    NodeAlerts(Vec<RaisedAlert>),
     /// Up and down transitions of real servers, and of the quorums of virtual servers.
     ServerChanges(Vec<ServerTransition>),
     /// The current status of all BFD sessions.
@@ -97,4 +100,6 @@ pub(crate) enum FromControl {
     Connect(Peer),
     /// A command received over D-Bus.
     BusCommand(BusCommand),
+    /// What a periodic poll of the other nodes has shown.
+    NodesPolled(PollRound),
 }

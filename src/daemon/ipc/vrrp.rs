@@ -1,6 +1,7 @@
 //! Messages between the supervisor and the VRRP process.
 
 use std::collections::HashMap;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -9,14 +10,15 @@ use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::{BaseModel, Fingerprint};
-use vrrpd_control::{Description, InstanceTransition, StatusBatch};
+use vrrpd_control::{Description, Identity, InstanceTransition, StatusBatch};
 use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged};
 use vrrpd_proto::health::Problem;
-use vrrpd_proto::vrrp::{Notice, Rejection, ReplayState, ResumeState};
+use vrrpd_proto::notify::AlertEvent;
+use vrrpd_proto::vrrp::{NodeAlert, Notice, Rejection, ReplayState, ResumeState};
 use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
@@ -258,6 +260,15 @@ pub(crate) struct Start {
     pub(crate) is_stopping: bool,
 }
 
+/// The beginning or the end of an alert that results from polling the other nodes.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct NodeAlertUpdate {
+    pub(crate) instance: Identity,
+    /// The kind of alert, and the address of the other node.
+    pub(crate) alert: (NodeAlert, Option<IpAddr>),
+    pub(crate) event: AlertEvent,
+}
+
 /// The message that makes the rollback process of an upgrade exit. That process may run another version, so
 /// this value must not change.
 pub(crate) const DISMISS_ROLLBACK: [u8; 1] = [1];
@@ -284,6 +295,8 @@ pub(crate) enum ToVrrp {
     Command(OperatorCommand),
     /// Tells the VRRP process to release all VIPs and exit.
     Stop,
+    /// Alerts for the notify scripts and FIFOs. They are not passed to the engine.
+    NodeAlerts(Vec<NodeAlertUpdate>),
 }
 
 /// A message from the VRRP process to the supervisor.

@@ -20,6 +20,7 @@ use super::commands::{Commands, Request};
 use super::global_script;
 use super::health::Collector;
 use super::history::{HistoryStore, history_path};
+use super::node_alerts::NodeAlerts;
 use super::recovery::Recovery;
 use super::reload::{OnNewErrors, Reload, ReloadEvent};
 use super::service_status::ServiceStatus;
@@ -130,16 +131,19 @@ impl<'a> Supervisor<'a> {
         commands.configure(&model.global);
 
         let mut checker = CheckerProcess::new(logs.checker, &config, &mut pid_files, sessions.checker);
+        let mut node_alerts = NodeAlerts::default();
         if let Some(handover) = handover {
             checker.restore(&config, handover);
+            node_alerts.restore(&handover.node_alerts);
         }
+        node_alerts.configure(model);
         let is_table_filled = handover.is_some_and(|handover| handover.checker.has_filled_table)
             || config.virtual_servers.is_empty();
         Ok(Self {
             options,
             health: Collector::default(),
             service: ServiceStatus::new()?,
-            children: Children::new(vrrp, checker, bfd, control, is_table_filled),
+            children: Children::new(vrrp, checker, bfd, control, node_alerts, is_table_filled),
             reload: Reload::new(model, handover),
             mailer: Mailer::start(envelope),
             alerts: Alerts::new(model.global.mail.faults),
@@ -251,6 +255,7 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
+            ChildrenEvent::Mails(alerts) => alerts.iter().for_each(|alert| self.mailer.alert(alert)),
         }
         Ok(())
     }
@@ -415,6 +420,9 @@ impl<'a> Supervisor<'a> {
             is_stopping,
         };
         self.children.vrrp_mut().send(&ToVrrp::Run(start));
+        for message in self.children.node_alerts().resume_messages() {
+            self.children.vrrp_mut().send(&message);
+        }
         self.write_inventory();
     }
 

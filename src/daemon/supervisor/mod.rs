@@ -8,6 +8,7 @@ pub(super) mod global_script;
 mod health;
 mod history;
 mod kernel_model;
+mod node_alerts;
 pub(super) mod recovery;
 pub(super) mod reload;
 mod service_status;

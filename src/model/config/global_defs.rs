@@ -101,9 +101,9 @@ impl GlobalDefs {
     pub const MAX_NODES: usize = 16;
 
     /// Whether the process that serves status requests must run permanently, because D-Bus or SNMP is enabled
-    /// and their clients expect unsolicited events.
+    /// and their clients expect unsolicited events, or because it polls the other nodes.
     pub fn always_answers(&self) -> bool {
-        self.message_bus.enabled || self.snmp.is_on()
+        self.message_bus.enabled || self.snmp.is_on() || !self.nodes.is_empty()
     }
 }
 

@@ -37,7 +37,9 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         // `notify_fault` does not run, because nothing has failed.
         NoticeKind::Deleted => &None,
         NoticeKind::HeardLowerPriority => &scripts.master_rx_lower_pri,
-        NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => &scripts.alert,
+        NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
+            &scripts.alert
+        }
         NoticeKind::Entered(State::Init) | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => &None,
     };
     let is_state_change =

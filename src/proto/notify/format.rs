@@ -41,6 +41,9 @@ pub(super) fn alert_arguments(notice: &Notice) -> Option<Vec<String>> {
             ("CONFLICT", what.code(), Some(what.peer()), state, is_over)
         }
         NoticeKind::Alert { what, state, is_over } => ("TAKEOVER", what.code(), None, state, is_over),
+        NoticeKind::NodeAlert { what, peer, state, is_over } => {
+            ("CONFLICT", what.code(), peer.map(|peer| peer.to_string()), state, is_over)
+        }
         _ => return None,
     };
     let (state, event) = (state_name(state).unwrap_or("INIT"), if is_over { "END" } else { "BEGIN" });
@@ -57,9 +60,10 @@ pub(super) fn fifo_state(notice: &Notice) -> Option<&'static str> {
         NoticeKind::Deleted if notice.scripts.reports_deleted => Some("DELETED"),
         NoticeKind::Deleted => Some("FAULT"),
         NoticeKind::HeardLowerPriority => Some("MASTER_RX_LOWER_PRI"),
-        NoticeKind::PriorityChanged(State::Init) | NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => {
-            None
-        }
+        NoticeKind::PriorityChanged(State::Init)
+        | NoticeKind::Conflict { .. }
+        | NoticeKind::Alert { .. }
+        | NoticeKind::NodeAlert { .. } => None,
         NoticeKind::PriorityChanged(State::Master) => Some("MASTER_PRIORITY"),
         NoticeKind::PriorityChanged(State::Backup | State::Fault) => Some("BACKUP_PRIORITY"),
     }

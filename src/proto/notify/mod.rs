@@ -2,6 +2,8 @@
 
 mod calls;
 mod format;
+mod node_alerts;
 
 pub use calls::{Call, calls, command_lines};
 pub use format::{fifo_line, state_name};
+pub use node_alerts::{AlertEvent, NodeAlertFilter};

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::NotifyScripts;
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
-use super::{AddressProbe, Conflict, InterfaceAddress, Reason, Rejection, Routing, State, TakeoverAlert};
+use super::{
+    AddressProbe, Conflict, InterfaceAddress, NodeAlert, Reason, Rejection, Routing, State, TakeoverAlert,
+};
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
 /// An action of one instance. Actions must be performed in order.
@@ -129,6 +131,14 @@ pub enum NoticeKind {
         what: TakeoverAlert,
         state: State,
         /// True when the lease, fencing or service failure ends, false when it begins.
+        is_over: bool,
+    },
+    /// An alert that results from polling the other nodes has begun or ended (`notify_alert`).
+    NodeAlert {
+        what: NodeAlert,
+        /// The other node, unless `nodes` lists none.
+        peer: Option<IpAddr>,
+        state: State,
         is_over: bool,
     },
 }

@@ -90,7 +90,7 @@ impl NotifyRunner {
                     self.queue.lower_priority_advert(instance, call);
                 }
             }
-            NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => {
+            NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
                 self.queue.state(now, alerts_of(instance), calls);
             }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}

@@ -1,7 +1,7 @@
 //! Supervision of the control process, which serves status requests, metrics, SNMP and D-Bus without privileges.
 //!
-//! The process starts when a client connects and exits when it is idle. With SNMP or D-Bus it runs all the time. It cannot
-//! connect to those services itself: it asks for a connection, and the supervisor passes it the socket.
+//! The process starts when a client connects and exits when it is idle. With SNMP, D-Bus or `nodes` it runs all the time. It
+//! cannot connect to SNMP or D-Bus itself: it asks for a connection, and the supervisor passes it the socket.
 
 use std::collections::BTreeSet;
 use std::future::pending;
@@ -13,7 +13,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::time::timeout;
-use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
+use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition, PollRound};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
 use vrrpd_model::units::Instant;
@@ -69,7 +69,7 @@ pub(crate) struct ControlProcess {
     /// The server that handles status requests inside the supervisor while the control process cannot be
     /// forked.
     embedded: Option<EmbeddedServer>,
-    /// The control process must run even without clients, because it serves SNMP or D-Bus.
+    /// The control process must run even without clients, because it serves SNMP or D-Bus, or polls the other nodes.
     is_permanent: bool,
     connections: Connections,
     bus_commands: BusCommands,
@@ -90,6 +90,8 @@ pub(super) enum ControlEvent {
     Problems(Instant),
     /// Commands received over D-Bus.
     BusCommands(BTreeSet<BusCommand>),
+    /// The result of a periodic poll of the other nodes.
+    NodesPolled(PollRound),
 }
 
 impl ControlProcess {
@@ -242,8 +244,8 @@ impl ControlProcess {
                 Some(FromControl::Instances(first)) => return ControlEvent::Instances(first),
                 Some(FromControl::Problems(at)) => return ControlEvent::Problems(at),
                 Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
-                // SNMP and D-Bus are served only by the unprivileged process.
-                Some(FromControl::BusCommand(_) | FromControl::Connect(_)) => {}
+                // Only the unprivileged process serves SNMP and D-Bus, and polls other nodes.
+                Some(FromControl::BusCommand(_) | FromControl::Connect(_) | FromControl::NodesPolled(_)) => {}
                 None => self.embedded = None,
             }
         }
@@ -269,6 +271,7 @@ impl ControlProcess {
                 Event::Message(FromControl::Instances(first)) => return ControlEvent::Instances(first),
                 Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 Event::Message(FromControl::Problems(at)) => return ControlEvent::Problems(at),
+                Event::Message(FromControl::NodesPolled(round)) => return ControlEvent::NodesPolled(round),
                 Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
                 Event::Exited(exit) => {

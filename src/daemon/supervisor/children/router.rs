@@ -8,6 +8,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::engine::IpvsStatus;
 use vrrpd_proto::health::Problem;
+use vrrpd_sys::kernel;
 use vrrpd_sys::notify::Alert;
 
 use super::bfd::BfdProcess;
@@ -19,6 +20,7 @@ use crate::daemon::ipc::control::ToControl;
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::supervised::{ChildExit, Event};
+use crate::daemon::supervisor::node_alerts::NodeAlerts;
 use crate::daemon::supervisor::upgrade::{Handover, OpenFiles};
 use crate::dump::Dump;
 
@@ -28,6 +30,7 @@ pub(crate) struct Children {
     checker: CheckerProcess,
     bfd: BfdProcess,
     control: ControlProcess,
+    node_alerts: NodeAlerts,
     /// Which virtual servers are in the IPVS table, as last sent to the VRRP process.
     balanced: IpvsStatus,
 }
@@ -49,6 +52,8 @@ pub(crate) enum ChildrenEvent {
     ServerReply(u32, String),
     /// An email from the checker process.
     Mail(Alert),
+    /// The emails for alerts about other nodes.
+    Mails(Vec<Alert>),
     /// A page of the checker process's health problems, and the cursor of the next page.
     CheckerProblems(Vec<Problem>, Option<StatusCursor>),
     /// The control process has requested the health problems at this time.
@@ -63,10 +68,11 @@ impl Children {
         checker: CheckerProcess,
         bfd: BfdProcess,
         control: ControlProcess,
+        node_alerts: NodeAlerts,
         is_table_filled: bool,
     ) -> Self {
         let balanced = if is_table_filled { IpvsStatus::All } else { IpvsStatus::NotYet };
-        Self { vrrp, checker, bfd, control, balanced }
+        Self { vrrp, checker, bfd, control, node_alerts, balanced }
     }
 
     pub(crate) fn vrrp(&self) -> &VrrpProcess {
@@ -95,6 +101,10 @@ impl Children {
 
     pub(crate) fn control_mut(&mut self) -> &mut ControlProcess {
         &mut self.control
+    }
+
+    pub(crate) fn node_alerts(&self) -> &NodeAlerts {
+        &self.node_alerts
     }
 
     /// Returns which virtual servers are in the IPVS table, for a new VRRP process.
@@ -128,6 +138,7 @@ impl Children {
         self.checker.configure(config);
         self.update_sync_role();
         self.control.configure(config, node);
+        self.node_alerts.configure(config.model.without_servers());
     }
 
     /// Notifies the checker process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
@@ -180,6 +191,12 @@ impl Children {
                 None
             }
             event = self.checker.next() => self.route_checker(event),
+            delivery = self.node_alerts.next() => {
+                for message in &delivery.to_vrrp {
+                    self.vrrp.send(message);
+                }
+                Some(ChildrenEvent::Mails(delivery.mails))
+            }
             event = self.control.next() => self.route_control(event),
         }
     }
@@ -230,7 +247,13 @@ impl Children {
         match event {
             ControlEvent::StartNeeded => return Some(ChildrenEvent::ControlNeeded),
             ControlEvent::BusCommands(commands) => return Some(ChildrenEvent::BusCommands(commands)),
-            ControlEvent::Problems(at) => return Some(ChildrenEvent::ProblemsRequested(at)),
+            ControlEvent::Problems(at) => {
+                if self.node_alerts.is_enabled() {
+                    self.control.send(&ToControl::NodeAlerts(self.node_alerts.raised().collect()));
+                }
+                return Some(ChildrenEvent::ProblemsRequested(at));
+            }
+            ControlEvent::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
             ControlEvent::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
             ControlEvent::Servers(from) => {
                 if let Some(status) = self.checker.request_status(from) {
@@ -261,9 +284,10 @@ impl Children {
         self.control.kill().await;
     }
 
-    /// Adds the checker's state and the history of state changes to an upgrade handover.
+    /// Adds the checker's state, the alerts about other nodes and the history of state changes to an upgrade handover.
     pub(crate) fn save(&self, handover: &mut Handover) {
         handover.checker = self.checker.save();
+        handover.node_alerts = self.node_alerts.save();
         handover.changes =
             self.control.changes().filter_map(|change| serde_json::to_value(change).ok()).collect();
     }

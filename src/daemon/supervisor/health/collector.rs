@@ -92,6 +92,7 @@ impl Collector {
         let mut problems = self.process_problems(children, reload.applying().is_some(), now);
         problems.extend(self.vrrp.problems().iter().chain(self.checker.problems()).cloned());
         problems.extend(children.control().problems(now));
+        problems.extend(children.node_alerts().problems());
         problems.extend(config.errors.problems());
         problems.extend(reload.problem());
         Some((self.current.take()?, merge(problems)))

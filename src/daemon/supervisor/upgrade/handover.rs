@@ -70,6 +70,9 @@ pub(crate) struct Handover {
     /// Hashes of the running configuration and its errors; `None` from a version that does not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error_baseline: Option<ErrorBaseline>,
+    /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) node_alerts: Vec<Value>,
 }
 
 /// The file descriptors that stay open across `execve`, and the pids of the processes that keep running.

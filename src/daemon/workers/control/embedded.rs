@@ -46,7 +46,7 @@ impl EmbeddedServer {
             load_initial_state(&service, start);
             spawn_local(control::serve_privileged(service.clone(), listener, refusal));
             tokio::select! {
-                _ = serve(&service, None, &mut incoming, &mut outgoing) => {}
+                _ = serve(&service, None, None, &mut incoming, &mut outgoing) => {}
                 () = service.idle_for(IDLE_TIMEOUT) => {}
                 () = sleep(MAX_LIFETIME) => {}
             }

@@ -1,4 +1,4 @@
-//! The control process, which serves status requests, metrics, SNMP and D-Bus.
+//! The control process, which serves status requests, metrics, SNMP and D-Bus, and polls the other nodes.
 //!
 //! It runs without privileges and never sees secrets, and its death does not affect VRRP. The only commands
 //! that it accepts are those of the D-Bus interface.
@@ -6,6 +6,7 @@
 mod bus;
 mod embedded;
 mod master_agent;
+mod poller;
 mod queries;
 mod worker;
 

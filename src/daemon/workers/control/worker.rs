@@ -19,6 +19,7 @@ use vrrpd_sys::os;
 
 use super::bus::Bus;
 use super::master_agent::MasterAgent;
+use super::poller::Poller;
 use super::queries::{InstanceQueries, ProblemQuery, ServerQuery};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
@@ -72,7 +73,7 @@ async fn work() -> io::Result<()> {
     // Load the initial state before the first request is served.
     load_initial_state(&service, start);
     let agent = service.update(|cache| cache.has_snmp()).then(|| MasterAgent::spawn(service.clone()));
-    serve(&service, agent, &mut receiver, &mut sender).await
+    serve(&service, agent, Some(Poller::spawn(service.clone())), &mut receiver, &mut sender).await
 }
 
 /// Sends periodic heartbeats, from which the supervisor knows that the control process is not hung.
@@ -105,6 +106,7 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
 pub(super) async fn serve(
     service: &Rc<ControlService>,
     agent: Option<MasterAgent>,
+    mut poller: Option<Poller>,
     receiver: &mut Receiver<ToControl>,
     sender: &mut Sender<FromControl>,
 ) -> io::Result<()> {
@@ -126,6 +128,14 @@ pub(super) async fn serve(
                 if service.update(|cache| cache.has_virtual_servers()) {
                     requests.extend(server_query.begin());
                 }
+                continue;
+            }
+            () = service.instances_requested() => {
+                requests = queries.query_all(service.update(|cache| cache.instance_count()));
+                continue;
+            }
+            Some(round) = OptionFuture::from(poller.as_mut().map(Poller::next_round)) => {
+                requests.push(FromControl::NodesPolled(round));
                 continue;
             }
             () = service.problems_requested() => {
@@ -163,6 +173,7 @@ pub(super) async fn serve(
             ToControl::Problems { requested_at, problems } => {
                 problem_query.record(requested_at, problems, service)
             }
+            ToControl::NodeAlerts(alerts) => service.update(|cache| cache.node_alerts.set(alerts)),
             ToControl::Changes(changes) => changes.iter().for_each(|change| service.publish_change(change)),
             ToControl::ServerChanges(changes) => {
                 changes.iter().for_each(|one| service.publish_server_change(one))

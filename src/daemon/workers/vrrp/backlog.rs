@@ -13,7 +13,9 @@ use std::sync::Arc;
 use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::vrrp::{Action, Announcement, HeldResources, InterfaceAddress, Routing, Transmission};
+use vrrpd_proto::vrrp::{
+    Action, Announcement, HeldResources, InterfaceAddress, Notice, Routing, Transmission,
+};
 use vrrpd_sys::kernel::{FirewallTicket, OwnerId};
 
 use super::job::{ANNOUNCEMENTS_PER_SLICE, FirstRound, Job, Released, Slice, Work};
@@ -82,6 +84,10 @@ impl Backlog {
         };
         self.enqueue(Some(id), work);
         None
+    }
+
+    pub(super) fn push_notice(&mut self, id: InstanceId, notice: Notice) {
+        self.push(id, Action::Notify(notice));
     }
 
     /// Frees the memory of an empty queue, which grows large when thousands of instances change state at

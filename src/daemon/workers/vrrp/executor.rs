@@ -9,10 +9,10 @@ use vrrpd_model::config::{Model, OwnInterface};
 use vrrpd_model::units::{IfName, Instant, LogLimit};
 use vrrpd_proto::engine::{Action, Engine, Event, InstanceId, InterfaceRequest, Listen};
 use vrrpd_proto::health::Problem;
-use vrrpd_proto::notify::fifo_line;
+use vrrpd_proto::notify::{NodeAlertFilter, fifo_line};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{LinkAddress, ScriptAction};
-use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind};
+use vrrpd_proto::vrrp::{self, Announcement, Instance, InterfaceAddress, Notice, NoticeKind};
 use vrrpd_sys::kernel::{
     self, AddressChange, AddressError, Addresses, Announcer, ChangedSetting, Claims, Firewall, LinkChange,
     LinkMonitor, OwnInterfaces, Removal, RoutingTables, VrrpSockets,
@@ -27,7 +27,7 @@ use super::etcd_clients::EtcdClients;
 use super::job::{Slice, address_key};
 use super::rejected;
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{FromVrrp, select_fifos};
+use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, select_fifos};
 use crate::daemon::process::context::Context;
 use crate::daemon::process::supervised::sleep_until;
 
@@ -59,6 +59,7 @@ pub(super) struct Executor {
     fifos: FifoWriters,
     /// Notifications for which the supervisor must send mail.
     mails: Vec<(InstanceId, Notice)>,
+    node_alerts: NodeAlertFilter,
     interface_errors: LogLimit<IfName>,
     listen_errors: LogLimit<Listen>,
     /// Whether the VIPs stay in place at shutdown (`-V`).
@@ -102,6 +103,7 @@ impl Executor {
             notify_scripts: NotifyRunner::new(permissions),
             fifos: FifoWriters::default(),
             mails: Vec::new(),
+            node_alerts: NodeAlertFilter::default(),
             interface_errors: LogLimit::new(ERROR_LOG_INTERVAL),
             listen_errors: LogLimit::new(ERROR_LOG_INTERVAL),
             leaves_everything: false,
@@ -265,6 +267,9 @@ impl Executor {
                 if let Err(error) = driver.sockets().set_receive_buffer(&listen, bytes) {
                     warn!(?listen, "cannot set the receive buffer to {bytes} bytes: {error}");
                 }
+            }
+            Action::Vrrp(id, vrrp::Action::Notify(notice)) => {
+                self.node_alerts.pass(id, notice, |notice| self.backlog.push_notice(id, notice));
             }
             Action::Vrrp(id, action) => {
                 if let vrrp::Action::RemoveAddresses(vips) = &action {
@@ -468,6 +473,17 @@ impl Executor {
     /// Queues the removal of an earlier process's firewall table, to run after the addresses it may block are gone.
     pub(super) fn sweep_firewall(&mut self) {
         self.backlog.sweep_firewall();
+    }
+
+    /// Queues the notifications for an alert about other nodes.
+    pub(super) fn record_node_alert(
+        &mut self,
+        id: InstanceId,
+        instance: &Instance,
+        update: &NodeAlertUpdate,
+    ) {
+        let deliver = |notice| self.backlog.push_notice(id, notice);
+        self.node_alerts.record(id, instance, update.alert, update.event, deliver);
     }
 
     /// Delivers a notification in keepalived's order: notify scripts, FIFOs, mail.

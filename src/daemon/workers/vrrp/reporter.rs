@@ -50,6 +50,10 @@ impl Reporter {
         self.identities = engine.ids().zip(identities).collect();
     }
 
+    pub(super) fn identity(&self, id: InstanceId) -> Option<Identity> {
+        self.identities.get(&id).copied()
+    }
+
     /// Records the state change, rejected packet or replay protection update in `action`, if there is one.
     pub(super) fn record(&mut self, action: &Action, engine: &Engine) {
         let Action::Vrrp(id, action) = action else { return };

@@ -34,7 +34,7 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{FromVrrp, Start, ToVrrp, WorkerConfig};
+use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, Start, ToVrrp, WorkerConfig};
 use crate::daemon::process::context::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
@@ -347,6 +347,7 @@ impl Worker {
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
+            ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
             ToVrrp::Stop => self.stop("requested by the supervisor"),
             ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {
@@ -354,6 +355,16 @@ impl Worker {
                 }
             }
             ToVrrp::Run(..) => warn!("ignoring a second start message from the supervisor"),
+        }
+    }
+
+    fn notify_node_alerts(&mut self, updates: &[NodeAlertUpdate]) {
+        let engine = self.driver.engine();
+        for (id, instance) in engine.ids().zip(engine.instances()) {
+            let identity = self.reporter.identity(id);
+            for update in updates.iter().filter(|update| Some(update.instance) == identity) {
+                self.executor.record_node_alert(id, instance, update);
+            }
         }
     }
 

@@ -35,7 +35,10 @@ impl Alert {
             NoticeKind::Alert { what, is_over: true, .. } => {
                 ("Takeover problem resolved".to_owned(), format!("Resolved: {what}"))
             }
-            NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {
+            NoticeKind::HeardLowerPriority
+            | NoticeKind::PriorityChanged(_)
+            | NoticeKind::Kept(_)
+            | NoticeKind::NodeAlert { .. } => {
                 return None;
             }
         };

@@ -45,6 +45,8 @@ impl Alerts {
             }
             NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => true,
             NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,
+            // The supervisor mails these itself, so that it can combine them.
+            NoticeKind::NodeAlert { .. } => false,
         }
     }
 }

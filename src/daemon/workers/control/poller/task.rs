@@ -1,0 +1,79 @@
+//! Decides when the nodes are polled: periodically, after a reload, and on request.
+
+use std::future::pending;
+use std::net::SocketAddr;
+use std::rc::Rc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::sync::mpsc;
+use tokio::task::spawn_local;
+use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
+use vrrpd_control::{ControlService, PollRound};
+use vrrpd_host::OwnAddresses;
+
+use super::request::request_report;
+
+const POLL_INTERVAL: Duration = Duration::from_secs(5);
+/// Pause after each poll, so that local clients cannot flood the other nodes.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The task that polls the other nodes. Without `nodes` it has no timer and opens no socket.
+pub(crate) struct Poller {
+    rounds: mpsc::Receiver<PollRound>,
+}
+
+impl Poller {
+    /// Starts the task. Must be called within a `LocalSet`.
+    pub(crate) fn spawn(service: Rc<ControlService>) -> Self {
+        let (sender, rounds) = mpsc::channel(1);
+        spawn_local(run(service, sender));
+        Self { rounds }
+    }
+
+    /// Waits for the result of the next periodic poll. Cancel-safe.
+    pub(crate) async fn next_round(&mut self) -> PollRound {
+        match self.rounds.recv().await {
+            Some(round) => round,
+            None => pending().await,
+        }
+    }
+}
+
+async fn run(service: Rc<ControlService>, rounds: mpsc::Sender<PollRound>) {
+    let mut ticks = interval(POLL_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        tokio::select! {
+            biased;
+            _ = ticks.tick(), if service.update(|cache| cache.nodes.is_enabled()) => {
+                let ((), is_fresh) = tokio::join!(poll(&service), service.refresh_report());
+                if is_fresh {
+                    // This fails only when the process exits.
+                    drop(rounds.send(service.poll_round()).await);
+                }
+            }
+            () = service.nodes_requested() => poll(&service).await,
+        }
+        sleep(PAUSE).await;
+    }
+}
+
+/// Polls all other nodes in parallel.
+async fn poll(service: &ControlService) {
+    let started = Instant::now();
+    // Reading the host's addresses is expensive with thousands of interfaces.
+    if service.update(|cache| cache.nodes.lacks_own_address())
+        && let Ok(own) = OwnAddresses::read()
+    {
+        service.update(|cache| cache.nodes.find_own_addresses(|address| own.contains(address)));
+    }
+    let others = service.update(|cache| cache.nodes.others());
+    join_all(others.into_iter().map(|address| poll_node(service, address))).await;
+    service.nodes_polled(started);
+}
+
+async fn poll_node(service: &ControlService, address: SocketAddr) {
+    let result = request_report(address).await.map_err(|error| error.to_string());
+    service.update(|cache| cache.nodes.record(address, result));
+}
