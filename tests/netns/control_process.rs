@@ -103,7 +103,7 @@ fn assert_succeeds(node: &Node, args: &[&str]) {
 }
 
 /// Returns the pids of all control processes that the daemon has started so far.
-fn control_processes(node: &Node) -> Vec<Pid> {
+pub(crate) fn control_processes(node: &Node) -> Vec<Pid> {
     let pid = |line: &str| line.split_once("Starting Control child process, pid=")?.1.parse().ok();
     node.log().lines().filter_map(pid).map(Pid::from_raw).collect()
 }

@@ -17,7 +17,7 @@ const PORT: u16 = 2525;
 
 /// How the mock relay behaves.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Behavior {
+pub(crate) enum Behavior {
     Usual,
     /// The mock SMTP server accepts connections but never sends a greeting.
     Stalls,
@@ -27,10 +27,10 @@ enum Behavior {
 
 /// A mock SMTP relay that records the client's side of each connection.
 #[derive(Clone, Default)]
-struct Relay(Arc<Mutex<Vec<String>>>);
+pub(crate) struct Relay(Arc<Mutex<Vec<String>>>);
 
 impl Relay {
-    fn start(lab: &Lab, behavior: Behavior) -> Self {
+    pub(crate) fn start(lab: &Lab, behavior: Behavior) -> Self {
         let relay = Self::default();
         let listener = lab.bridge.inside(|| TcpListener::bind(("10.0.0.254", PORT)).unwrap());
         let received = relay.clone();
@@ -85,7 +85,7 @@ impl Relay {
         whole.map(undated).collect()
     }
 
-    fn subjects(&self) -> Vec<String> {
+    pub(crate) fn subjects(&self) -> Vec<String> {
         let subject = |mail: &String| {
             let line = mail.lines().find_map(|line| line.strip_prefix("Subject: "));
             line.unwrap_or_default().to_owned()

@@ -1,3 +1,6 @@
 //! `nodes`: daemons that poll each other over a management network.
 
 mod site;
+
+mod alerts;
+mod polling;
