@@ -87,6 +87,7 @@ mod pid_files;
 mod preemption;
 mod priority_zero;
 mod probe_configuration;
+mod probes;
 mod processes;
 mod real_agents;
 mod recipes;

@@ -1,0 +1,6 @@
+//! `probe` in a `vrrp_script`: health checks that the checker process runs without a script.
+
+mod scenario;
+mod servers;
+
+mod kinds;
