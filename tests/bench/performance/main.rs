@@ -2,7 +2,7 @@
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits the
-//! largest configurations, load balancing and BFD.
+//! largest configurations, load balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
@@ -13,6 +13,7 @@ mod contestant;
 mod footprint;
 mod guest;
 mod latency;
+mod probes;
 mod reaction;
 mod sessions;
 mod steady;
@@ -28,11 +29,21 @@ use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
-    reaction [RUNS] | footprint [quick] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS]]";
+    reaction [RUNS] | footprint [quick] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | \
+    probes [SECONDS]]";
 
 /// The benchmarks, each with its arguments, that are run when none is named.
-const ALL: &[&str] =
-    &["steady", "steady here", "latency", "reaction", "footprint", "check_speed", "balancing", "sessions 10"];
+const ALL: &[&str] = &[
+    "steady",
+    "steady here",
+    "latency",
+    "reaction",
+    "footprint",
+    "check_speed",
+    "balancing",
+    "sessions 10",
+    "probes",
+];
 /// The benchmarks, each with its arguments, that are run when `quick` is given.
 const QUICK: &[&str] = &["steady quick", "latency 5", "reaction 5", "footprint quick", "check_speed"];
 
@@ -52,6 +63,7 @@ fn main() -> ExitCode {
         [check_speed::MEASURE, command @ ..] => check_speed::measure(command),
         ["balancing", rounds @ ..] => balancing::run(number_or(rounds, 1)?),
         ["sessions", seconds @ ..] => sessions::run(Duration::from_secs(number_or(seconds, 20)?)),
+        ["probes", seconds @ ..] => probes::run(Duration::from_secs(number_or(seconds, 20)?)),
         _ => Err(io::Error::other(USAGE)),
     })
 }

@@ -15,6 +15,7 @@ use std::time::Duration;
 
 use backups::Junk;
 use load::Load;
+pub(crate) use masters::gaps as advert_gaps;
 
 use crate::contestant::{Contestant, contestants, median};
 use crate::guest;
