@@ -20,7 +20,7 @@ ln -s vrrpd "$root/usr/sbin/keepalived"
 cp LICENSE "$root/usr/share/doc/vrrpd/"
 printf 'root:x:0:0:root:/:/none\nnobody:x:65534:65534:nobody:/:/none\n' > "$root/etc/passwd"
 printf 'root:x:0:\nnogroup:x:65534:\n' > "$root/etc/group"
-# SSL_GET and regex checks load these libraries at run time, and have no effect without them.
+# https probes, SSL_GET and regex checks load these libraries at run time, and cannot run without them.
 mapfile -t loaded < <(ldconfig -p | awk '/^\t(libssl\.so\.3|libpcre2-8\.so\.0) / && !known[$1]++ { print $NF }')
 [ ${#loaded[@]} = 2 ] || { echo "$0: missing: libssl.so.3 or libpcre2-8.so.0 (packages libssl3t64, libpcre2-8-0)" >&2; exit 1; }
 mapfile -t libraries < <({ printf '%s\n' "${loaded[@]}" && ldd "$program" "${loaded[@]}" | grep -o '^\s.*' | grep -o '/[^ ]*'; } | sort -u)

@@ -13,7 +13,7 @@ cd "$(dirname "$0")/../.."
 
 cache=${PACKAGES_CACHE:-${TMPDIR:-/tmp}/vrrpd-packages}
 suite=bookworm
-tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio
+tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl
 
 work=$(mktemp -d)
 failed=0
@@ -167,23 +167,46 @@ test_unit() {
 }
 
 # Does what a container engine would: the image as root directory, a network, /proc, /run, /dev/null, a mounted
-# configuration, and the daemon as process 1 with only the two capabilities that it needs.
+# configuration, and the daemon as process 1 with only the two capabilities that it needs. A second daemon outside
+# the container takes over when the container's probe fails.
 test_container() {
     mkdir -p "$work/image" "$work/etc"
     tar -C "$work/image" -xf "$OUT/vrrpd-$version.oci.tar"
     check "the image can be unpacked" umoci unpack --image "$work/image:vrrpd:$version" "$work/bundle"
-    printf 'vrrp_instance web {\ninterface lan0\nvirtual_router_id 51\npriority 255\nvirtual_ipaddress {\n%s\n}\n}\n' \
-        10.0.0.100/24 > "$work/etc/keepalived.conf"
+    openssl req -x509 -newkey ed25519 -nodes -keyout "$work/key.pem" -out "$work/etc/ca.pem" -subj /CN=localhost 2> /dev/null
+    cat > "$work/etc/keepalived.conf" << 'END'
+vrrp_script server {
+    probe https://localhost:8443/ ca_file /etc/keepalived/ca.pem
+    probe ping 10.0.0.2 dev lan0
+    timeout 5
+}
+vrrp_instance web {
+    interface lan0
+    virtual_router_id 51
+    priority 200
+    track_script {
+        server
+    }
+    virtual_ipaddress {
+        10.0.0.100/24
+    }
+}
+END
+    sed '1,5d; /track_script/,/}/d; s/priority 200/priority 100/' "$work/etc/keepalived.conf" > "$work/peer.conf"
     check "the image has the licence notices" notices "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
     check "glibc's too" zgrep -q '/libc\.so\.6 of libc6 ' "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
-    local root=$work/bundle/rootfs lan=vrrpd-packages-$$ entry drop shell
+    local root=$work/bundle/rootfs lan=vrrpd-packages-$$ peer=vrrpd-packages-$$-peer entry drop shell name
     entry=$(jq -r '.process.args | @sh' "$work/bundle/config.json")
     drop=$(capsh --print | sed -n 's/^Bounding set =//p' | tr , '\n' | grep -vE '^cap_net_(admin|raw)$' | paste -sd,)
     ip netns add "$lan"
-    ip -n "$lan" link add lan0 type veth peer name lan1
-    ip -n "$lan" link set lan0 up
-    ip -n "$lan" link set lan1 up
+    ip netns add "$peer"
+    ip -n "$lan" link add lan0 type veth peer name lan0 netns "$peer"
+    for name in lo lan0; do ip -n "$lan" link set "$name" up; done
+    ip -n "$peer" link set lan0 up
     ip -n "$lan" address add 10.0.0.1/24 dev lan0
+    ip -n "$peer" address add 10.0.0.2/24 dev lan0
+    start_https_server "$lan"
+    local server=$!
     shell="mount -t proc proc $root/proc; mount -t tmpfs tmpfs $root/run; mount --bind $work/etc $root/etc/keepalived
         touch $root/dev/null; mount --bind /dev/null $root/dev/null
         set -- $entry; program=\$1; shift
@@ -192,18 +215,42 @@ test_container() {
     local engine=$! first
     check "the daemon holds the VIP" wait_for "$lan" "10\.0\.0\.100/24"
     # If the daemon has exited, its log has the reason.
-    first=$(pgrep -P "$engine") || { cat "$work/container.log"; ip netns del "$lan"; return; }
+    first=$(pgrep -P "$engine") ||
+        { cat "$work/container.log"; kill "$server"; ip netns del "$lan"; ip netns del "$peer"; return; }
     check "with two capabilities" is "$(sed -n 's/^CapEff:\t*//p' "/proc/$first/status")" 0000000000003000
     check "the health probe succeeds" nsenter -t "$first" --mount --pid --net --root /usr/sbin/vrrpd --alive
+
+    STATE_DIRECTORY=$work ip netns exec "$peer" "$VRRPD" -n -l -G -f "$work/peer.conf" -p "$work/peer.pid" \
+        -r "$work/peer-vrrp.pid" > "$work/peer.log" 2>&1 &
+    local backup=$!
+    kill "$server"
+    wait "$server" || true
+    check "the VIP moves when the probe fails" wait_for "$peer" "10\.0\.0\.100/24"
+    check "why gives the cause" has "$(nsenter -t "$first" --mount --pid --net --root /usr/sbin/vrrpd why 2>&1)" \
+        "https://localhost:8443/ failed: connection refused"
+    check "the container has released the VIP" is "$(count_vips "$lan")" 0
+    start_https_server "$lan"
+    server=$!
+    check "the VIP returns when the probe succeeds" wait_for "$lan" "10\.0\.0\.100/24"
+    kill "$backup"
+    wait "$backup" || true
+
     kill -TERM "$first"
     local status=0
     wait "$engine" || status=$?
     check "the daemon stops cleanly" is "$status" 0
-    check "the VIP is removed" \
-        is "$(ip -n "$lan" -o address show dev lan0 | grep -c '10\.0\.0\.100' || true)" 0
+    check "the VIP is removed" is "$(count_vips "$lan")" 0
+    kill "$server"
     ip netns del "$lan"
+    ip netns del "$peer"
     [ "$failed" = 0 ] || cat "$work/container.log"
 }
+# start_https_server NAMESPACE: starts the server that the container probes, as a background job.
+start_https_server() {
+    ip netns exec "$1" openssl s_server -accept 127.0.0.1:8443 -www -cert "$work/etc/ca.pem" -key "$work/key.pem" \
+        > /dev/null 2>&1 &
+}
+count_vips() { ip -n "$1" -o address show dev lan0 | grep -c '10\.0\.0\.100' || true; }
 wait_for() {
     local end=$((SECONDS + 20))
     until ip -n "$1" -o address show dev lan0 | grep -q "$2"; do
