@@ -138,7 +138,7 @@ fn a_broken_reply_is_explained_and_changes_no_state() {
             thread::sleep(Duration::from_millis(200));
         }
     });
-    mock(&site, 2, |stream| while stream.write_all(format!("{OK}{:65536}", "").as_bytes()).is_ok() {});
+    mock(&site, 2, |stream| while stream.write_all(format!("{OK}{:65535}", "").as_bytes()).is_ok() {});
     mock(&site, 3, fixed(format!("{OK}{{\"node\":")));
     mock(&site, 4, fixed(format!("{OK}<html>")));
     mock(&site, 5, fixed("SSH-2.0-OpenSSH\r\n".to_owned()));
