@@ -10,7 +10,7 @@ use vrrpd_proto::health::Code;
 /// The compiler enforces the layering between crates.
 const LAYERS: &[(&str, &[&str])] = &[
     ("src/config", &["text", "source", "tree", "draft", "keyword", "validate"]),
-    ("src/proto", &["packet", "bfd", "track", "balancer", "vrrp", "notify", "engine"]),
+    ("src/proto", &["packet", "bfd", "track", "balancer", "vrrp", "notify", "engine", "doctor"]),
 ];
 
 /// The only files that may contain unsafe code.

@@ -1,14 +1,32 @@
 //! The logic of `vrrpd doctor`: what to observe on a host, and what the observations mean.
 //!
-//! The system layer carries out a [`Plan`] and returns an [`Observation`].
+//! An [`Examination`] derives a [`Plan`] from the configuration. The system layer carries it out and returns an
+//! [`Observation`], which the examination turns into a [`Report`].
 
+mod addresses;
 mod adverts;
+mod code;
+mod delivery;
+mod examination;
+mod firewall;
+mod forwarding;
 mod observation;
 mod plan;
+mod report;
+mod routers;
+mod shell;
+mod target;
+#[cfg(test)]
+mod tests;
+mod traffic;
 
 pub use adverts::{AdvertLog, Flow, FlowKey};
+pub use code::{Code, Severity};
+pub use examination::Examination;
 pub use observation::{
     Chain, Check, EndpointTests, Firewall, Hook, LegacyChain, Observation, PeerTest, ProbeRound, ReversePath,
     Skipped, TableFamily, TestResult,
 };
 pub use plan::{Destination, Endpoint, Plan, VipProbe};
+pub use report::{Finding, InstanceReport, Report, Router, ServerFinding, Unchecked};
+pub use shell::Shell;

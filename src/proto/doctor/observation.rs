@@ -77,7 +77,7 @@ pub struct ProbeRound {
     pub answers: Vec<MacAddr>,
 }
 
-/// A source address for which the route lookup with this input interface returned EINVAL.
+/// A source address for which the route lookup with this input interface returned EINVAL, while `rp_filter` is on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ReversePath {
     /// An [`Endpoint::interface`] or [`Endpoint::upper`].

@@ -70,7 +70,8 @@ impl AddressTable {
         IfIndex::new(*index)
     }
 
-    fn find(&self, interface: IfIndex, address: IpAddr) -> Option<LinkAddress> {
+    /// Returns the entry of `address` on `interface` that has the shortest prefix.
+    pub(super) fn find(&self, interface: IfIndex, address: IpAddr) -> Option<LinkAddress> {
         let index = interface.get();
         let (_, number) = self.numbers.range((address, index, 0)..=(address, index, u8::MAX)).next()?;
         self.entries.get(&(interface, *number)).copied()

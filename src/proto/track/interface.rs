@@ -143,6 +143,11 @@ impl Interfaces {
         self.addresses.contains(index, address)
     }
 
+    /// Returns the prefix length with which the interface has `address`, if it has it.
+    pub fn prefix_len(&self, index: IfIndex, address: IpAddr) -> Option<u8> {
+        self.addresses.find(index, address).map(|found| found.prefix_len)
+    }
+
     /// Whether an interface of this host has the MAC address `mac`.
     pub fn has_mac(&self, mac: MacAddr) -> bool {
         self.links.values().any(|link| link.mac == Some(mac))

@@ -1,0 +1,156 @@
+//! The stable codes of `vrrpd doctor`, each with its severity and explanation.
+
+/// How serious a finding is.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Severity {
+    /// A later failover may go wrong.
+    Warning,
+    /// The election or the traffic is disturbed now.
+    Error,
+}
+
+impl Severity {
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Warning => "warning",
+            Self::Error => "error",
+        }
+    }
+}
+
+/// The kind of a finding. [`Code::title`] describes each.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Code {
+    AdvertsDropped,
+    ReversePath,
+    AdvertsWouldBeDropped,
+    CannotSend,
+    DuplicateAddress,
+    StrayAddress,
+    VridCollision,
+    ForwardingOff,
+}
+
+/// The fixed texts of a [`Code`].
+struct Definition {
+    name: &'static str,
+    title: &'static str,
+    explanation: &'static str,
+    remedy: &'static str,
+}
+
+impl Code {
+    pub const ALL: [Self; 8] = [
+        Self::AdvertsDropped,
+        Self::ReversePath,
+        Self::AdvertsWouldBeDropped,
+        Self::CannotSend,
+        Self::DuplicateAddress,
+        Self::StrayAddress,
+        Self::VridCollision,
+        Self::ForwardingOff,
+    ];
+
+    /// Returns the name used in the output and by `--allow`. It never changes.
+    pub fn as_str(self) -> &'static str {
+        self.definition().name
+    }
+
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|code| code.as_str() == name)
+    }
+
+    pub fn severity(self) -> Severity {
+        if self == Self::AdvertsWouldBeDropped { Severity::Warning } else { Severity::Error }
+    }
+
+    /// Returns a few words that name the kind of finding.
+    pub fn title(self) -> &'static str {
+        self.definition().title
+    }
+
+    /// Returns how the fault is detected and why it matters, in full sentences.
+    pub fn explanation(self) -> &'static str {
+        self.definition().explanation
+    }
+
+    /// Returns what the operator should do, in full sentences.
+    pub fn remedy(self) -> &'static str {
+        self.definition().remedy
+    }
+
+    fn definition(self) -> Definition {
+        match self {
+            Self::AdvertsDropped => Definition {
+                name: "adverts-dropped",
+                title: "this host drops adverts",
+                explanation: "A peer's adverts reach the interface, but not a socket like the daemon's. This node therefore \
+                              becomes MASTER although the peer is, which is a split brain.",
+                remedy: "Accept IP protocol 112 (51 with `auth_type AH`) in this host's firewall. With `use_vmac`, adverts \
+                         arrive on the VMAC, so a rule for the parent interface is not enough.",
+            },
+            Self::ReversePath => Definition {
+                name: "reverse-path",
+                title: "rp_filter drops adverts",
+                explanation: "A peer's adverts reach the interface, but the kernel drops them because the route to their \
+                              source address does not use that interface. The result is a split brain.",
+                remedy: "Add a route to the peer through that interface, or set `rp_filter` to 0. The kernel uses the higher of \
+                         the interface's value and that of `all`.",
+            },
+            Self::AdvertsWouldBeDropped => Definition {
+                name: "adverts-would-be-dropped",
+                title: "this host would drop a peer's adverts",
+                explanation: "A multicast test packet for VRID 0, which never leaves the host, did not pass the firewall. A \
+                              backup sends nothing, so such a firewall goes unnoticed on the master until its priority falls \
+                              and it fails to step down. A firewall that accepts only established connections also drops \
+                              unicast adverts until this node has sent one, so a starting node takes the VIP from a healthy \
+                              master.",
+                remedy: "Accept IP protocol 112 (51 with `auth_type AH`) in this host's firewall. A rule that accepts only the \
+                         peer's address drops the test packet too; in that case use `--allow adverts-would-be-dropped`.",
+            },
+            Self::CannotSend => Definition {
+                name: "cannot-send",
+                title: "this host blocks outgoing adverts",
+                explanation: "The firewall rejected a multicast test packet for VRID 0, which never leaves the host. While this \
+                              node is MASTER, its peers receive nothing and become MASTER too.",
+                remedy: "Accept outgoing IP protocol 112 (51 with `auth_type AH`) in this host's firewall.",
+            },
+            Self::DuplicateAddress => Definition {
+                name: "duplicate-address",
+                title: "another host answers for a VIP that this node holds",
+                explanation: "Another host answered a duplicate-address probe (ARP or neighbor solicitation) for the VIP. It is \
+                              a second master, or a host on which the address is configured by mistake. Clients reach either \
+                              host.",
+                remedy: "Find the host by its MAC address. If it is a peer, run `vrrpd doctor` there too; if neither host drops \
+                         adverts, the switch or hypervisor does, and `unicast_peer` avoids multicast. Otherwise remove the \
+                         address from that host. Some cloud networks answer for every address; there, use `--allow \
+                         duplicate-address`.",
+            },
+            Self::StrayAddress => Definition {
+                name: "stray-address",
+                title: "a VIP is on a host that is not MASTER",
+                explanation: "This host has the VIP although it is not MASTER, or another host answers for the VIP while no \
+                              master advertises. The address was added by hand or by a network manager, or was left by a daemon \
+                              that was killed. A failover does not move it, so it becomes a duplicate address.",
+                remedy: "Remove the address, and remove it from that host's network configuration. If the other host is a \
+                         master, its adverts do not arrive: run `vrrpd doctor` there.",
+            },
+            Self::VridCollision => Definition {
+                name: "vrid-collision",
+                title: "a router with other addresses uses the same VRID",
+                explanation: "Adverts with the instance's VRID list none of its VIPs. Two unrelated virtual routers then take \
+                              part in one election or reject each other's adverts, and they have the same virtual MAC address.",
+                remedy: "Give one of them another `virtual_router_id`, on all its nodes. `vrrpd doctor --interface NAME` lists \
+                         the VRIDs in use on a link.",
+            },
+            Self::ForwardingOff => Definition {
+                name: "forwarding-off",
+                title: "a NAT virtual server needs IP forwarding",
+                explanation: "With `lb_kind NAT`, the replies of the real servers are routed through this host. Without IP \
+                              forwarding the kernel drops them, although all health checks pass.",
+                remedy: "Set `net.ipv4.ip_forward` or `net.ipv6.conf.all.forwarding` to 1 on every node, and add the setting to \
+                         /etc/sysctl.d/.",
+            },
+        }
+    }
+}

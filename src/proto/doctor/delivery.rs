@@ -1,0 +1,198 @@
+//! Finds out whether this host receives and sends the adverts of an instance.
+
+use std::net::IpAddr;
+
+use vrrpd_model::units::IfIndex;
+
+use super::adverts::FlowKey;
+use super::code::Code;
+use super::firewall::{Direction, FirewallHint};
+use super::observation::{Observation, PeerTest, ReversePath, TestResult};
+use super::plan::Destination;
+use super::report::{Finding, bounded};
+use super::shell::{Shell, interface_setting};
+use super::target::Target;
+use super::traffic::{FlowRef, Traffic};
+use crate::packet::in_words;
+use crate::track::Interfaces;
+
+/// The inputs for the findings about one instance's adverts.
+pub(super) struct Delivery<'a> {
+    pub(super) target: &'a Target<'a>,
+    pub(super) traffic: &'a Traffic<'a>,
+    pub(super) observation: &'a Observation,
+    pub(super) interfaces: &'a Interfaces,
+    /// The daemon's own nftables table.
+    pub(super) own_table: &'a str,
+    pub(super) shell: Shell<'a>,
+}
+
+impl Delivery<'_> {
+    /// Returns the findings about incoming adverts. The advert logs must be complete.
+    pub(super) fn incoming(&self) -> Vec<Finding> {
+        // A VMAC that no daemon listens on delivers nothing, whatever the firewall does.
+        if self.target.endpoint.upper.is_some_and(|upper| self.observation.idle_uppers.contains(&upper)) {
+            return self.dropped_test().into_iter().collect();
+        }
+        let dropped = bounded(self.traffic.peers.iter().filter_map(|peer| self.dropped(*peer)));
+        if !dropped.is_empty() {
+            return dropped;
+        }
+        let finding = if self.traffic.peers.is_empty() {
+            self.unreachable_peer().or_else(|| self.dropped_test())
+        } else {
+            self.accepted_only_as_replies()
+        };
+        finding.into_iter().collect()
+    }
+
+    /// Returns the finding about outgoing adverts, if any.
+    pub(super) fn outgoing(&self) -> Option<Finding> {
+        self.traffic.is_send_blocked.then(|| {
+            let mut finding = Finding::new(Code::CannotSend, "this host blocks outgoing adverts".to_owned());
+            self.hint().add_to(&mut finding, Direction::Out);
+            if !self.target.is_multicast() {
+                let limit =
+                    "a rule that accepts only adverts to the peer's address blocks the test packet too";
+                finding.notes.push(limit.to_owned());
+            }
+            finding
+        })
+    }
+
+    fn dropped(&self, (key, flow): FlowRef<'_>) -> Option<Finding> {
+        let (source, arrived) = (key.source, flow.count);
+        let dropped = arrived.saturating_sub(self.delivered(key));
+        // A single lost advert among several does not affect the election.
+        if dropped < arrived && (dropped < 2 || dropped < arrived / 2) {
+            return None;
+        }
+        let adverts = format!("adverts from {source} ({dropped} of {arrived})");
+        let interface = self.target.receiving_interface().unwrap_or(key.interface);
+        if let Some(path) = self.failed_path(interface, source) {
+            let mut finding = Finding::new(Code::ReversePath, format!("rp_filter drops {adverts}"));
+            self.add_filter_hint(&mut finding, path);
+            return Some(finding);
+        }
+        let mut finding = Finding::new(Code::AdvertsDropped, format!("this host drops {adverts}"));
+        let is_local = source.is_ipv4() && self.interfaces.holding(source).is_some();
+        if is_local {
+            let note =
+                format!("{source} is also an address of this host, so the kernel rejects it as a source");
+            finding.notes.push(note);
+            let setting = interface_setting(&self.name_of(interface), "accept_local=1");
+            finding.commands.extend(self.shell.sysctl(&[setting]));
+        }
+        let test = self.observation.tests.get(&self.target.endpoint).and_then(|tests| tests.own);
+        if !is_local || test != Some(TestResult::Delivered) {
+            self.hint().add_to(&mut finding, Direction::In);
+        }
+        Some(finding)
+    }
+
+    /// Counts the adverts of a captured flow that reached a socket on the interface where the daemon listens.
+    fn delivered(&self, arrived: &FlowKey) -> u32 {
+        let expected = self.target.receiving_interface();
+        let vrf = expected.and_then(|index| self.interfaces.by_index(index)?.vrf);
+        let is_copy = |(key, _): &FlowRef<'_>| {
+            FlowKey { interface: arrived.interface, ..**key } == *arrived
+                && (expected.is_none_or(|index| index == key.interface) || vrf == Some(key.interface))
+        };
+        let copies = self.observation.delivered.with_vrid(arrived.vrid).filter(is_copy);
+        copies.map(|(_, flow)| flow.count).max().unwrap_or(0)
+    }
+
+    /// Reports a silent unicast peer whose adverts would fail the reverse-path check.
+    fn unreachable_peer(&self) -> Option<Finding> {
+        let Destination::Peers(peers) = &self.target.endpoint.destination else { return None };
+        let interface = self.target.receiving_interface()?;
+        let path = peers.iter().find_map(|peer| self.failed_path(interface, *peer))?;
+        let message =
+            format!("no peer is advertising, but rp_filter would drop adverts from {}", path.source);
+        let mut finding = Finding::new(Code::AdvertsWouldBeDropped, message);
+        self.add_filter_hint(&mut finding, path);
+        Some(finding)
+    }
+
+    /// Reports a dropped test packet. It stands in for the adverts of peers that are silent.
+    fn dropped_test(&self) -> Option<Finding> {
+        let tests = self.observation.tests.get(&self.target.endpoint)?;
+        let (is_dropped, limit) = if tests.peers.is_empty() {
+            (tests.own == Some(TestResult::Dropped), "only the peer's address")
+        } else {
+            let is_dropped = tests.peers.iter().any(|test| test.result == TestResult::Dropped);
+            (is_dropped, "only packets from the peer's address to this host's")
+        };
+        is_dropped.then(|| {
+            let fault = if self.traffic.peers.is_empty() {
+                "no peer is advertising, but this host would drop its adverts"
+            } else {
+                "this host would drop adverts if the daemon ran"
+            };
+            let message = format!("{fault}, unless a rule accepts {limit}");
+            let mut finding = Finding::new(Code::AdvertsWouldBeDropped, message);
+            self.hint().add_to(&mut finding, Direction::In);
+            finding
+        })
+    }
+
+    /// Reports unicast adverts that pass the firewall only because this node has once sent some itself.
+    fn accepted_only_as_replies(&self) -> Option<Finding> {
+        let is_reply = |test: &&PeerTest| {
+            test.result == TestResult::Dropped
+                && test.is_tracked_as_reply == Some(true)
+                && self.traffic.peers.iter().any(|(key, _)| key.source == test.peer)
+        };
+        let tests = self.observation.tests.get(&self.target.endpoint)?;
+        let peers: Vec<IpAddr> = tests.peers.iter().filter(is_reply).map(|test| test.peer).collect();
+        (!peers.is_empty()).then(|| {
+            let message = format!(
+                "this host accepts adverts from {} only as an established connection, unless a rule accepts only \
+                 packets from the peer's address to this host's",
+                in_words(peers.into_iter())
+            );
+            let mut finding = Finding::new(Code::AdvertsWouldBeDropped, message);
+            let effect = "after a reboot, this node would drop them and take the VIP from a healthy master";
+            finding.notes.push(effect.to_owned());
+            self.hint().add_to(&mut finding, Direction::In);
+            finding
+        })
+    }
+
+    fn failed_path(&self, interface: IfIndex, source: IpAddr) -> Option<ReversePath> {
+        let mut paths = self.observation.reverse_paths.iter().copied();
+        paths.find(|path| path.interface == interface && path.source == source)
+    }
+
+    fn add_filter_hint(&self, finding: &mut Finding, path: ReversePath) {
+        let (interface, level) =
+            (self.name_of(path.interface), path.filter_of_all.max(path.filter_of_interface));
+        let note = format!(
+            "rp_filter is {level} on {interface}, and no route to {} uses that interface",
+            path.source
+        );
+        finding.notes.push(note);
+        // The loose mode would still reject a source to which there is no route at all.
+        let levels = [("all", path.filter_of_all), (&*interface, path.filter_of_interface)];
+        let enabled = levels.into_iter().filter(|(_, level)| *level != 0);
+        let settings: Vec<String> = enabled.map(|(name, _)| interface_setting(name, "rp_filter=0")).collect();
+        finding.commands.extend(self.shell.sysctl(&settings));
+    }
+
+    fn name_of(&self, index: IfIndex) -> String {
+        self.interfaces
+            .by_index(index)
+            .map_or_else(|| format!("#{}", index.get()), |link| link.name.to_string())
+    }
+
+    fn hint(&self) -> FirewallHint<'_> {
+        let link = self.target.receiving_interface().and_then(|index| self.interfaces.by_index(index));
+        FirewallHint {
+            observation: self.observation,
+            endpoint: &self.target.endpoint,
+            interface: link.map(|link| &link.name),
+            own_table: self.own_table,
+            shell: self.shell,
+        }
+    }
+}

@@ -1,0 +1,253 @@
+//! One run of `vrrpd doctor`: derives the plan from the configuration, and the report from the observation.
+
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, Transport, VrrpInstance};
+use vrrpd_model::units::{Family, IfIndex, IfName};
+
+use super::addresses::{Addresses, VipContext};
+use super::delivery::Delivery;
+use super::forwarding;
+use super::observation::{Check, Observation, Skipped};
+use super::plan::{Destination, Endpoint, Plan};
+use super::report::{InstanceReport, Report, Unchecked};
+use super::routers::Members;
+use super::shell::Shell;
+use super::target::{self, Target, Unusable};
+use super::traffic::Traffic;
+use crate::packet::in_words;
+use crate::track::Interfaces;
+
+/// The limits on the default duration of a run.
+const MIN_DURATION: Duration = Duration::from_secs(3);
+const MAX_DURATION: Duration = Duration::from_secs(10);
+/// The default multicast groups of VRRP (RFC 9568 §5.1.1.2, §5.1.2.2).
+const GROUPS: [IpAddr; 2] =
+    [IpAddr::V4(Ipv4Addr::new(224, 0, 0, 18)), IpAddr::V6(Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12))];
+
+/// A configuration, resolved against the interfaces of this host.
+pub struct Examination<'a> {
+    model: &'a Model,
+    interfaces: &'a Interfaces,
+    /// One entry for each instance of the model.
+    targets: Vec<Result<Target<'a>, Unusable>>,
+    /// The interface whose routers are listed although no instance uses it.
+    listed: Option<Result<IfIndex, Unusable>>,
+}
+
+/// What the diagnoses of all instances share.
+struct Evidence<'a> {
+    observation: &'a Observation,
+    members: Members,
+    vips: VipContext,
+    shell: Shell<'a>,
+}
+
+impl<'a> Examination<'a> {
+    /// Prepares to examine `model`. If it has no instances, the routers on `interface` are listed instead.
+    pub fn new(model: &'a Model, interfaces: &'a Interfaces, interface: Option<&IfName>) -> Self {
+        let targets = model.instances.iter().map(|settings| Target::resolve(settings, interfaces)).collect();
+        let listed = interface.filter(|_| model.instances.is_empty());
+        let listed = listed.map(|name| target::usable(name, interfaces).map(|link| link.index));
+        Self { model, interfaces, targets, listed }
+    }
+
+    pub fn plan(&self) -> Plan {
+        if let Some(Ok(index)) = self.listed {
+            let endpoint = |group| Endpoint {
+                interface: Some(index),
+                upper: None,
+                family: Family::of(group),
+                sealed: false,
+                source: None,
+                destination: Destination::Group(group),
+            };
+            return Plan { endpoints: GROUPS.map(endpoint).into(), vips: Vec::new(), listens_only: true };
+        }
+        let targets = self.targets.iter().flatten();
+        let endpoints: BTreeSet<_> = targets.clone().map(|target| target.endpoint.clone()).collect();
+        let vips: BTreeSet<_> = targets.flat_map(|target| target.vips.iter().copied()).collect();
+        Plan { endpoints: Vec::from_iter(endpoints), vips: Vec::from_iter(vips), listens_only: false }
+    }
+
+    /// Returns how long to listen unless the operator chooses: three of the longest advert intervals, within limits.
+    pub fn default_duration(&self) -> Duration {
+        let intervals = self.model.instances.iter().map(|settings| settings.advert_interval.duration());
+        (intervals.max().unwrap_or_default() * 3).clamp(MIN_DURATION, MAX_DURATION)
+    }
+
+    /// Excludes the instances whose interface or VMAC is not the same in `interfaces`, which are those after the run.
+    /// Their adverts may have been delivered where the run did not listen.
+    pub fn exclude_changed(&mut self, interfaces: &Interfaces) {
+        let links = |endpoint: &Endpoint| (endpoint.interface, endpoint.upper);
+        for entry in &mut self.targets {
+            if let Ok(old) = entry
+                && !target::endpoint(old.settings, interfaces)
+                    .is_ok_and(|new| links(&new) == links(&old.endpoint))
+            {
+                *entry = Err(Unusable::Changed);
+            }
+        }
+    }
+
+    /// Interprets the result of [`Self::plan`]. `forwarding_shell` is for the network namespace of IPVS.
+    pub fn diagnose(
+        &self,
+        observation: &Observation,
+        shell: Shell<'_>,
+        forwarding_shell: Shell<'_>,
+    ) -> Report {
+        let mut report = Report { unchecked: self.skipped_checks(observation), ..Report::default() };
+        let examined: Vec<_> = (self.targets.iter())
+            .map(|entry| {
+                entry.as_ref().map(|target| (target, Traffic::of(target, self.interfaces, observation)))
+            })
+            .collect();
+        let masters = examined.iter().flatten().filter(|(_, traffic)| traffic.may_be_master());
+        let owned = masters.flat_map(|(target, _)| target.vips.iter().map(|vip| vip.address)).collect();
+        let evidence = Evidence {
+            observation,
+            members: Members::of(examined.iter().flatten().map(|(_, traffic)| traffic)),
+            vips: VipContext::new(self.interfaces, observation, owned),
+            shell,
+        };
+        for (settings, entry) in self.model.instances.iter().zip(&examined) {
+            let instance = match entry {
+                Ok((target, traffic)) => {
+                    self.diagnose_instance(target, traffic, &evidence, &mut report.unchecked)
+                }
+                Err(reason) => {
+                    report.unchecked.push(unchecked(format!("instance {}", settings.name), reason));
+                    empty_report(settings)
+                }
+            };
+            report.instances.push(instance);
+        }
+        self.diagnose_forwarding(observation, forwarding_shell, &mut report);
+        (report.routers, report.omitted_routers) = evidence.members.others(observation, self.interfaces);
+        report
+    }
+
+    fn diagnose_instance(
+        &self,
+        target: &Target<'_>,
+        traffic: &Traffic<'_>,
+        evidence: &Evidence<'_>,
+        skipped: &mut Vec<Unchecked>,
+    ) -> InstanceReport {
+        let (&Evidence { observation, shell, .. }, interfaces) = (evidence, self.interfaces);
+        let (name, skipped_before) = (&target.settings.name, skipped.len());
+        let failed: Vec<Check> =
+            observation.skipped.iter().filter(|one| concerns(one, target)).map(|one| one.check).collect();
+        let is_captured = !failed.contains(&Check::Capture) && !has_lost_adverts(observation);
+        let delivery = Delivery {
+            target,
+            traffic,
+            observation,
+            interfaces,
+            own_table: &self.model.global.firewall.name,
+            shell,
+        };
+        let mut findings = if is_captured { delivery.incoming() } else { Vec::new() };
+        findings.extend(delivery.outgoing());
+
+        // The margin allows for a master whose advert is late.
+        let needed = target.settings.advert_interval.duration() * 3 / 2;
+        let is_conclusive = is_captured && (observation.duration >= needed || !traffic.peers.is_empty());
+        let addresses =
+            Addresses { target, traffic, observation, interfaces, context: &evidence.vips, shell };
+        let (about_vips, is_withheld) = addresses.findings(is_conclusive);
+        findings.extend(about_vips);
+        findings.extend(evidence.members.collisions(traffic));
+
+        if is_withheld && is_captured {
+            let reason =
+                format!("the run was too short for its advert interval; use --for {}s", needed.as_secs() + 1);
+            skipped.push(unchecked(format!("whether instance {name} has a master"), reason));
+        }
+        if let Some((_, reason)) = target.unusable_vips.first() {
+            let vips = in_words(target.unusable_vips.iter().map(|(address, _)| *address));
+            skipped.push(unchecked(format!("{vips} of instance {name}"), reason));
+        }
+        let is_checked = is_captured && failed.is_empty() && skipped.len() == skipped_before;
+        InstanceReport { is_checked, master: traffic.master(), findings, ..empty_report(target.settings) }
+    }
+
+    fn diagnose_forwarding(&self, observation: &Observation, shell: Shell<'_>, report: &mut Report) {
+        for family in [Family::V4, Family::V6] {
+            let servers = forwarding::nat_servers(&self.model.virtual_servers, family, self.interfaces);
+            match observation.forwarding.get(&family) {
+                Some(false) => report.servers.extend(forwarding::finding(&servers, family, shell)),
+                None if !servers.is_empty() => {
+                    let skipped = observation.skipped.iter().find(|one| one.check == Check::Forwarding);
+                    let reason = skipped.map_or("the sysctl cannot be read", |one| &one.reason);
+                    report.unchecked.push(unchecked(format!("{family} forwarding"), reason));
+                }
+                Some(true) | None => {}
+            }
+        }
+    }
+
+    fn skipped_checks(&self, observation: &Observation) -> Vec<Unchecked> {
+        let mut list = Vec::new();
+        if let Some(Err(reason)) = &self.listed {
+            list.push(unchecked("adverts on the link".to_owned(), reason));
+        }
+        for Skipped { check, interface, reason } in &observation.skipped {
+            let Some(subject) = subject_of(*check) else { continue };
+            let link = interface.and_then(|index| self.interfaces.by_index(index));
+            let place = link.map(|link| format!(" on {}", link.name)).unwrap_or_default();
+            let entry = unchecked(format!("{subject}{place}"), reason);
+            if !list.contains(&entry) {
+                list.push(entry);
+            }
+        }
+        if has_lost_adverts(observation) {
+            list.push(unchecked("some adverts".to_owned(), "more arrived than could be recorded"));
+        }
+        list
+    }
+}
+
+/// Names a check for the operator. Returns `None` for those that are mentioned only where a finding needs them.
+fn subject_of(check: Check) -> Option<&'static str> {
+    match check {
+        Check::Capture => Some("the adverts that arrive"),
+        Check::TestPacket => Some("whether the firewall passes adverts"),
+        Check::AddressProbe => Some("whether other hosts answer for the VIPs"),
+        Check::ReversePath => Some("rp_filter"),
+        Check::Firewall | Check::Forwarding => None,
+    }
+}
+
+fn concerns(skipped: &Skipped, target: &Target<'_>) -> bool {
+    let Endpoint { interface, upper, .. } = target.endpoint;
+    let is_used = |index| match skipped.check {
+        Check::AddressProbe => target.vips.iter().any(|vip| vip.interface == index),
+        _ => interface.is_none_or(|own| own == index) || upper == Some(index),
+    };
+    subject_of(skipped.check).is_some() && skipped.interface.is_none_or(is_used)
+}
+
+fn has_lost_adverts(observation: &Observation) -> bool {
+    [&observation.arrived, &observation.sent, &observation.delivered].iter().any(|log| log.is_incomplete())
+}
+
+fn unchecked(what: String, reason: impl ToString) -> Unchecked {
+    Unchecked { what, reason: reason.to_string() }
+}
+
+fn empty_report(settings: &VrrpInstance) -> InstanceReport {
+    InstanceReport {
+        name: settings.name.clone(),
+        interface: settings.interface.clone(),
+        vrid: settings.vrid,
+        family: settings.family,
+        is_multicast: matches!(settings.transport, Transport::Multicast { .. }),
+        is_checked: false,
+        master: None,
+        findings: Vec::new(),
+    }
+}

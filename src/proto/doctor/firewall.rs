@@ -1,0 +1,234 @@
+//! Names the firewall chains that may drop adverts, and the commands that make them accept adverts.
+//!
+//! Rules are not interpreted. A chain with policy drop is the likely cause; if there is none, every chain with rules is.
+
+use serde_json::json;
+use vrrpd_model::config::FirewallTable;
+use vrrpd_model::text::visible_within;
+use vrrpd_model::units::{Family, IfName};
+
+use super::observation::{Chain, Check, Hook, LegacyChain, Observation, TableFamily};
+use super::plan::{Destination, Endpoint};
+use super::report::{Finding, MAX_LISTED};
+use super::shell::{Shell, quote};
+
+/// The tables that iptables-nft creates with chains of type `filter`.
+const IPTABLES_TABLES: [&str; 4] = ["filter", "mangle", "raw", "security"];
+const FIREWALLD_TABLE: &str = "firewalld";
+/// The kernel's limit on the length of table and chain names.
+const MAX_NAME: usize = 255;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Direction {
+    In,
+    Out,
+}
+
+/// The adverts that the firewall should accept, and what is known about the firewall.
+pub(super) struct FirewallHint<'a> {
+    pub(super) observation: &'a Observation,
+    pub(super) endpoint: &'a Endpoint,
+    /// The name of the interface on which the daemon receives adverts.
+    pub(super) interface: Option<&'a IfName>,
+    /// The daemon's own nftables table, which drops no adverts.
+    pub(super) own_table: &'a str,
+    pub(super) shell: Shell<'a>,
+}
+
+/// A chain that may drop adverts.
+struct Suspect {
+    /// Whether the chain rejects what no rule accepts.
+    is_likely: bool,
+    note: String,
+    commands: Vec<String>,
+}
+
+impl FirewallHint<'_> {
+    /// Adds the notes and commands for the chains that adverts pass in `direction`.
+    pub(super) fn add_to(&self, finding: &mut Finding, direction: Direction) {
+        let (likely, possible): (Vec<_>, Vec<_>) =
+            self.suspects(direction).into_iter().partition(|suspect| suspect.is_likely);
+        let has_others = !likely.is_empty() && !possible.is_empty();
+        let suspects = if likely.is_empty() { possible } else { likely };
+        let unlisted = self.observation.skipped.iter().find(|skipped| skipped.check == Check::Firewall);
+        let last_note = match (suspects.len(), unlisted) {
+            (count, _) if count > MAX_LISTED => {
+                Some(format!("{} more chains are not listed", count - MAX_LISTED))
+            }
+            (_, Some(skipped)) => Some(format!("the firewall's chains cannot be listed: {}", skipped.reason)),
+            (0, None) => {
+                Some("no firewall chain has rules; check tc and XDP programs and IPsec policies".to_owned())
+            }
+            (_, None) => {
+                has_others.then(|| "a rule in a chain with policy accept may drop adverts too".to_owned())
+            }
+        };
+        for Suspect { note, commands, .. } in suspects.into_iter().take(MAX_LISTED) {
+            add_new(&mut finding.notes, [note]);
+            add_new(&mut finding.commands, commands);
+        }
+        finding.notes.extend(last_note);
+    }
+
+    fn suspects(&self, direction: Direction) -> Vec<Suspect> {
+        let (firewall, family) = (&self.observation.firewall, self.endpoint.family);
+        let is_passed =
+            |hook| matches!(hook, Hook::Output | Hook::Postrouting) == (direction == Direction::Out);
+        let chains = firewall.chains.iter().filter(|chain| {
+            let is_own = [self.own_table, FirewallTable::NAME].contains(&&*chain.table) && !chain.drops;
+            is_passed(chain.hook)
+                && covers(chain.family, family)
+                && (chain.drops || chain.has_rules)
+                && !is_own
+        });
+        let legacy = firewall.legacy_chains.iter().filter(|chain| {
+            is_passed(chain.hook) && chain.family == family && (chain.drops || chain.has_rules)
+        });
+        let suspects = chains.map(|chain| self.nftables_suspect(chain, direction));
+        suspects.chain(legacy.map(|chain| self.legacy_suspect(*chain, direction))).collect()
+    }
+
+    fn nftables_suspect(&self, chain: &Chain, direction: Direction) -> Suspect {
+        let (family, name) = (family_name(chain.family), visible_within(&chain.name, MAX_NAME));
+        let what = format!("chain `{name}` of table `{family} {}`", visible_within(&chain.table, MAX_NAME));
+        if chain.table == FIREWALLD_TABLE && direction == Direction::In {
+            // firewalld rejects with a last rule, not with a policy.
+            let note = "firewalld is active; repeat the command with --permanent to keep the rule".to_owned();
+            let is_likely = chain.drops || chain.hook == Hook::Input;
+            let note = if chain.drops { format!("{what} has policy drop; {note}") } else { note };
+            return Suspect { is_likely, note, commands: self.firewalld_command().into_iter().collect() };
+        }
+        let is_of_iptables = matches!(chain.family, TableFamily::Ip | TableFamily::Ip6)
+            && IPTABLES_TABLES.contains(&&*chain.table)
+            && chain.name == iptables_chain(chain.hook);
+        let commands = if is_of_iptables && self.is_of_ufw(&chain.table, chain.drops) {
+            self.ufw_commands(direction)
+        } else {
+            // nft can change a table of iptables-nft too, but the operator of such a host may not have it.
+            let program = self.iptables("-nft").filter(|_| is_of_iptables);
+            let command = match program {
+                Some(program) => self.iptables_command(&program, &chain.table, chain.hook),
+                None => self.nft_command(chain),
+            };
+            command.into_iter().collect()
+        };
+        suspect(&what, chain.drops, commands)
+    }
+
+    fn legacy_suspect(&self, chain: LegacyChain, direction: Direction) -> Suspect {
+        let plain = iptables_program(chain.family);
+        let commands = if self.is_of_ufw("filter", chain.drops) {
+            self.ufw_commands(direction)
+        } else {
+            let program = self.iptables("-legacy").unwrap_or_else(|| plain.to_owned());
+            self.iptables_command(&program, "filter", chain.hook).into_iter().collect()
+        };
+        suspect(&format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook)), chain.drops, commands)
+    }
+
+    /// Whether ufw has set the policy of an iptables chain. Its chains also remain after `ufw disable`.
+    fn is_of_ufw(&self, table: &str, drops: bool) -> bool {
+        drops && table == "filter" && self.observation.firewall.ufw.contains(&self.endpoint.family)
+    }
+
+    /// Returns the name of iptables or ip6tables with the suffix of a backend, if that program is installed.
+    fn iptables(&self, backend: &str) -> Option<String> {
+        let program = format!("{}{backend}", iptables_program(self.endpoint.family));
+        (self.shell.has_program)(&program).then_some(program)
+    }
+
+    fn iptables_command(&self, program: &str, table: &str, hook: Hook) -> Option<String> {
+        let table: &[&str] = if table == "filter" { &[] } else { &["-t", table] };
+        let rule = ["-I", iptables_chain(hook), "-p", self.protocol(), "-j", "ACCEPT"];
+        self.shell.command(&[&[program], table, &rule].concat())
+    }
+
+    fn nft_command(&self, chain: &Chain) -> Option<String> {
+        let Chain { table, name, .. } = chain;
+        let family = family_name(chain.family);
+        if is_identifier(table) && is_identifier(name) {
+            let rule = ["meta", "l4proto", self.protocol(), "accept"];
+            return self
+                .shell
+                .command(&[&["nft", "insert", "rule", family, table, name][..], &rule].concat());
+        }
+        // nft has no quoting for names, and would run a name with a semicolon as a second command.
+        let test = json!({"op": "==", "left": {"meta": {"key": "l4proto"}}, "right": self.protocol()});
+        let expr = json!([{"match": test}, {"accept": null}]);
+        let rule = json!({"family": family, "table": table, "chain": name, "expr": expr});
+        self.shell.command(&["nft", "-j", &json!({"nftables": [{"insert": {"rule": rule}}]}).to_string()])
+    }
+
+    fn firewalld_command(&self) -> Option<String> {
+        let command = format!("firewall-cmd --add-protocol={}", self.protocol());
+        let Some(interface) = self.interface else { return Some(command) };
+        // An interface without a zone yields an empty name, which selects the default zone.
+        let query = format!("firewall-cmd --get-zone-of-interface={}", quote(interface.as_str())?);
+        Some(format!("{command} --zone=\"$({query} 2>/dev/null)\""))
+    }
+
+    /// Returns rules by address, because older versions of ufw cannot match VRRP.
+    fn ufw_commands(&self, direction: Direction) -> Vec<String> {
+        let (addresses, incoming) = match &self.endpoint.destination {
+            Destination::Group(group) => (std::slice::from_ref(group), "to"),
+            Destination::Peers(peers) => (&peers[..], "from"),
+        };
+        let rule = |address: String| match direction {
+            Direction::In => self.shell.command(&["ufw", "allow", incoming, &address]),
+            Direction::Out => self.shell.command(&["ufw", "allow", "out", "to", &address]),
+        };
+        addresses.iter().map(ToString::to_string).filter_map(rule).collect()
+    }
+
+    fn protocol(&self) -> &'static str {
+        if self.endpoint.sealed { "ah" } else { "vrrp" }
+    }
+}
+
+fn suspect(what: &str, drops: bool, commands: Vec<String>) -> Suspect {
+    let state = if drops { "has policy drop" } else { "has rules that may drop adverts" };
+    Suspect { is_likely: drops, note: format!("{what} {state}"), commands }
+}
+
+fn add_new(list: &mut Vec<String>, items: impl IntoIterator<Item = String>) {
+    for item in items {
+        if !list.contains(&item) {
+            list.push(item);
+        }
+    }
+}
+
+/// Whether nft accepts `name` as a table or chain name on its command line.
+fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c))
+}
+
+fn covers(table: TableFamily, family: Family) -> bool {
+    !matches!((table, family), (TableFamily::Ip, Family::V6) | (TableFamily::Ip6, Family::V4))
+}
+
+fn family_name(family: TableFamily) -> &'static str {
+    match family {
+        TableFamily::Ip => "ip",
+        TableFamily::Ip6 => "ip6",
+        TableFamily::Inet => "inet",
+        TableFamily::Netdev => "netdev",
+    }
+}
+
+fn iptables_program(family: Family) -> &'static str {
+    match family {
+        Family::V4 => "iptables",
+        Family::V6 => "ip6tables",
+    }
+}
+
+fn iptables_chain(hook: Hook) -> &'static str {
+    match hook {
+        Hook::Ingress | Hook::Prerouting => "PREROUTING",
+        Hook::Input => "INPUT",
+        Hook::Output => "OUTPUT",
+        Hook::Postrouting => "POSTROUTING",
+    }
+}

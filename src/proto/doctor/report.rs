@@ -1,0 +1,106 @@
+//! The result of `vrrpd doctor`. Names from the kernel or the configuration are not escaped yet.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::units::{Family, IfName, Vrid};
+
+use super::code::{Code, Severity};
+
+/// Maximum number of senders, chains or findings of one kind that are listed for an instance.
+pub(super) const MAX_LISTED: usize = 8;
+
+/// The findings of one run, and what it could not check.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Report {
+    /// The instances, in configuration order.
+    pub instances: Vec<InstanceReport>,
+    pub servers: Vec<ServerFinding>,
+    /// The senders of adverts that belong to none of the instances, by interface and VRID.
+    pub routers: Vec<Router>,
+    /// The number of further routers, which are not listed.
+    pub omitted_routers: usize,
+    pub unchecked: Vec<Unchecked>,
+}
+
+impl Report {
+    /// Counts the findings with this severity.
+    pub fn count(&self, severity: Severity) -> usize {
+        let of_instances = self.instances.iter().flat_map(|instance| &instance.findings);
+        let all = of_instances.chain(self.servers.iter().map(|server| &server.finding));
+        all.filter(|finding| finding.code.severity() == severity).count()
+    }
+}
+
+/// The findings for one `vrrp_instance`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InstanceReport {
+    pub name: String,
+    pub interface: Option<IfName>,
+    pub vrid: Vrid,
+    pub family: Family,
+    pub is_multicast: bool,
+    /// Whether every check was made.
+    pub is_checked: bool,
+    /// The source address of the last advert for this virtual router, and whether this node sent it.
+    pub master: Option<(IpAddr, bool)>,
+    pub findings: Vec<Finding>,
+}
+
+/// A finding that concerns virtual servers.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServerFinding {
+    /// The first virtual server that is affected.
+    pub service: Service,
+    pub finding: Finding,
+}
+
+/// One fault, with its likely cause and repair.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Finding {
+    pub code: Code,
+    pub message: String,
+    /// Likely causes and limits of the method, one line each.
+    pub notes: Vec<String>,
+    /// Shell commands that together repair the fault until the next reboot.
+    pub commands: Vec<String>,
+}
+
+impl Finding {
+    pub(super) fn new(code: Code, message: String) -> Self {
+        Self { code, message, notes: Vec::new(), commands: Vec::new() }
+    }
+}
+
+/// Shortens `findings` to [`MAX_LISTED`], and notes the number of the others on the last.
+pub(super) fn bounded(findings: impl IntoIterator<Item = Finding>) -> Vec<Finding> {
+    let mut findings = findings.into_iter();
+    let mut listed: Vec<Finding> = findings.by_ref().take(MAX_LISTED).collect();
+    if let (Some(last), more @ 1..) = (listed.last_mut(), findings.count()) {
+        last.notes.push(format!("{more} more findings of this kind are not listed"));
+    }
+    listed
+}
+
+/// A sender of adverts, with the contents of its last one.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Router {
+    pub interface: IfName,
+    pub vrid: Vrid,
+    pub source: IpAddr,
+    pub destination: IpAddr,
+    /// Whether this host is the sender.
+    pub is_local: bool,
+    pub version: u8,
+    pub priority: u8,
+    pub interval: Duration,
+    pub addresses: Vec<IpAddr>,
+}
+
+/// A check that was not made.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unchecked {
+    pub what: String,
+    pub reason: String,
+}

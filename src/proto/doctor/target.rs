@@ -1,0 +1,124 @@
+//! Resolves a `vrrp_instance` against the host's interfaces, which a daemon may or may not have set up.
+
+use std::net::IpAddr;
+
+use vrrpd_model::config::{Authentication, OwnInterface, OwnKind, Transport, VrrpInstance};
+use vrrpd_model::units::{IfIndex, IfName};
+
+use super::plan::{Destination, Endpoint, VipProbe};
+use crate::track::{Interfaces, Link, StackingKind};
+
+/// Number of generated names under which an existing ipvlan is searched.
+const IPVLAN_NAMES: usize = 8;
+
+/// Why an interface cannot be examined.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Unusable {
+    #[error("interface {0} does not exist")]
+    Missing(IfName),
+    #[error("interface {0} is down")]
+    Down(IfName),
+    #[error("its interfaces changed during the run")]
+    Changed,
+}
+
+/// An instance, and where its adverts and VIPs are expected on this host.
+#[derive(Clone, Debug)]
+pub(super) struct Target<'a> {
+    pub(super) settings: &'a VrrpInstance,
+    pub(super) endpoint: Endpoint,
+    pub(super) vips: Vec<VipProbe>,
+    /// The VIPs whose `dev` is missing or down.
+    pub(super) unusable_vips: Vec<(IpAddr, Unusable)>,
+}
+
+impl<'a> Target<'a> {
+    pub(super) fn resolve(settings: &'a VrrpInstance, interfaces: &Interfaces) -> Result<Self, Unusable> {
+        let (mut vips, mut unusable_vips) = (Vec::new(), Vec::new());
+        for vip in settings.all_addresses() {
+            let address = vip.prefix.address();
+            match vip
+                .dev
+                .as_ref()
+                .or(settings.interface.as_ref())
+                .map(|name| base(name, settings, interfaces))
+            {
+                Some(Ok(link)) => vips.push(VipProbe { interface: link.index, address }),
+                Some(Err(reason)) => unusable_vips.push((address, reason)),
+                None => {}
+            }
+        }
+        Ok(Self { settings, endpoint: endpoint(settings, interfaces)?, vips, unusable_vips })
+    }
+
+    pub(super) fn has_vip(&self, address: IpAddr) -> bool {
+        has_vip(self.settings, address)
+    }
+
+    pub(super) fn is_multicast(&self) -> bool {
+        matches!(self.endpoint.destination, Destination::Group(_))
+    }
+
+    /// Returns the interface on which the daemon receives adverts; `None` for any.
+    pub(super) fn receiving_interface(&self) -> Option<IfIndex> {
+        self.endpoint.interface.map(|parent| self.endpoint.upper.unwrap_or(parent))
+    }
+}
+
+pub(super) fn endpoint(settings: &VrrpInstance, interfaces: &Interfaces) -> Result<Endpoint, Unusable> {
+    let link = settings.interface.as_ref().map(|name| usable(name, interfaces)).transpose()?;
+    let upper = match (link, &settings.own_interface, &settings.vrf) {
+        (Some(parent), Some(own), _) if !settings.xmit_base => existing(own, parent.index, interfaces),
+        (None, _, Some(vrf)) => Some(usable(vrf, interfaces)?.index),
+        _ => None,
+    };
+    let is_excluded = |address| !settings.priority.is_owner() && has_vip(settings, address);
+    let source_on = |index| interfaces.source(index, settings.family, is_excluded);
+    Ok(Endpoint {
+        interface: link.map(|link| link.index),
+        upper,
+        family: settings.family,
+        sealed: matches!(settings.authentication, Authentication::Ah(_)),
+        source: settings.source.or_else(|| source_on(link?.index)).or_else(|| source_on(upper?)),
+        destination: match &settings.transport {
+            Transport::Multicast { group } => Destination::Group(*group),
+            Transport::Unicast(unicast) => {
+                Destination::Peers(unicast.peers.iter().map(|peer| peer.address).collect())
+            }
+        },
+    })
+}
+
+pub(super) fn usable<'i>(name: &IfName, interfaces: &'i Interfaces) -> Result<&'i Link, Unusable> {
+    let link = interfaces.by_name(name).ok_or_else(|| Unusable::Missing(name.clone()))?;
+    if link.up { Ok(link) } else { Err(Unusable::Down(name.clone())) }
+}
+
+/// Looks up the `dev` of a VIP. For a VMAC of the instance, which exists only while a daemon runs, this is its parent.
+fn base<'i>(
+    name: &IfName,
+    settings: &VrrpInstance,
+    interfaces: &'i Interfaces,
+) -> Result<&'i Link, Unusable> {
+    let own = settings.own_interfaces().find(|own| own.name == *name);
+    usable(own.map_or(name, |own| &own.parent), interfaces)
+}
+
+/// Finds the VMAC or ipvlan that a running daemon has created. That daemon may have chosen another name.
+fn existing(own: &OwnInterface, parent: IfIndex, interfaces: &Interfaces) -> Option<IfIndex> {
+    let is_it = |link: &&Link| {
+        let stacking = link.stacking.filter(|stacking| link.up && stacking.parent == Some(parent));
+        stacking.is_some_and(|stacking| match own.kind {
+            OwnKind::Vmac(mac) => link.mac == Some(mac),
+            OwnKind::Ipvlan { .. } => stacking.kind == StackingKind::IpvlanL2,
+        })
+    };
+    let names = std::iter::once(own.name.clone()).chain(own.candidates().take(IPVLAN_NAMES));
+    let by_name = names.filter_map(|name| interfaces.by_name(&name)).find(is_it);
+    let by_mac = || interfaces.all().into_iter().find(is_it).filter(|_| matches!(own.kind, OwnKind::Vmac(_)));
+    by_name.or_else(by_mac).map(|link| link.index)
+}
+
+fn has_vip(settings: &VrrpInstance, address: IpAddr) -> bool {
+    settings.all_addresses().any(|vip| vip.prefix.address() == address)
+}

@@ -1,0 +1,94 @@
+//! Selects the captured adverts that concern one instance.
+
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
+use vrrpd_model::units::{Family, WirePriority};
+
+use super::adverts::{Flow, FlowKey};
+use super::observation::{Observation, TestResult};
+use super::plan::Destination;
+use super::target::Target;
+use crate::track::Interfaces;
+
+pub(super) type FlowRef<'a> = (&'a FlowKey, &'a Flow);
+
+/// The adverts with an instance's VRID, by the role of their sender.
+#[derive(Debug, Default)]
+pub(super) struct Traffic<'a> {
+    /// The adverts that this node sent as MASTER.
+    pub(super) own: Vec<FlowRef<'a>>,
+    /// The adverts of the other nodes of the virtual router, one flow per sender.
+    pub(super) peers: Vec<FlowRef<'a>>,
+    /// The adverts that are addressed to the instance but list none of its VIPs.
+    pub(super) foreign: Vec<FlowRef<'a>>,
+    /// Whether the firewall blocks outgoing adverts, so that this node may be MASTER without sending any.
+    pub(super) is_send_blocked: bool,
+}
+
+impl<'a> Traffic<'a> {
+    pub(super) fn of(target: &Target<'_>, interfaces: &Interfaces, observation: &'a Observation) -> Self {
+        let Target { settings, endpoint, .. } = target;
+        let is_on_link = |(key, _): &FlowRef<'_>| {
+            Family::of(key.source) == endpoint.family
+                && endpoint.interface.is_none_or(|index| index == key.interface)
+        };
+        let sent = observation.sent.with_vrid(settings.vrid).filter(is_on_link);
+        let own = sent.filter(|(_, flow)| is_same_router(target, flow)).collect();
+        let mut traffic = Self { own, ..Self::default() };
+        let test = observation.tests.get(endpoint).and_then(|tests| tests.own);
+        traffic.is_send_blocked = traffic.own.is_empty() && test == Some(TestResult::SendBlocked);
+        for (key, flow) in observation.arrived.with_vrid(settings.vrid).filter(is_on_link) {
+            // Some links reflect a node's own adverts, and the kernel is right to drop those.
+            let is_reflected = endpoint.source == Some(key.source)
+                || traffic.own.iter().any(|(own, _)| own.source == key.source);
+            let (is_for_this_host, is_for_instance) = match &endpoint.destination {
+                Destination::Group(group) => (key.destination == *group, true),
+                Destination::Peers(peers) => (
+                    interfaces.holding(key.destination).is_some(),
+                    endpoint.source == Some(key.destination) || peers.contains(&key.source),
+                ),
+            };
+            match (is_for_this_host, is_same_router(target, flow)) {
+                (true, true) if is_reflected => {}
+                (true, true) if key.sealed == endpoint.sealed => traffic.peers.push((key, flow)),
+                (true, false) if is_for_instance && !is_reflected => traffic.foreign.push((key, flow)),
+                _ => {}
+            }
+        }
+        // Without `interface`, one advert is captured on a bond or bridge and again on its port.
+        for flows in [&mut traffic.peers, &mut traffic.foreign] {
+            flows.sort_by_key(|(key, flow)| (key.source, Reverse(flow.count)));
+            flows.dedup_by_key(|(key, _)| key.source);
+        }
+        traffic
+    }
+
+    /// Whether this node was MASTER at some time during the run, or may have been.
+    pub(super) fn may_be_master(&self) -> bool {
+        !self.own.is_empty() || self.is_send_blocked
+    }
+
+    /// Returns the peer that advertised last, unless it has resigned.
+    pub(super) fn peer_master(&self) -> Option<IpAddr> {
+        latest(&self.peers).map(|(key, _)| key.source)
+    }
+
+    /// Returns the source address of the last advert, and whether this node sent it.
+    pub(super) fn master(&self) -> Option<(IpAddr, bool)> {
+        let flows = [(latest(&self.own), true), (latest(&self.peers), false)];
+        let masters = flows.into_iter().filter_map(|(flow, is_own)| Some((flow?, is_own)));
+        masters.max_by_key(|((_, flow), _)| flow.last).map(|((key, _), is_own)| (key.source, is_own))
+    }
+}
+
+fn latest<'a>(flows: &[FlowRef<'a>]) -> Option<FlowRef<'a>> {
+    let active = flows.iter().copied().filter(|(_, flow)| flow.priority != WirePriority::Release);
+    active.max_by_key(|(_, flow)| flow.last)
+}
+
+/// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
+fn is_same_router(target: &Target<'_>, flow: &Flow) -> bool {
+    (flow.addresses.is_empty() && target.settings.addresses.is_empty())
+        || flow.addresses.iter().any(|address| target.has_vip(*address))
+}
