@@ -154,7 +154,7 @@ fn summary(found: &[Problem]) -> String {
     format!("{errors} and {warnings} in {}\n", plural(files.len(), "file"))
 }
 
-fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a> {
+pub(super) fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a> {
     Request {
         file,
         config_id: &options.config_id,

@@ -1,8 +1,9 @@
-//! `vrrpd explain`: lists and explains the codes of configuration checks and of health problems.
+//! `vrrpd explain`: lists and explains the codes of configuration checks, of health problems and of `vrrpd doctor`.
 
 use clap::builder::Styles;
 use vrrpd_config::lint;
 use vrrpd_model::text::nearest;
+use vrrpd_proto::doctor;
 use vrrpd_proto::health::Code;
 
 use super::help::wrap;
@@ -29,6 +30,16 @@ pub(super) fn health_codes() -> impl Iterator<Item = (&'static str, &'static str
     Code::ALL.iter().map(|code| (code.as_str(), code.title()))
 }
 
+/// Iterates over the codes that `vrrpd doctor` reports, each with its title.
+pub(super) fn doctor_codes() -> impl Iterator<Item = (&'static str, &'static str)> {
+    doctor::Code::ALL.into_iter().map(|code| (code.as_str(), code.title()))
+}
+
+/// Iterates over the codes of all kinds, each with its title.
+pub(super) fn all_codes() -> impl Iterator<Item = (&'static str, &'static str)> {
+    configuration_codes().chain(health_codes()).chain(doctor_codes())
+}
+
 /// Lists all codes with their titles.
 pub(super) fn list(terminal: Terminal) -> String {
     let sections = [
@@ -37,6 +48,7 @@ pub(super) fn list(terminal: Terminal) -> String {
             configuration_codes().collect::<Vec<_>>(),
         ),
         ("Health problems, reported by `vrrpd status`:", health_codes().collect()),
+        ("Faults of the host or the network, reported by `vrrpd doctor`:", doctor_codes().collect()),
     ];
     let column = sections.iter().flat_map(|(_, codes)| codes).map(|(code, _)| code.len()).max().unwrap_or(0);
     // In a pipe each code keeps to one line, for `grep`.
@@ -55,7 +67,7 @@ pub(super) fn list(terminal: Terminal) -> String {
     text + &wrap("Run `vrrpd explain CODE` for details.", 0, width)
 }
 
-/// Explains one code of either kind.
+/// Explains one code of any kind.
 pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownCode> {
     let prose = |text: &str| -> String {
         text.lines().map(|line| wrap(line, 0, terminal.width.unwrap_or(usize::MAX))).collect()
@@ -73,6 +85,11 @@ pub(super) fn explain(code: &str, terminal: Terminal) -> Result<String, UnknownC
         );
         return Ok([heading(problem.title()), prose(&kind), prose(problem.remedy())].join("\n"));
     }
-    let similar = nearest(code, configuration_codes().chain(health_codes()).map(|(code, _)| code));
+    if let Some(finding) = doctor::Code::from_name(code) {
+        return Ok(
+            [heading(finding.title()), prose(finding.explanation()), prose(finding.remedy())].join("\n")
+        );
+    }
+    let similar = nearest(code, all_codes().map(|(code, _)| code));
     Err(UnknownCode { code: code.to_owned(), similar })
 }

@@ -12,7 +12,7 @@ use super::format::FormatFlags;
 use super::getopt::{self, Item, ModeFlags, operands};
 use super::scenario::ScenarioFlags;
 use super::stream::{Stream, Terminal};
-use super::subcommand::{self, Query, Subcommand, unknown};
+use super::subcommand::{self, DoctorRequest, Query, Subcommand, unknown};
 use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
 use super::{explain, genhash, info, node_names};
 use crate::exit::Exit;
@@ -53,6 +53,8 @@ pub enum Action {
     CheckConfig { files: Vec<PathBuf> },
     /// `check --cluster`: check the nodes' files against each other. Each node has a name and a file.
     CheckCluster { nodes: Vec<(String, PathBuf)> },
+    /// `doctor`: examine this host and its links.
+    Doctor(DoctorRequest),
     /// `--alive`: exit with status 0 if the daemon is running.
     Alive,
     /// A subcommand that reads the state of the running daemon.
@@ -223,7 +225,7 @@ fn from_subcommand(
     flags: Flags,
     terminal: Terminal,
 ) -> Result<Invocation, Outcome> {
-    let options = Options::new(name, &flags, &mut Vec::new());
+    let mut options = Options::new(name, &flags, &mut Vec::new());
     let action = match subcommand {
         Subcommand::Query(query) => Action::Query(query),
         Subcommand::Command(arguments) => {
@@ -237,6 +239,14 @@ fn from_subcommand(
         Subcommand::Check(arguments) => {
             return from_flags(name, &arguments.apply(flags), &[])
                 .map_err(|outcome| Outcome::usage(outcome.err));
+        }
+        Subcommand::Doctor(arguments) => {
+            if let Some(code) = &arguments.explain {
+                return Err(explain::explain(code, terminal).map_or_else(Outcome::usage, Outcome::output));
+            }
+            let (request, flags) = arguments.apply(flags);
+            options = Options::new(name, &flags, &mut Vec::new());
+            Action::Doctor(request)
         }
         Subcommand::Fmt(arguments) => Action::Format(arguments.into_args(flags.file)?),
         Subcommand::Simulate(arguments) => Action::Simulate(Box::new(arguments.into_simulation()?)),

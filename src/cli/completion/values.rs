@@ -4,7 +4,7 @@ use clap::{Arg, Command, ValueEnum};
 
 use super::Candidate;
 use super::names::Names;
-use crate::cli::explain::{configuration_codes, health_codes};
+use crate::cli::explain::{all_codes, configuration_codes, doctor_codes};
 use crate::cli::info::SIGNAL_NAMES;
 use crate::cli::{MessageFormat, ProgramName, definition};
 
@@ -58,7 +58,8 @@ pub(super) fn of(
             described(real_servers.unwrap_or_default(), "real server")
         }
         (_, "topic") => subcommands(),
-        (_, "code" | "explain") => configuration_codes().chain(health_codes()).map(titled).collect(),
+        ("doctor", "allow" | "explain") => doctor_codes().map(titled).collect(),
+        (_, "code" | "explain") => all_codes().map(titled).collect(),
         (_, "allow") => configuration_codes().map(titled).collect(),
         (_, "deny") => configuration_codes().chain([("warnings", "Every warning")]).map(titled).collect(),
         (_, "signum") => described(SIGNAL_NAMES, ""),

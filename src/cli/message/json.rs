@@ -51,7 +51,7 @@ pub(super) fn render(problem: &Problem) -> String {
 
 /// Replaces characters that a terminal would interpret with `\uXXXX` escapes. Such characters occur only
 /// inside JSON strings, so the decoded value is unchanged.
-fn escaped(text: &str) -> String {
+pub(in crate::cli) fn escaped(text: &str) -> String {
     let mut units = [0; 2];
     let mut shown = String::with_capacity(text.len());
     for character in text.chars() {

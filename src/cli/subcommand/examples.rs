@@ -30,6 +30,11 @@ pub fn examples(name: &str) -> &'static [&'static str] {
             "vrrpd server 10.0.0.100:80/tcp 10.0.1.5:80 weight 5",
             "vrrpd server 10.0.0.100:80/tcp 10.0.1.5:80 ready",
         ],
+        "doctor" => &[
+            "vrrpd doctor",
+            "vrrpd doctor -f keepalived.conf --for 10s --json",
+            "vrrpd doctor --interface eth0",
+        ],
         "check" => &[
             "vrrpd check keepalived.conf",
             "vrrpd check --deny warnings --allow short-interval keepalived.conf",

@@ -4,6 +4,7 @@
 
 mod check;
 mod commands;
+mod doctor;
 mod examples;
 mod queries;
 mod selection;
@@ -19,6 +20,8 @@ use clap::{Arg, ArgAction, Args, CommandFactory, FromArgMatches, Subcommand as _
 
 use self::check::CheckArgs;
 use self::commands::CommandArgs;
+use self::doctor::DoctorArgs;
+pub use self::doctor::DoctorRequest;
 pub use self::examples::examples;
 pub use self::queries::Query;
 use self::selection::Selection;
@@ -42,6 +45,16 @@ pub(super) enum Subcommand {
     Query(Query),
     #[command(flatten)]
     Command(CommandArgs),
+    /// Find out why adverts do not get through, and list the virtual routers on a link
+    ///
+    /// Listens on the configured interfaces, tests this host's firewall and probes the VIPs. It needs CAP_NET_RAW but no running
+    /// daemon, and also works next to keepalived. It changes no rule, sysctl or address, and sends no advert. Run it on every node.
+    ///
+    /// The codes of its findings are adverts-dropped, reverse-path, adverts-would-be-dropped, cannot-send, duplicate-address,
+    /// stray-address, vrid-collision and forwarding-off. `vrrpd explain CODE` describes one.
+    ///
+    /// The exit status is 0 if nothing was found, 1 for warnings, 2 for errors, and 3 if a check was skipped or for a usage error.
+    Doctor(DoctorArgs),
     /// Check configuration files for errors and failover risks
     ///
     /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. Warnings
@@ -65,9 +78,9 @@ pub(super) enum Subcommand {
     /// TIME is measured from the start, such as 10s, 500ms or 1m30s. +DURATION ends the event after that long.
     #[command(override_usage = "vrrpd simulate [OPTIONS] [NAME=]FILE...")]
     Simulate(Box<ScenarioFlags>),
-    /// Explain a lint or health problem code, or list the codes
+    /// Explain the code of a lint, health problem or finding, or list the codes
     Explain {
-        /// A code that `vrrpd check` or `vrrpd status` reports [default: list all codes]
+        /// A code that `vrrpd check`, `vrrpd status` or `vrrpd doctor` reports [default: list all codes]
         code: Option<String>,
     },
     /// Print a shell completion script

@@ -241,9 +241,9 @@ fn help_fits_the_terminal_and_is_colored_only_on_request() {
 }
 
 #[test]
-fn explain_lists_and_explains_both_kinds_of_codes() {
+fn explain_lists_and_explains_all_kinds_of_codes() {
     let list = output("explain");
-    for (code, title) in explain::configuration_codes().chain(explain::health_codes()) {
+    for (code, title) in explain::all_codes() {
         assert!(list.contains(&format!("\n  {code} ")), "{code}: {list}");
         assert!(output(&format!("explain {code}")).starts_with(&format!("{code}: {title}\n")), "{code}");
     }

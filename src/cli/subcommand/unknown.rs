@@ -40,6 +40,7 @@ fn advice(word: &str) -> Option<String> {
             return Some(format!("use the service manager: `systemctl {word} vrrpd`"));
         }
         "validate" | "test" | "lint" | "configtest" | "check-config" => Some("check"),
+        "diagnose" | "troubleshoot" => Some("doctor"),
         "format" => Some("fmt"),
         "failover" | "move" => Some("switchover"),
         "health" | "info" | "list" | "show" | "state" => Some("status"),

@@ -87,7 +87,7 @@ fn describe_subcommand(roff: &mut Roff, subcommand: &mut Command) {
 
 const SUBCOMMANDS: &[&str] = &[
     "Any local user may run status, why, watch, wait and metrics, which query the running daemon. The subcommands that change its \
-     state need root or membership of control_group. check, fmt, simulate and explain need no daemon.",
+     state need root or membership of control_group. doctor, check, fmt, simulate and explain need no daemon.",
     "Unless stated otherwise, the exit status is 0 on success, 1 on failure, 2 for a usage error, 3 if the daemon does not \
      respond, and 4 if permission is denied. A failure to write the output is a nonzero status.",
     "A duration is a number of seconds, or a sum of numbers with the units ms, s, m, h and d: 10, 500ms, 1.5h or 1h30m.",

@@ -1,0 +1,73 @@
+//! Renders the report of `vrrpd doctor` as one line of JSON. Fields may be added, but existing ones must not change.
+
+use serde_json::{Value, json};
+use vrrpd_model::units::Family;
+use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
+
+use crate::cli::message::escaped_json;
+
+pub(super) fn render(report: &Report) -> String {
+    let of_instances = report
+        .instances
+        .iter()
+        .flat_map(|instance| instance.findings.iter().map(|one| finding(one, Some(&instance.name))));
+    let findings: Value =
+        of_instances.chain(report.servers.iter().map(|one| finding(&one.finding, None))).collect();
+    let skipped: Value =
+        report.unchecked.iter().map(|one| json!({"check": one.what, "reason": one.reason})).collect();
+    line(&json!({
+        "errors": report.count(Severity::Error),
+        "warnings": report.count(Severity::Warning),
+        "findings": findings,
+        "instances": report.instances.iter().map(instance).collect::<Value>(),
+        "routers": report.routers.iter().map(router).collect::<Value>(),
+        "omitted_routers": report.omitted_routers,
+        "skipped": skipped,
+    }))
+}
+
+/// Renders the reason why nothing could be checked.
+pub(super) fn render_error(message: &str) -> String {
+    line(&json!({"error": message.trim_end()}))
+}
+
+fn line(value: &Value) -> String {
+    escaped_json(&value.to_string()) + "\n"
+}
+
+fn finding(finding: &Finding, instance: Option<&str>) -> Value {
+    json!({
+        "code": finding.code.as_str(),
+        "severity": finding.code.severity().as_str(),
+        "instance": instance,
+        "message": finding.message,
+        "notes": finding.notes,
+        "commands": finding.commands,
+    })
+}
+
+fn instance(instance: &InstanceReport) -> Value {
+    json!({
+        "name": instance.name,
+        "interface": instance.interface,
+        "vrid": instance.vrid.get(),
+        "family": if instance.family == Family::V4 { "ipv4" } else { "ipv6" },
+        "transport": if instance.is_multicast { "multicast" } else { "unicast" },
+        "checked": instance.is_checked,
+        "master": instance.master.map(|(address, is_self)| json!({"address": address, "is_self": is_self})),
+    })
+}
+
+fn router(router: &Router) -> Value {
+    json!({
+        "interface": router.interface,
+        "vrid": router.vrid.get(),
+        "source": router.source,
+        "destination": router.destination,
+        "is_self": router.is_local,
+        "version": router.version,
+        "priority": router.priority,
+        "advert_interval": router.interval.as_secs_f64(),
+        "addresses": router.addresses,
+    })
+}

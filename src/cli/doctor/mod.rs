@@ -1,0 +1,150 @@
+//! `vrrpd doctor`: reads the configuration, has the host observed, and prints the diagnosis.
+
+mod allow;
+mod json;
+mod progress;
+#[cfg(test)]
+mod tests;
+mod text;
+
+use std::io;
+use std::path::Path;
+use std::time::Duration;
+
+use vrrpd_config::{Level, Request, read};
+use vrrpd_model::config::Model;
+use vrrpd_model::text::visible_path;
+use vrrpd_proto::doctor::{Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped};
+use vrrpd_proto::track::Interfaces;
+use vrrpd_sys::doctor::{interfaces, observe};
+use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
+
+use self::progress::Progress;
+use super::message::{MessageFormat, render_problems};
+use super::stream::Stream;
+use super::subcommand::DoctorRequest;
+use super::{Options, Outcome, check};
+use crate::exit::Exit;
+
+/// The exit statuses of the Nagios convention.
+const WARNING: Exit = Exit::Failure;
+const CRITICAL: Exit = Exit::Usage;
+const UNKNOWN: Exit = Exit::Unreachable;
+
+/// Where firewall programs are installed.
+const PROGRAM_DIRS: [&str; 4] = ["/usr/sbin", "/sbin", "/usr/local/sbin", "/usr/bin"];
+
+/// Why nothing could be checked.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("cannot use the configuration; `vrrpd doctor --interface NAME` needs none\n{0}")]
+    Configuration(String),
+    #[error("{0} has no vrrp_instance or virtual_server for this node; -i selects the @ID lines")]
+    NothingConfigured(String),
+    #[error("cannot enter network namespace {0}: {1}")]
+    Namespace(String, io::Error),
+    #[error("cannot list the interfaces: {0}")]
+    Interfaces(io::Error),
+}
+
+/// Runs `vrrpd doctor`. The calling thread stays in the network namespace that it has examined.
+pub fn run_doctor(request: &DoctorRequest, options: &Options) -> Exit {
+    // Offline, because a missing interface or script must not prevent the other checks, and no agent must be run.
+    let source = check::request(options, &options.file, Level::Offline);
+    let mut report = match load(request, options, &source).and_then(|model| examine(request, &model)) {
+        Ok(report) => report,
+        Err(error) => {
+            if request.json {
+                drop(Stream::Stdout.write(json::render_error(&error.to_string()).as_bytes()));
+            }
+            return Outcome::error(UNKNOWN, format!("error: {error}")).print();
+        }
+    };
+    allow::apply(&mut report, &request.allowed, &source);
+    let output = if request.json {
+        json::render(&report)
+    } else {
+        text::render(&report, request.interface.as_ref(), Stream::Stdout.terminal())
+    };
+    let is_written =
+        Stream::Stdout.status_after(Stream::Stdout.write(output.as_bytes()), Exit::Success) == Exit::Success;
+    if is_written { status(&report) } else { UNKNOWN }
+}
+
+/// Returns the part of the configuration that is to be examined.
+fn load(request: &DoctorRequest, options: &Options, source: &Request<'_>) -> Result<Model, Error> {
+    let mut model = Model::default();
+    if request.reads_configuration {
+        let invalid =
+            |problems: &[_]| Error::Configuration(render_problems(problems, MessageFormat::Short, false));
+        model = read(source).for_start().map_err(|refusal| invalid(&refusal.problems))?;
+    }
+    if options.without_vrrp {
+        model.instances.clear();
+    }
+    if request.interface.is_some() {
+        model.instances.retain(|instance| instance.interface == request.interface);
+        model.virtual_servers.clear();
+    } else if model.instances.is_empty() && model.virtual_servers.is_empty() {
+        return Err(Error::NothingConfigured(visible_path(&options.file)));
+    }
+    let place = &mut model.global.place;
+    place.net_namespace = options.namespace.clone().or(place.net_namespace.take());
+    Ok(model)
+}
+
+fn examine(request: &DoctorRequest, model: &Model) -> Result<Report, Error> {
+    let place = &model.global.place;
+    if let Some(name) = &place.net_namespace {
+        enter_network_namespace(name).map_err(|error| Error::Namespace(name.clone(), error))?;
+    }
+    let before = interfaces().map_err(Error::Interfaces)?;
+    let mut examination = Examination::new(model, &before, request.interface.as_ref());
+    let plan = examination.plan();
+    let duration = request.duration.unwrap_or_else(|| examination.default_duration());
+    let duration = if plan.endpoints.is_empty() { Duration::ZERO } else { duration };
+    let mut progress = Progress::new(duration, !request.json && Stream::Stderr.is_terminal());
+    let mut observation = observe(&plan, &before, duration, &mut |elapsed| progress.show(elapsed));
+    progress.erase();
+    examination.exclude_changed(&interfaces().map_err(Error::Interfaces)?);
+
+    let shell = Shell { namespace: place.net_namespace.as_deref(), has_program };
+    let mut ipvs_shell = shell;
+    if let Some(name) = place.net_namespace_ipvs.as_deref().filter(|_| !model.virtual_servers.is_empty()) {
+        ipvs_shell.namespace = Some(name).filter(|name| !name.is_empty());
+        observe_forwarding(ipvs_shell.namespace, &mut observation);
+    }
+    Ok(examination.diagnose(&observation, shell, ipvs_shell))
+}
+
+/// Replaces the forwarding settings in `observation` with those of the namespace of IPVS; `None` is the default one.
+fn observe_forwarding(namespace: Option<&str>, observation: &mut Observation) {
+    observation.forwarding.clear();
+    match namespace.map_or_else(enter_first_network_namespace, enter_network_namespace) {
+        Ok(()) => {
+            let there = observe(&Plan::default(), &Interfaces::default(), Duration::ZERO, &mut |_| {});
+            observation.forwarding = there.forwarding;
+        }
+        Err(error) => {
+            let reason = format!("cannot enter the network namespace of IPVS: {error}");
+            observation.skipped.push(Skipped { check: Check::Forwarding, interface: None, reason });
+        }
+    }
+}
+
+fn has_program(name: &str) -> bool {
+    PROGRAM_DIRS.iter().any(|directory| Path::new(directory).join(name).is_file())
+}
+
+/// Returns the exit status. A skipped check outranks a warning, because it may hide an error.
+fn status(report: &Report) -> Exit {
+    if report.count(Severity::Error) > 0 {
+        CRITICAL
+    } else if !report.unchecked.is_empty() {
+        UNKNOWN
+    } else if report.count(Severity::Warning) > 0 {
+        WARNING
+    } else {
+        Exit::Success
+    }
+}

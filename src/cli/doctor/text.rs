@@ -1,0 +1,96 @@
+//! Renders the report of `vrrpd doctor` as text. Lines are never wrapped, so that commands can be pasted.
+
+use clap::builder::styling::{AnsiColor, Style};
+use vrrpd_model::text::visible;
+use vrrpd_model::units::IfName;
+use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
+use vrrpd_proto::packet::in_words;
+
+use crate::cli::stream::Terminal;
+
+const HEADING: Style = Style::new().bold();
+const ERROR: Style = AnsiColor::Red.on_default().bold();
+const WARNING: Style = AnsiColor::Yellow.on_default().bold();
+const GOOD: Style = AnsiColor::Green.on_default();
+
+/// Renders `report`. `interface` is the argument of `--interface`.
+pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Terminal) -> String {
+    let mut lines = Vec::new();
+    for instance in &report.instances {
+        lines.extend(instance_lines(instance, terminal));
+    }
+    if !report.servers.is_empty() {
+        lines.push(terminal.paint(&HEADING, "Virtual servers"));
+        lines.extend(report.servers.iter().flat_map(|server| finding_lines(&server.finding, terminal)));
+    }
+    let label = if report.instances.is_empty() { "Routers" } else { "Other routers" };
+    lines.extend(report.routers.iter().map(|router| router_line(label, router)));
+    if report.omitted_routers > 0 {
+        lines.push(format!("{} more routers are not listed", report.omitted_routers));
+    }
+    let is_silent = report.instances.is_empty() && report.routers.is_empty() && report.unchecked.is_empty();
+    if let Some(interface) = interface.filter(|_| is_silent) {
+        lines.push(format!("No router advertises on {}", visible(interface.as_str())));
+    }
+    for skipped in &report.unchecked {
+        let label = terminal.paint(&WARNING, "skipped");
+        lines.push(format!(
+            "{label}: could not check {}: {}",
+            visible(&skipped.what),
+            visible(&skipped.reason)
+        ));
+    }
+    lines.push(summary(report));
+    lines.join("\n") + "\n"
+}
+
+fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> {
+    let name = terminal.paint(&HEADING, &visible(&instance.name));
+    let interface = visible(instance.interface.as_ref().map_or("any interface", IfName::as_str));
+    let transport = if instance.is_multicast { "multicast" } else { "unicast" };
+    let mut lines = vec![format!("{name} ({interface}, VRID {}, {transport})", instance.vrid)];
+    lines.extend(instance.findings.iter().flat_map(|finding| finding_lines(finding, terminal)));
+    if !instance.is_checked {
+        lines.push("  not fully checked; see below".to_owned());
+    } else if instance.findings.is_empty() {
+        let adverts = match instance.master {
+            Some((_, true)) => "this node is MASTER".to_owned(),
+            Some((source, false)) => format!("{source} is MASTER"),
+            None => "no adverts seen".to_owned(),
+        };
+        lines.push(format!("  {}: {adverts}", terminal.paint(&GOOD, "ok")));
+    }
+    lines
+}
+
+fn finding_lines(finding: &Finding, terminal: Terminal) -> Vec<String> {
+    let severity = finding.code.severity();
+    let style = if severity == Severity::Error { ERROR } else { WARNING };
+    let label = terminal.paint(&style, &format!("{}[{}]", severity.as_str(), finding.code.as_str()));
+    let mut lines = vec![format!("  {label}: {}", visible(&finding.message))];
+    lines.extend(finding.notes.iter().map(|note| format!("    {}", visible(note))));
+    let commands = finding.commands.iter().map(|command| terminal.paint(&HEADING, &visible(command)));
+    lines.extend(commands.map(|command| format!("    try: {command}")));
+    lines
+}
+
+fn router_line(label: &str, router: &Router) -> String {
+    let Router { vrid, source, destination, version, priority, .. } = router;
+    let (interface, addresses) =
+        (visible(router.interface.as_str()), in_words(router.addresses.iter().copied()));
+    let to = if destination.is_multicast() { String::new() } else { format!(" to {destination}") };
+    let local = if router.is_local { ", sent by this host" } else { "" };
+    format!(
+        "{label} on {interface}: VRID {vrid} from {source}{to} (VRRPv{version}, priority {priority}, {addresses}){local}"
+    )
+}
+
+fn summary(report: &Report) -> String {
+    let counted = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
+    let errors = counted(report.count(Severity::Error), "error");
+    let warnings = counted(report.count(Severity::Warning), "warning");
+    match report.unchecked.len() {
+        0 => format!("{errors}, {warnings}"),
+        skipped => format!("{errors}, {warnings}, {} skipped", counted(skipped, "check")),
+    }
+}
