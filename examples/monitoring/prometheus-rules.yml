@@ -155,21 +155,21 @@ groups:
         for: 1m
         annotations:
           summary: "Split brain: {{ $labels.object }} is MASTER on {{ $labels.instance }} and on another node"
-          description: "Allow VRRP (IP protocol 112) between the nodes in both directions, and compare their configurations with `vrrpd check --cluster`."
+          description: "Run `vrrpd doctor` on each node. Allow VRRP (IP protocol 112) between them in both directions, and compare their configurations with `vrrpd check --cluster`."
 
       - alert: VrrpAdvertsBlocked
         expr: vrrpd_problem{code="adverts_blocked"}
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} drops incoming adverts for {{ $labels.object }}"
-          description: "Allow VRRP (IP protocol 112) in the host's firewall, and check the `rp_filter` sysctl."
+          description: "Run `vrrpd doctor`. Allow VRRP (IP protocol 112) in the host's firewall, and check the `rp_filter` sysctl."
 
       - alert: VrrpAdvertSendFailed
         expr: vrrpd_problem{code="advert_send_failed"}
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} cannot send adverts for {{ $labels.object }}"
-          description: "Allow outgoing VRRP (IP protocol 112) in the host's firewall, and check the route to each `unicast_peer`."
+          description: "Run `vrrpd doctor`. Allow outgoing VRRP (IP protocol 112) in the host's firewall, and check the route to each `unicast_peer`."
 
       - alert: VrrpDuplicateAddress
         expr: vrrpd_problem{code="duplicate_address"}

@@ -101,7 +101,7 @@ fn assert_reported(protocol: Protocol, lines: &[&str], hook: Hook, dropping: &[u
     }
     for number in dropping.iter().filter(|_| !matches!(hook, Hook::Wire)) {
         wait_for_problem(&lab, &nodes[number - 1], "adverts_blocked");
-        nodes[number - 1].wait_for_log("reach eth0 but are dropped by this host");
+        nodes[number - 1].wait_for_log("reach eth0 but are dropped by this host; run `vrrpd doctor`");
     }
     allow_adverts(&lab, dropping, hook);
     wait_until_healthy(&lab, &nodes, protocol);

@@ -188,27 +188,29 @@ impl Code {
                 "split_brain",
                 Critical,
                 "Split brain",
-                "Allow VRRP (IP protocol 112) between the nodes in both directions, and compare their \
-                 configurations with `vrrpd check --cluster`.",
+                "Run `vrrpd doctor` on each node. Allow VRRP (IP protocol 112) between them in both directions, \
+                 and compare their configurations with `vrrpd check --cluster`.",
             ),
             Self::AdvertsBlocked => (
                 "adverts_blocked",
                 Critical,
                 "Adverts dropped by this host",
-                "Allow VRRP (IP protocol 112) in this host's firewall, and check the `rp_filter` sysctl.",
+                "Run `vrrpd doctor`. Allow VRRP (IP protocol 112) in this host's firewall, and check the \
+                 `rp_filter` sysctl.",
             ),
             Self::AdvertSendFailed => (
                 "advert_send_failed",
                 Critical,
                 "Cannot send adverts",
-                "Allow outgoing VRRP (IP protocol 112) in this host's firewall, and check the route to \
-                 each `unicast_peer`.",
+                "Run `vrrpd doctor`. Allow outgoing VRRP (IP protocol 112) in this host's firewall, and check \
+                 the route to each `unicast_peer`.",
             ),
             Self::DuplicateAddress => (
                 "duplicate_address",
                 Critical,
                 "Duplicate address",
-                "Find the other host by its MAC address, and remove the VIP from it.",
+                "Find the other host by its MAC address, and remove the VIP from it. If it is a peer, run \
+                 `vrrpd doctor` on both.",
             ),
             Self::VridMismatch => (
                 "vrid_mismatch",

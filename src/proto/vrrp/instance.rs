@@ -1552,9 +1552,7 @@ impl Instance {
         {
             warn!(
                 instance = %self.name,
-                "Adverts from {from} reach {interface} but are dropped by this host, which causes split brain; allow \
-                 IP protocol {} in the firewall, and check rp_filter",
-                if datagram.sealed.is_some() { "51 (AH)" } else { "112 (VRRP)" }
+                "Adverts from {from} reach {interface} but are dropped by this host; run `vrrpd doctor`"
             );
         }
     }
