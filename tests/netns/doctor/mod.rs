@@ -2,5 +2,6 @@
 
 mod addresses;
 mod adverts;
+mod healthy;
 mod side_effects;
 mod site;
