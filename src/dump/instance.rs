@@ -105,7 +105,10 @@ fn write_state(page: &mut Page, instance: &InstanceSnapshot) {
 
 fn write_faults(page: &mut Page, faults: &[Fault]) {
     let of_tracker = |fault: &&Fault| {
-        matches!(fault, Fault::Script(_) | Fault::File(_) | Fault::Process(_) | Fault::Bfd { .. })
+        matches!(
+            fault,
+            Fault::Script(_) | Fault::Probes(_) | Fault::File(_) | Fault::Process(_) | Fault::Bfd { .. }
+        )
     };
     page.field("Number of tracker faults", faults.iter().filter(of_tracker).count());
     let mut flags: Vec<&str> = faults.iter().filter_map(flag).collect();
@@ -280,6 +283,7 @@ const NO_SOCKET: &str = "no socket";
 fn flag(fault: &Fault) -> Option<&'static str> {
     match fault {
         Fault::Script(_)
+        | Fault::Probes(_)
         | Fault::File(_)
         | Fault::Process(_)
         | Fault::Bfd { .. }

@@ -117,10 +117,12 @@ impl Problem {
 
     pub(crate) fn of(problem: &health::Problem, clock: WallClock) -> Self {
         let (object, since) = (problem.object(), clock.at(problem.since()));
+        let usual = Self::new(problem.code(), object.kind, &object.name, since, problem.cause().to_owned());
         Self {
             severity: problem.severity(),
             affects: problem.affects().to_vec(),
-            ..Self::new(problem.code(), object.kind, &object.name, since, problem.cause().to_owned())
+            remedy: problem.special_remedy().map_or(usual.remedy, str::to_owned),
+            ..usual
         }
     }
 

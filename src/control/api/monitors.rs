@@ -19,6 +19,9 @@ pub struct Monitors {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
     pub name: String,
+    /// The probes that run instead of a script, such as `tcp 127.0.0.1:80`. Omitted for a script.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub probes: Vec<String>,
     /// `passing`, `failing`, `pending` (no result yet), `disabled` or `unused` (no instance tracks it).
     pub state: String,
     /// Whether the state affects the instances. Some scripts take effect only after their first success.
@@ -27,9 +30,9 @@ pub struct Check {
     pub since: Option<Timestamp>,
     /// When the last run ended. For a failing check, this and the following fields describe the last failed run.
     pub at: Option<Timestamp>,
-    /// The last exit status, or `None` if the script timed out, was killed or has not run.
+    /// The last exit status, or `None` if the script timed out, was killed or has not run, or if the check has probes.
     pub exit_status: Option<i32>,
-    /// How the script last ended, such as `exited with status 1`, or why the check is disabled.
+    /// How the script last ended, such as `exited with status 1`, why a probe failed, or why the check is disabled.
     pub detail: String,
     /// The standard error of the last run, truncated and with control characters escaped.
     pub output: String,

@@ -2,6 +2,8 @@
 
 use std::collections::HashSet;
 
+use vrrpd_proto::track::RunResult;
+
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::updates::TrackScriptStatus;
@@ -62,18 +64,16 @@ fn check(script: &TrackScriptStatus, clock: WallClock) -> Check {
     let failure = script.last_failure.as_ref().filter(|_| state == "failing");
     let run = failure.or(script.last_result.as_ref());
     let disabled = script.disabled.clone().filter(|_| state == "disabled");
+    let (end, output) = run.map(RunResult::parts).unwrap_or_default();
     Check {
         name: script.name.clone(),
+        probes: script.probes.clone(),
         state: state.to_owned(),
         in_effect: script.is_effective && script.disabled.is_none(),
         since: script.since.map(|since| clock.at(since)),
         at: run.map(|run| clock.at(run.at)),
         exit_status: run.and_then(|run| run.exit_status()),
-        output: run
-            .and_then(|run| run.output.as_deref())
-            .filter(|_| disabled.is_none())
-            .unwrap_or_default()
-            .to_owned(),
-        detail: disabled.or_else(|| run.map(|run| run.end.to_string())).unwrap_or_default(),
+        output: output.filter(|_| disabled.is_none()).unwrap_or_default().to_owned(),
+        detail: disabled.unwrap_or(end),
     }
 }

@@ -118,6 +118,8 @@ pub struct TrackScriptStatus {
     pub name: String,
     /// Whether the track script succeeds, or `None` before its first result.
     pub passes: Option<bool>,
+    /// The probes that run instead of a script, without their options.
+    pub probes: Vec<String>,
     /// Whether the track script's result affects the instances. Some scripts take effect only after their
     /// first success.
     pub is_effective: bool,

@@ -81,6 +81,32 @@ fn status_does_not_report_ok_for_a_daemon_that_sends_no_health() {
 }
 
 #[test]
+fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
+    let cause = "http://127.0.0.1:8080/health returned 503";
+    let mut cache = cache(vec![failed_check("haproxy").with_remedy("Repair the service.")]);
+    let check = TrackScriptStatus {
+        name: "haproxy".to_owned(),
+        probes: vec!["http://127.0.0.1:8080/health".to_owned()],
+        passes: Some(false),
+        is_effective: true,
+        since: Some(at(59)),
+        last_result: Some(RunResult::of_probes(at(99), Some(cause.into()))),
+        ..TrackScriptStatus::default()
+    };
+    cache.set_global_status(GlobalStatus { scripts: vec![check], ..GlobalStatus::default() });
+    let node = cache.node(None).unwrap();
+    let check = &node.monitors.checks[0];
+    assert_eq!((&*check.detail, &*check.output, check.exit_status), (cause, "", None));
+    assert_eq!(node.health.as_ref().unwrap().problems[0].remedy, "Repair the service.");
+    let since = check.since.unwrap();
+    for (days, shown) in [(0, since.local("%H:%M:%S")), (2, format::time(since))] {
+        let now = since.0 + chrono::TimeDelta::days(days);
+        let sentences: Vec<String> = monitors::failing_probes(&node.monitors, now).collect();
+        assert_eq!(sentences, [format!("check haproxy failing since {shown}: {cause}")]);
+    }
+}
+
+#[test]
 fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     let mut cache = cache(vec![failed_check("haproxy")]);
     let script = |name: &str, status, output: Option<&str>| TrackScriptStatus {

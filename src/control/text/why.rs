@@ -29,6 +29,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
     let InstanceExplanation { instance, changes, .. } = why;
     let health = why.health.clone().unwrap_or_else(|| Health::new(legacy::instance_problems(instance)));
     let mut lines = vec![instance_state(instance, changes)];
+    lines.extend(monitors::failing_probes(&why.monitors, now).take(MAX_EXPLAINED));
     lines.extend(instance_details(instance));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
     paragraphs([
@@ -63,6 +64,7 @@ fn node(NodeExplanation { node, changes }: &NodeExplanation, now: DateTime<Utc>,
     if let more @ 1.. = node.instances.len() + node.virtual_servers.len() - lines.len() {
         lines.push(format!("`vrrpd status` lists {more} more, and `vrrpd why NAME` explains one"));
     }
+    lines.extend(monitors::failing_probes(&node.monitors, now).take(MAX_EXPLAINED));
     paragraphs([status::opening(node, now, style), sentences(lines, style), history(changes, style)])
 }
 

@@ -8,7 +8,6 @@ use std::os::unix::net::UnixDatagram as StdUnixDatagram;
 use tokio::net::UnixDatagram;
 use tracing::warn;
 use vrrpd_proto::bfd::SessionUpdate;
-use vrrpd_sys::os;
 
 /// Maximum number of BFD session states in one datagram.
 pub(crate) const MAX_SESSIONS_PER_MESSAGE: usize = 500;
@@ -19,12 +18,6 @@ const BYTES_PER_SESSION: usize = 64;
 pub(crate) struct Listener(Option<UnixDatagram>);
 
 impl Listener {
-    /// Creates the receiver for BFD session states from the socket that the supervisor passed on standard
-    /// input. See [`Self::new`].
-    pub(crate) fn from_stdin() -> io::Result<Self> {
-        Self::new(os::receive_descriptors(io::stdin())?.pop().ok_or(io::ErrorKind::NotConnected)?)
-    }
-
     /// Wraps `socket` and requests the current state of all BFD sessions. Must be called within the tokio
     /// runtime.
     pub(crate) fn new(socket: OwnedFd) -> io::Result<Self> {

@@ -1,7 +1,7 @@
 //! Messages between the supervisor and the checker process.
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::Command;
+use vrrpd_model::config::{Command, Scheduling, VrrpScript};
 use vrrpd_proto::balancer::{RealServerOverride, ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::engine::FailedVirtualServers;
 use vrrpd_proto::health::Problem;
@@ -12,7 +12,7 @@ use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::packed::Packed;
 use crate::dump::Dump;
 
-/// The initial state of a checker process.
+/// The state with which a checker process begins to manage IPVS.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) config: Packed<WorkerConfig>,
@@ -33,6 +33,8 @@ pub(crate) struct Start {
     pub(crate) overrides: Vec<RealServerOverride>,
     /// The `MISC_CHECK` commands that earlier checker processes have reported in [`FromChecker::Proven`].
     pub(crate) proven: Vec<Command>,
+    /// The checks whose probes must be run.
+    pub(crate) probes: Vec<VrrpScript>,
 }
 
 /// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
@@ -54,6 +56,11 @@ pub(crate) struct UndoLog {
 pub(crate) enum ToChecker {
     /// The first message to a new checker process, with its initial state.
     Run(Start),
+    /// The first message to a checker process that only runs the probes of these checks and leaves IPVS alone.
+    /// [`Self::Run`] follows if a reload needs IPVS.
+    RunProbes(Scheduling, Vec<VrrpScript>),
+    /// Replaces the checks whose probes must be run.
+    SetProbes(Vec<VrrpScript>),
     /// Tells the checker process to apply a reloaded configuration.
     Reload(Packed<WorkerConfig>),
     /// Whether the instance named in `lvs_sync_daemon` is now MASTER.
@@ -106,4 +113,6 @@ pub(crate) enum FromChecker {
     Proven(Vec<Command>),
     /// The initial quorum of every virtual server has been reported.
     QuorumReported,
+    /// The probes in the last message have been scheduled.
+    Probing,
 }

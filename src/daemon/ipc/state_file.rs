@@ -15,17 +15,18 @@ use rustc_hash::FxHashMap;
 use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{InstanceId, SavedLease};
+use vrrpd_proto::engine::{InstanceId, SavedLease, ScriptId};
 use vrrpd_proto::takeover::lease::LeaseId;
 use vrrpd_proto::takeover::services::Condition;
+use vrrpd_proto::track::{ProbeKey, SavedCheck};
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel::HangTimer;
 use vrrpd_sys::os::SharedWords;
 
 use super::state_records::{
-    COUNT, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, NOTIFY_PENDING, RECORD_WORDS,
-    SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, condition, condition_word, name_hash,
-    read_whole, session_word, state_word,
+    CHECK_UNKNOWN, COUNT, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, NOTIFY_PENDING,
+    RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, check_word, condition,
+    condition_word, name_hash, read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash, host_id};
 use crate::daemon::process::heartbeat;
@@ -126,6 +127,8 @@ pub(crate) struct StateWriter {
     instances: FxHashMap<InstanceId, usize>,
     /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
+    /// Offset of the record of each check with probes.
+    checks: FxHashMap<ScriptId, usize>,
     /// Offset of each service's record, by `vrrp_service` name.
     services: FxHashMap<String, usize>,
     /// Offset of each lease's records, by `vrrp_takeover` name.
@@ -145,6 +148,7 @@ impl StateWriter {
             file,
             instances: FxHashMap::default(),
             sessions: FxHashMap::default(),
+            checks: FxHashMap::default(),
             services: FxHashMap::default(),
             leases: FxHashMap::default(),
             left_running: Vec::new(),
@@ -159,7 +163,8 @@ impl StateWriter {
 
     /// Lays out the state file with one record for each VRRP instance, BFD session, service and lease, and
     /// keeps the values that the file already has. `left` lists the services that were removed from the
-    /// configuration but may still run, each with the name of its `vrrp_takeover` block.
+    /// configuration but may still run, each with the name of its `vrrp_takeover` block. `checks` are the checks with
+    /// probes, each with its current state.
     ///
     /// # Errors
     ///
@@ -171,16 +176,18 @@ impl StateWriter {
         services: &[String],
         leases: &[String],
         left: &[(String, u64)],
+        checks: &[(ScriptId, ProbeKey, Option<SavedCheck>)],
     ) -> io::Result<()> {
         let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
         self.sessions.clear();
+        self.checks.clear();
         self.services.clear();
         self.leases.clear();
         let has_takeovers = !services.is_empty() || !leases.is_empty();
         let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
-        let count = count + usize::from(has_takeovers);
+        let count = count + checks.len() + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
         let mut offset = HEADER_WORDS;
@@ -222,6 +229,15 @@ impl StateWriter {
             self.leases.insert(name.clone(), offset);
             offset = self.write(offset, &[key, id, LEASE, key, until, LEASE_UNTIL]);
         }
+        for (id, key, state) in checks {
+            self.checks.insert(*id, offset);
+            self.write(offset + 2, &[CHECK_UNKNOWN]);
+            self.write(offset, &[key.0]);
+            offset += RECORD_WORDS;
+            if let Some(state) = state {
+                self.record_check(*id, state);
+            }
+        }
         self.write(COUNT, &[count as u64]);
         Ok(())
     }
@@ -248,6 +264,18 @@ impl StateWriter {
     /// Records whether a BFD session is up.
     pub(crate) fn record_session(&self, name: &str, up: bool) {
         self.store(self.sessions.get(name), 2, session_word(up));
+    }
+
+    /// Returns the states of the checks with probes that the previous VRRP process saved. Must be called before
+    /// [`Self::arrange`] rewrites the state file.
+    pub(crate) fn checks_of_predecessor(&self) -> FxHashMap<ProbeKey, SavedCheck> {
+        read_records(&self.file, host_id()).unwrap_or_default().checks
+    }
+
+    /// Records the state of a check with probes.
+    pub(crate) fn record_check(&self, id: ScriptId, state: &SavedCheck) {
+        self.store(self.checks.get(&id), 1, state.since.as_nanos());
+        self.store(self.checks.get(&id), 2, check_word(state));
     }
 
     /// Returns the recorded state of each `vrrp_service`.

@@ -13,6 +13,7 @@ use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::{Instant, stable_hash};
 use vrrpd_proto::takeover::services::Condition;
+use vrrpd_proto::track::{ProbeKey, SavedCheck};
 use vrrpd_proto::vrrp::{ResumeState, State};
 
 use crate::daemon::process::run_files::RunFile;
@@ -47,6 +48,10 @@ pub(crate) const TAKEOVER_FILE: [u64; RECORD_WORDS] = [0, 0, 67];
 /// Record types of an etcd lease, which takes two records: the lease ID and the expiry time.
 pub(crate) const LEASE: u64 = 64;
 pub(crate) const LEASE_UNTIL: u64 = 65;
+/// Record types of a check with probes. The record holds the check's [`ProbeKey`] and when it entered its state.
+pub(crate) const CHECK_UNKNOWN: u64 = 68;
+const CHECK_DOWN: u64 = 69;
+const CHECK_UP: u64 = 70;
 /// The VRRP states, indexed by their value in the state file.
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
@@ -67,6 +72,7 @@ pub(crate) struct Records {
     pub(crate) instances: FxHashMap<u64, Record>,
     /// Whether each BFD session is up.
     pub(crate) sessions: FxHashMap<u64, bool>,
+    pub(crate) checks: FxHashMap<ProbeKey, SavedCheck>,
     pub(crate) services: FxHashMap<u64, Condition>,
     /// Services that were removed from the configuration but may still run, as name hashes of
     /// (`vrrp_takeover` block, service).
@@ -99,6 +105,10 @@ impl Records {
                 TAKEOVER_FILE => records.has_takeover_file = true,
                 [key, _, SESSION_DOWN] => drop(records.sessions.insert(key, false)),
                 [key, _, SESSION_UP] => drop(records.sessions.insert(key, true)),
+                [key, since, kind @ (CHECK_DOWN | CHECK_UP)] => {
+                    let check = SavedCheck { is_up: kind == CHECK_UP, since: Instant::from_nanos(since) };
+                    records.checks.insert(ProbeKey(key), check);
+                }
                 [takeover, service, LEFT_RUNNING] => records.left_running.push((takeover, service)),
                 [key, id, LEASE] => match entries.get(index + 1) {
                     Some(&[same, until, LEASE_UNTIL]) if same == key => {
@@ -139,7 +149,8 @@ impl Records {
             )
         };
         let instances = past.iter().map(record).collect();
-        Self { instances, sessions: FxHashMap::default(), services: FxHashMap::default(), ..self.clone() }
+        let (sessions, checks, services) = Default::default();
+        Self { instances, sessions, checks, services, ..self.clone() }
     }
 
     /// Returns the saved state of the VRRP instance with this key.
@@ -164,6 +175,7 @@ impl Records {
             self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), state_word(one)]),
         );
         entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));
+        entries.extend(self.checks.iter().map(|(key, one)| [key.0, one.since.as_nanos(), check_word(one)]));
         entries.extend(self.services.iter().map(|(key, condition)| [*key, 0, condition_word(*condition)]));
         entries
             .extend(self.left_running.iter().map(|&(takeover, service)| [takeover, service, LEFT_RUNNING]));
@@ -200,6 +212,10 @@ pub(crate) fn state_word(record: &Record) -> u64 {
 
 pub(crate) fn session_word(up: bool) -> u64 {
     if up { SESSION_UP } else { SESSION_DOWN }
+}
+
+pub(crate) fn check_word(check: &SavedCheck) -> u64 {
+    if check.is_up { CHECK_UP } else { CHECK_DOWN }
 }
 
 pub(crate) fn condition_word(condition: Condition) -> u64 {

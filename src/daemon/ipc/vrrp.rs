@@ -285,6 +285,10 @@ pub(crate) enum ToVrrp {
     Reload(PackedConfig),
     /// The current status of the virtual servers, for instances that depend on them.
     Balanced(IpvsStatus),
+    /// The checker process runs the configured probes, or has failed to. A check without results now fails.
+    ProbesExpected,
+    /// The checker process has been stopped for an upgrade, so missing probe results must not fail a check.
+    ProbesSuspended,
     /// Tells the VRRP process to write a dump file.
     Dump(Dump),
     /// Requests the status of a batch of instances, starting at this index in configuration order.

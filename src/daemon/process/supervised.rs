@@ -232,7 +232,7 @@ impl<W: WorkerKind> Supervised<W> {
     /// Cancel-safe.
     pub(crate) async fn next(&mut self) -> Event<W::FromWorker> {
         // Not done at the exit itself: the pid file must not vanish if the owner restarts the process at once.
-        self.pid_file.update(self.pid());
+        self.update_pid_file();
         loop {
             let check =
                 self.active.as_ref().and_then(Child::next_check).map(|at| self.kind.wait_for_check(at));
@@ -259,6 +259,11 @@ impl<W: WorkerKind> Supervised<W> {
                 return Event::Hung;
             }
         }
+    }
+
+    /// Makes the pid file name the active worker process, or removes it if there is none.
+    pub(crate) fn update_pid_file(&mut self) {
+        self.pid_file.update(self.pid());
     }
 
     fn exit_event(&mut self, child: Option<Process<W>>, status: ExitStatus) -> Event<W::FromWorker> {

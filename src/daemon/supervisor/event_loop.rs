@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::future::pending;
 use std::io;
+use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 
 use tracing::{error, info};
@@ -114,7 +115,15 @@ impl<'a> Supervisor<'a> {
         let mut recovery = Recovery::new(&pid_files.paths().worker, !options.without_vrrp, model, handover)?;
         let rollback = previous.map_or(Ok(None), InheritedState::rollback_socket)?;
         let states = recovery.states().clone();
-        let vrrp = VrrpProcess::start(logs.vrrp, states, sessions.vrrp, rollback, pid_files.vrrp())?;
+        let (probe_sender, probe_receiver) = UnixDatagram::pair()?;
+        let vrrp = VrrpProcess::start(
+            logs.vrrp,
+            states,
+            sessions.vrrp,
+            probe_receiver.into(),
+            rollback,
+            pid_files.vrrp(),
+        )?;
         if handover.is_none() {
             recovery.clean_up_predecessor(model);
             kernel::write_initial_contents(&model.track_files);
@@ -130,7 +139,8 @@ impl<'a> Supervisor<'a> {
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
         commands.configure(&model.global);
 
-        let mut checker = CheckerProcess::new(logs.checker, &config, &mut pid_files, sessions.checker);
+        let mut checker =
+            CheckerProcess::new(logs.checker, &config, &mut pid_files, sessions.checker, probe_sender.into());
         let mut node_alerts = NodeAlerts::default();
         if let Some(handover) = handover {
             checker.restore(&config, handover);

@@ -8,7 +8,7 @@ use vrrpd_model::units::{Family, IfIndex, Instant};
 
 use crate::takeover::coordinator::EtcdQuery;
 use crate::takeover::{fence, services as takeover};
-use crate::track::ScriptAction;
+use crate::track::{SavedCheck, ScriptAction};
 use crate::vrrp::{self, Announcement, HeldResources, InstanceId};
 
 /// Identifies a `vrrp_script` check. An ID is not reused after a reload has removed its check.
@@ -56,6 +56,8 @@ pub enum Action {
     RefreshClaimFilter,
     /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
+    /// Save the new state of a check with probes, for [`super::Event::SavedChecks`].
+    SaveCheck(ScriptId, SavedCheck),
 }
 
 /// Identifies a receive socket. All instances with an equal value share one socket.

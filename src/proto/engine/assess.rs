@@ -215,7 +215,7 @@ impl Assessment {
             };
             self.apply(
                 effect,
-                || Fault::Script(script.name.clone()),
+                || host.tracking.check_fault(script.key),
                 || Tracked::Script(script.name.clone()),
             );
         }

@@ -191,7 +191,7 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
         let state = host.tracking.script_state(script.key);
         if matches!(state, ScriptState::Up | ScriptState::Down) {
             add(state == ScriptState::Up, script.weight, script.reverse, &|| {
-                Fault::Script(script.name.clone())
+                host.tracking.check_fault(script.key)
             });
         }
     }
@@ -215,7 +215,7 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
 /// Describes a fault with the details that only the current state of the host has.
 fn describe_failure(fault: &Fault, host: &HostView<'_>) -> String {
     let described = match fault {
-        Fault::Script(name) => {
+        Fault::Script(name) | Fault::Probes(name) => {
             find_check(name, host).map(|check| match (check.state(), check.last_failure()) {
                 (ScriptState::Up, _) => format!("check {name} passes and is tracked with `reverse`"),
                 (_, Some(failure)) => format!("check {name} failed: {failure}"),
@@ -236,7 +236,7 @@ fn describe_failure(fault: &Fault, host: &HostView<'_>) -> String {
 /// Describes the end of a fault. A reload can also end one, by removing the tracked object.
 fn describe_recovery(fault: &Fault, host: &HostView<'_>) -> String {
     let described = match fault {
-        Fault::Script(name) => find_check(name, host)
+        Fault::Script(name) | Fault::Probes(name) => find_check(name, host)
             .filter(|check| check.state() == ScriptState::Up)
             .map(|_| format!("check {name} passes again")),
         Fault::InterfaceDown(name) | Fault::InterfaceMissing(name) => host

@@ -11,7 +11,7 @@ use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{InstanceKey, Model, OmittedScript, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
-use super::action::{Action, Listen};
+use super::action::{Action, Listen, ScriptId};
 use super::assess::{self, Contribution, HostView, contributions};
 use super::causes::{Causes, Circumstances};
 use super::check_queue::CheckQueue;
@@ -272,6 +272,11 @@ impl Engine {
         self.tracking.checks()
     }
 
+    /// Returns the checks whose probes the checker process must run. Their results come as [`Event::Probed`].
+    pub fn probed_checks(&self) -> impl Iterator<Item = (ScriptId, &ScriptMonitor)> {
+        self.tracking.probed_checks()
+    }
+
     /// Returns the names of the instances that track the `vrrp_script` at this index of [`Self::checks`].
     pub fn check_trackers(&self, check: usize) -> impl Iterator<Item = &str> {
         self.tracking.check_trackers(check).iter().map(|slot| self.model.instances[*slot].name.as_str())
@@ -499,6 +504,7 @@ impl Engine {
             Event::Takeovers(takeovers) => self.takeovers.inherit_takeovers(takeovers),
             Event::ShuttingDown => self.takeovers.resume_shutdown(),
             Event::Leases(leases) => self.takeovers.inherit_leases(leases),
+            Event::SavedChecks(checks) => self.tracking.resume_checks(checks),
             Event::Start(previous) => self.start(now, previous, out),
             Event::Due => self.run_timers(now, out),
             Event::Packet(listen, datagram) => self.receive(now, listen, &datagram, out),
@@ -525,6 +531,12 @@ impl Engine {
                 let affected = self.tracking.record_script_exit(now, id, outcome, output);
                 self.reassess_all(now, affected, out);
             }
+            Event::Probed(results) => {
+                let affected = self.tracking.record_probe_results(now, results, out);
+                self.reassess_all(now, affected, out);
+            }
+            Event::ProbesExpected => self.tracking.probe_deadlines().expect(now),
+            Event::ProbesSuspended => self.tracking.probe_deadlines().suspend(),
             Event::AgentFinished(id, result) => self.takeovers.handle_call_result(now, id, result),
             Event::EtcdResponse(response) => self.takeovers.handle_response(now, &response),
             Event::File { path, value } => {
@@ -548,7 +560,10 @@ impl Engine {
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, command, out),
             Event::ClearCounters => self.instances.iter_mut().for_each(Instance::clear_counters),
-            Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {}
+            Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {
+                // The checker process exits while the services are still stopping.
+                self.tracking.probe_deadlines().suspend();
+            }
             Event::Stop => self.stop(now, out),
         }
         if !self.is_timer_only {
@@ -618,6 +633,8 @@ impl Engine {
             let Some(affected) = self.tracking.run_next_check(now, out) else { break };
             self.reassess_all(now, affected, out);
         }
+        let affected = self.tracking.expire_probes(now, out);
+        self.reassess_all(now, affected, out);
         let expired = self.admin.expire(now, &self.model, &self.instances);
         self.apply_admin_states(now, &expired, out);
         self.service_commands.expire(now, &mut self.takeovers);
@@ -1358,6 +1375,7 @@ impl Engine {
     }
 
     fn on_late_wakeup(&mut self, now: Instant, delay: Duration) {
+        self.tracking.probe_deadlines().record_stall(now, delay);
         for slot in 0..self.instances.len() {
             if self.instances[slot].handle_late_wakeup(now, delay) {
                 self.instances.reschedule(slot);

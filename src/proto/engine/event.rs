@@ -13,7 +13,7 @@ use crate::bfd;
 use crate::packet::{Datagram, ReceivedClaim};
 use crate::takeover::lease;
 use crate::takeover::services::{CallId, CallResult, Condition};
-use crate::track::{Link, LinkAddress, Outcome};
+use crate::track::{Link, LinkAddress, Outcome, RunResult, SavedCheck};
 use crate::vrrp::{ResumeState, Routing};
 
 /// An input to the engine. The time at which it happened is passed with it.
@@ -41,6 +41,8 @@ pub enum Event<'a> {
     ShuttingDown,
     /// The etcd leases of the previous VRRP process; must precede [`Event::Start`].
     Leases(Vec<SavedLease>),
+    /// The states of the checks with probes that the previous VRRP process saved; must precede [`Event::Start`].
+    SavedChecks(Vec<(ScriptId, SavedCheck)>),
     /// Start all instances, resuming the given states that a previous VRRP process saved, if any. All existing links
     /// and addresses must have been reported before this event.
     Start(&'a [ResumeState]),
@@ -72,6 +74,13 @@ pub enum Event<'a> {
     ScriptPostponed(ScriptId),
     /// A run of a `vrrp_script` has ended. The last field is the output, as in [`crate::track::RunResult`].
     ScriptEnded(ScriptId, Outcome, Option<Arc<str>>),
+    /// Results of the checks in [`super::Engine::probed_checks`], oldest first.
+    Probed(Vec<(ScriptId, RunResult)>),
+    /// The checker process should now be running all probes. A check without results fails as "not run".
+    ProbesExpected,
+    /// The checker process has been stopped on purpose. No check fails for lack of results until
+    /// [`Event::ProbesExpected`].
+    ProbesSuspended,
     /// A call of a service agent or fence agent has ended.
     AgentFinished(CallId, CallResult),
     /// An etcd request has been answered or has failed.

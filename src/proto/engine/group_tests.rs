@@ -467,6 +467,8 @@ fn pending_track_script_keeps_the_whole_group_in_init() {
     assert_eq!(trace, ["V2 FAULT", "V1 FAULT", "G FAULT"]);
 }
 
+#[path = "probe_tests.rs"]
+mod probes;
 #[path = "tracked_tests.rs"]
 mod tracked;
 

@@ -18,6 +18,7 @@ mod index;
 mod instances;
 mod own_interfaces;
 mod pacing;
+mod probe_deadlines;
 mod problems;
 mod reload;
 mod removals;

@@ -3,7 +3,7 @@
 //! A method that records a change returns the indexes of the instances whose priority and faults must be
 //! recomputed.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
@@ -13,8 +13,10 @@ use vrrpd_model::units::{Instant, Weight};
 
 use super::action::{Action, ScriptId};
 use super::check_queue::CheckQueue;
+use super::probe_deadlines::{ProbeDeadlines, validity};
 use super::schedule::Schedule;
-use crate::track::{Outcome, Quorum, ScriptAction, ScriptMonitor, ScriptState};
+use crate::track::{Outcome, Quorum, RunResult, SavedCheck, ScriptAction, ScriptMonitor, ScriptState};
+use crate::vrrp::Fault;
 
 /// One instance's reference to a tracked object.
 #[derive(Clone, Debug)]
@@ -47,6 +49,7 @@ pub(super) struct Tracking {
     /// The track scripts that are not in effect, each with the time since which that is so.
     omitted_checks: Vec<(Instant, OmittedScript)>,
     check_queue: CheckQueue,
+    probe_deadlines: ProbeDeadlines,
     next_script: u32,
     /// The track scripts that have just succeeded for the first time, and whose earlier failures were ignored.
     first_successes: Vec<Test>,
@@ -83,6 +86,8 @@ impl Tracking {
         for index in 0..self.checks.len() {
             self.reschedule_check(index);
         }
+        let probed = probed_checks(&self.checks, &self.trackers);
+        self.probe_deadlines.configure(probed.map(|(id, check)| (id, &**check.settings())));
     }
 
     fn replace_checks(&mut self, now: Instant, scripts: &[VrrpScript], out: &mut Vec<Action>) {
@@ -150,6 +155,13 @@ impl Tracking {
         &self.omitted_checks
     }
 
+    /// Returns the fault that the `vrrp_script` at index `check` causes.
+    pub(super) fn check_fault(&self, check: usize) -> Fault {
+        let check = self.check(check);
+        let name = check.settings().name.clone();
+        if check.has_probes() { Fault::Probes(name) } else { Fault::Script(name) }
+    }
+
     pub(super) fn script_state(&self, check: usize) -> ScriptState {
         self.check(check).state()
     }
@@ -185,7 +197,8 @@ impl Tracking {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[self.quorum_timers.first().map(|(_, at)| at), self.check_queue.deadline()])
+        let quorum = self.quorum_timers.first().map(|(_, at)| at);
+        Instant::earliest(&[quorum, self.check_queue.deadline(), self.probe_deadlines.deadline()])
     }
 
     /// Treats an instance's track scripts as healthy until they have run again. Used for an instance that was MASTER
@@ -255,6 +268,66 @@ impl Tracking {
         if has_changed { self.trackers.by_check[index].clone() } else { Vec::new() }
     }
 
+    /// Returns the checks with probes that an instance tracks.
+    pub(super) fn probed_checks(&self) -> impl Iterator<Item = (ScriptId, &ScriptMonitor)> {
+        probed_checks(&self.checks, &self.trackers)
+    }
+
+    pub(super) fn probe_deadlines(&mut self) -> &mut ProbeDeadlines {
+        &mut self.probe_deadlines
+    }
+
+    pub(super) fn resume_checks(&mut self, saved: Vec<(ScriptId, SavedCheck)>) {
+        for (id, state) in saved {
+            if let Some(&index) = self.check_indexes.get(&id) {
+                self.checks[index].1.resume(state);
+            }
+        }
+    }
+
+    pub(super) fn record_probe_results(
+        &mut self,
+        now: Instant,
+        results: Vec<(ScriptId, RunResult)>,
+        out: &mut Vec<Action>,
+    ) -> BTreeSet<usize> {
+        let mut affected = BTreeSet::new();
+        for (id, result) in results {
+            if self.probe_deadlines.record_result(now, id, result.at) {
+                affected.extend(self.update_probed(id, out, |check| check.handle_probe_result(result)));
+            }
+        }
+        affected
+    }
+
+    /// Fails the checks whose probes have had no result in time.
+    pub(super) fn expire_probes(&mut self, now: Instant, out: &mut Vec<Action>) -> BTreeSet<usize> {
+        let mut affected = BTreeSet::new();
+        while let Some(id) = self.probe_deadlines.take_expired(now) {
+            let fail = |check: &mut ScriptMonitor| check.handle_not_run(now, validity(check.settings()));
+            affected.extend(self.update_probed(id, out, fail));
+        }
+        affected
+    }
+
+    /// Calls `update` on a check with probes, and saves the check's state if it is new. `update` returns whether the
+    /// state has changed.
+    fn update_probed(
+        &mut self,
+        id: ScriptId,
+        out: &mut Vec<Action>,
+        update: impl FnOnce(&mut ScriptMonitor) -> bool,
+    ) -> &[usize] {
+        let Some(&index) = self.check_indexes.get(&id) else { return &[] };
+        let check = &mut self.checks[index].1;
+        let before = check.saved();
+        let has_changed = update(check);
+        out.extend(
+            check.saved().filter(|state| Some(*state) != before).map(|state| Action::SaveCheck(id, state)),
+        );
+        if has_changed { &self.trackers.by_check[index] } else { &[] }
+    }
+
     /// Terminates all running track scripts.
     pub(super) fn stop(&mut self, out: &mut Vec<Action>) {
         for (id, check) in &mut self.checks {
@@ -262,11 +335,11 @@ impl Tracking {
         }
     }
 
-    /// Updates the deadline of a `vrrp_script`. A script that no instance tracks is never scheduled.
+    /// Updates the deadline of a `vrrp_script`. It is never scheduled if it has probes or no instance tracks it.
     fn reschedule_check(&mut self, index: usize) {
         let check = &self.checks[index].1;
-        let is_tracked = !self.trackers.by_check[index].is_empty();
-        self.check_queue.set(index, is_tracked.then_some(check.deadline()), check.kills().is_some());
+        let is_scheduled = !self.trackers.by_check[index].is_empty() && !check.has_probes();
+        self.check_queue.set(index, is_scheduled.then_some(check.deadline()), check.kills().is_some());
     }
 
     pub(super) fn record_file_value(&mut self, path: String, value: i32) -> Vec<usize> {
@@ -310,6 +383,14 @@ impl Tracking {
         self.quorum_timers.set(index, self.quorums[index].deadline());
         if has_changed { self.trackers.by_quorum[index].clone() } else { Vec::new() }
     }
+}
+
+fn probed_checks<'a>(
+    checks: &'a [(ScriptId, ScriptMonitor)],
+    trackers: &'a Trackers,
+) -> impl Iterator<Item = (ScriptId, &'a ScriptMonitor)> {
+    let tracked = checks.iter().zip(&trackers.by_check).filter(|(_, instances)| !instances.is_empty());
+    tracked.map(|((id, check), _)| (*id, check)).filter(|(_, check)| check.has_probes())
 }
 
 /// Terminates a track script, if it is running.

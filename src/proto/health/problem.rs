@@ -75,6 +75,8 @@ pub struct Problem {
     cause: String,
     /// Whether another process may report a more specific cause for the same problem.
     is_cause_provisional: bool,
+    /// What the operator should do, if the code's usual remedy does not apply.
+    remedy: Option<String>,
 }
 
 impl Problem {
@@ -101,12 +103,19 @@ impl Problem {
             since,
             cause,
             is_cause_provisional: false,
+            remedy: None,
         }
     }
 
     #[must_use]
     pub fn with_severity(self, severity: Severity) -> Self {
         Self { severity, ..self }
+    }
+
+    /// Replaces the usual remedy of the problem's code.
+    #[must_use]
+    pub fn with_remedy(self, remedy: &str) -> Self {
+        Self { remedy: Some(remedy.to_owned()), ..self }
     }
 
     /// Makes [`merge`] prefer the cause in any other report of this problem.
@@ -146,6 +155,11 @@ impl Problem {
     /// Returns the cause as one line without control characters.
     pub fn cause(&self) -> &str {
         &self.cause
+    }
+
+    /// Returns the remedy that replaces the usual one of the problem's code, if any.
+    pub fn special_remedy(&self) -> Option<&str> {
+        self.remedy.as_deref()
     }
 
     /// Combines two reports of the same problem. The more severe one provides the cause, unless that is provisional.

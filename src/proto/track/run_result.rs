@@ -1,4 +1,4 @@
-//! The result of one run of a track script, as status output and the history show it.
+//! The result of one run of a track script or of its probes, as status output and the history show it.
 
 use std::fmt;
 use std::sync::Arc;
@@ -38,8 +38,8 @@ pub struct RunResult {
     /// When the run ended or timed out.
     pub at: Instant,
     pub end: RunEnd,
-    /// An excerpt of the standard error of a failed run, or why the script could not be started. It is one line,
-    /// bounded and escaped.
+    /// An excerpt of the standard error of a failed run, or why the script could not be started or a probe has failed.
+    /// It is one line, bounded and escaped.
     pub output: Option<Arc<str>>,
 }
 
@@ -52,18 +52,34 @@ pub enum RunEnd {
     /// The script ran for longer than this timeout.
     TimedOut(Duration),
     NotStarted,
+    ProbesPassed,
+    /// A probe has failed. The output is the cause.
+    ProbeFailed,
+    /// The checker process has not reported a result of the probes in time.
+    NotRun,
 }
 
 impl RunResult {
+    /// Creates the result of a check's probes, which have passed unless there is a `failure`.
+    pub fn of_probes(at: Instant, failure: Option<Arc<str>>) -> Self {
+        let end = if failure.is_some() { RunEnd::ProbeFailed } else { RunEnd::ProbesPassed };
+        Self { at, end, output: failure }
+    }
+
     pub fn is_success(&self) -> bool {
-        self.end == RunEnd::Exited(0)
+        matches!(self.end, RunEnd::Exited(0) | RunEnd::ProbesPassed)
     }
 
     /// Returns the exit status, if the script exited by itself.
     pub fn exit_status(&self) -> Option<i32> {
-        match self.end {
-            RunEnd::Exited(status) => Some(status),
-            RunEnd::Killed(_) | RunEnd::TimedOut(_) | RunEnd::NotStarted => None,
+        if let RunEnd::Exited(status) = self.end { Some(status) } else { None }
+    }
+
+    /// Returns how the run ended, and the output that adds to that. The cause of a failed probe is complete by itself.
+    pub fn parts(&self) -> (String, Option<&str>) {
+        match (self.end, self.output.as_deref()) {
+            (RunEnd::ProbeFailed, Some(cause)) => (cause.to_owned(), None),
+            (end, output) => (end.to_string(), output),
         }
     }
 }
@@ -85,15 +101,18 @@ impl fmt::Display for RunEnd {
             Self::Killed(signal) => write!(f, "killed by signal {signal}"),
             Self::TimedOut(timeout) => write!(f, "timed out after {} s", timeout.as_secs_f64()),
             Self::NotStarted => f.write_str("could not be started"),
+            Self::ProbesPassed => f.write_str("succeeded"),
+            Self::ProbeFailed => f.write_str("failed"),
+            Self::NotRun => f.write_str("not run"),
         }
     }
 }
 
 impl fmt::Display for RunResult {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match &self.output {
-            Some(output) => write!(f, "{}: {output}", self.end),
-            None => self.end.fmt(f),
+        match self.parts() {
+            (end, Some(output)) => write!(f, "{end}: {output}"),
+            (end, None) => f.write_str(&end),
         }
     }
 }

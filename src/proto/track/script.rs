@@ -50,7 +50,16 @@ pub enum ScriptState {
     Unproven,
 }
 
-/// The schedule and state of one `vrrp_script`.
+/// The state of a check with probes, from which a replacement VRRP process resumes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SavedCheck {
+    pub is_up: bool,
+    /// When the check entered this state.
+    pub since: Instant,
+}
+
+/// The schedule and state of one `vrrp_script`. If it has probes, the checker process schedules them, and only their
+/// results are passed to this type.
 #[derive(Clone, Debug)]
 pub struct ScriptMonitor {
     settings: Arc<VrrpScript>,
@@ -71,6 +80,8 @@ pub struct ScriptMonitor {
     since: Instant,
     /// Since when every attempt to start the script has failed for lack of resources.
     postponed_since: Option<Instant>,
+    /// Whether the state comes from results that a previous VRRP process received.
+    is_resumed: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -104,6 +115,7 @@ impl ScriptMonitor {
             refusal: None,
             since: now,
             postponed_since: None,
+            is_resumed: false,
         }
     }
 
@@ -123,7 +135,36 @@ impl ScriptMonitor {
 
     /// Whether any run of the script has finished.
     pub fn has_result(&self) -> bool {
-        self.last_result.is_some()
+        self.last_result.is_some() || self.is_resumed
+    }
+
+    pub fn has_probes(&self) -> bool {
+        !self.settings.probes().is_empty()
+    }
+
+    /// Returns the state to save for [`Self::resume`], or `None` before the first result.
+    pub fn saved(&self) -> Option<SavedCheck> {
+        self.has_result().then_some(SavedCheck { is_up: self.state == ScriptState::Up, since: self.since })
+    }
+
+    /// Continues in a saved state. Unlike after [`Self::assume`], a change needs `rise` or `fall` results.
+    pub fn resume(&mut self, saved: SavedCheck) {
+        self.state = if saved.is_up { ScriptState::Up } else { ScriptState::Down };
+        self.since = saved.since;
+        self.is_resumed = true;
+    }
+
+    /// Processes a result of the probes, unless it is a repetition. Returns whether the check's state changed.
+    pub fn handle_probe_result(&mut self, result: RunResult) -> bool {
+        let is_known = |last: &RunResult| last.end != RunEnd::NotRun && result.at <= last.at;
+        !self.last_result.as_ref().is_some_and(is_known) && self.record_result(result)
+    }
+
+    /// Fails the check regardless of `fall`, because its probes have had no result for `silence`. Returns whether the
+    /// check's state changed.
+    pub fn handle_not_run(&mut self, now: Instant, silence: Duration) -> bool {
+        let output = format!("no result from the checker process for {} s", silence.as_secs_f64());
+        self.record_result(RunResult { at: now, end: RunEnd::NotRun, output: Some(output.into()) })
     }
 
     /// Returns the result of the last run that has ended or timed out.
@@ -308,17 +349,19 @@ impl ScriptMonitor {
             self.last_failure = Some(result.clone());
         }
         self.refusal = None;
-        let first = self.last_result.replace(result.clone()).is_none();
+        let first = !self.has_result();
+        self.last_result = Some(result.clone());
         let name = &self.settings.name;
         let (held, needed) = match self.state {
             ScriptState::Unproven if !success => {
                 if first {
-                    let reason = logged_reason(result.end);
+                    let reason = logged_reason(&result);
                     warn!("VRRP_Script({name}) failed ({reason}) and is ignored until it first succeeds");
                 }
                 return false;
             }
             ScriptState::Unknown | ScriptState::Unproven => (None, 1),
+            ScriptState::Up if result.end == RunEnd::NotRun => (Some(true), 1),
             ScriptState::Up => (Some(true), if first { 1 } else { self.settings.fall.get() }),
             ScriptState::Down => (Some(false), if first { 1 } else { self.settings.rise.get() }),
         };
@@ -336,9 +379,9 @@ impl ScriptMonitor {
         if success {
             info!("VRRP_Script({name}) succeeded");
         } else {
-            warn!("VRRP_Script({name}) failed ({})", logged_reason(result.end));
+            warn!("VRRP_Script({name}) failed ({})", logged_reason(&result));
             // The output of a first run has been logged with its exit status.
-            if let Some(output) = result.output.filter(|_| !first) {
+            if let Some(output) = result.output.filter(|_| !first && !self.has_probes()) {
                 warn!("Track script {name} output: {output}");
             }
         }
@@ -347,10 +390,11 @@ impl ScriptMonitor {
 }
 
 /// Returns the reason for a failure as keepalived logs it.
-fn logged_reason(end: RunEnd) -> String {
-    match end {
+fn logged_reason(result: &RunResult) -> String {
+    match result.end {
         RunEnd::TimedOut(_) => "timed_out".to_owned(),
-        RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => end.to_string(),
+        RunEnd::Exited(_) | RunEnd::Killed(_) | RunEnd::NotStarted => result.end.to_string(),
+        RunEnd::ProbesPassed | RunEnd::ProbeFailed | RunEnd::NotRun => result.parts().0,
     }
 }
 
@@ -547,6 +591,48 @@ mod tests {
         let mut late_again = hangs.clone();
         assert!(late_again.handle_timeout(at(5), &mut out), "and not put off for ever");
         assert!(hangs.handle_timeout(hangs.deadline(), &mut out) && hangs.deadline() < at(7), "soon after");
+    }
+
+    fn probed(check: &mut ScriptMonitor, second: u64, passes: bool) -> ScriptState {
+        let failure = (!passes).then(|| "http://[::1]/ returned 503".into());
+        check.handle_probe_result(RunResult::of_probes(at(second), failure));
+        check.state()
+    }
+
+    #[test]
+    fn a_repeated_probe_result_counts_once() {
+        let mut check = check(script(1, 2));
+        probed(&mut check, 1, true);
+        assert_eq!([2, 2, 1].map(|second| probed(&mut check, second, false)), [ScriptState::Up; 3]);
+        assert_eq!(probed(&mut check, 3, false), ScriptState::Down);
+        let failure = check.last_failure().unwrap();
+        assert_eq!((&*failure.to_string(), failure.exit_status()), ("http://[::1]/ returned 503", None));
+    }
+
+    #[test]
+    fn missing_probe_results_fail_the_check_at_once_and_recovery_needs_rise() {
+        let mut check = check(script(2, 5));
+        probed(&mut check, 1, true);
+        assert!(check.handle_not_run(at(4), Duration::from_secs(3)));
+        let cause = check.last_failure().unwrap().to_string();
+        assert_eq!(cause, "not run: no result from the checker process for 3 s");
+        assert_eq!(
+            [5, 6].map(|second| probed(&mut check, second, true)),
+            [ScriptState::Down, ScriptState::Up]
+        );
+    }
+
+    #[test]
+    fn a_resumed_check_keeps_its_state_until_rise_or_fall() {
+        for is_up in [false, true] {
+            let (mut check, saved) = (check(script(2, 2)), SavedCheck { is_up, since: at(1) });
+            check.resume(saved);
+            check.assume(ScriptState::Up);
+            probed(&mut check, 5, !is_up);
+            assert_eq!(check.saved(), Some(saved));
+            probed(&mut check, 6, !is_up);
+            assert_eq!(check.saved(), Some(SavedCheck { is_up: !is_up, since: at(6) }));
+        }
     }
 
     #[test]

@@ -113,6 +113,8 @@ pub enum Fault {
     SyncGroup(Arc<str>),
     /// The configured authentication cannot be used, for example because its key file is missing.
     AuthenticationUnusable,
+    /// A tracked check with probes and weight 0 failed.
+    Probes(String),
 }
 
 impl fmt::Display for Fault {
@@ -128,6 +130,7 @@ impl fmt::Display for Fault {
                 f.write_str("cannot receive adverts, because the socket could not be opened")
             }
             Self::Script(name) => write!(f, "script {name} failed"),
+            Self::Probes(name) => write!(f, "check {name} failed"),
             Self::File(name) => write!(f, "tracked file {name} reports a failure"),
             Self::Process(name) => {
                 write!(f, "tracked process {name} has too few or too many running processes")

@@ -127,6 +127,8 @@ pub struct Host {
     pub(super) wake: Option<(Instant, Instant)>,
     /// Names of the track scripts that fail.
     pub(super) failing: BTreeSet<String>,
+    /// The checks with probes whose next result is scheduled, each with the number of its VRRP process.
+    pub(super) probes: BTreeSet<(u32, ScriptId)>,
     /// Values of tracked files, by path.
     pub(super) files: BTreeMap<String, i32>,
     pub(super) services: Services,

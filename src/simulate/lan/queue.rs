@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use std::rc::Rc;
 
 use vrrpd_model::units::{IfIndex, Instant};
-use vrrpd_proto::engine::EtcdQuery;
+use vrrpd_proto::engine::{EtcdQuery, ScriptId};
 use vrrpd_proto::takeover::services::CallId;
 
 use super::Packet;
@@ -27,6 +27,8 @@ pub(super) enum Scheduled {
     Fence(u32, CallId),
     /// The resource agent call with this job number ends.
     Agent(u64),
+    /// A check with probes has its next result. The `u32` tells successive VRRP processes of the host apart.
+    Probe(u32, ScriptId),
     /// The host is powered on after a reboot by a fence agent.
     Power,
 }

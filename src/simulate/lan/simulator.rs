@@ -2,6 +2,7 @@
 
 mod actions;
 mod faults;
+mod probes;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,7 +13,7 @@ use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::bfd::{self, Arrival, SessionAction, SessionUpdate, Sessions};
 use vrrpd_proto::engine::{Action, Engine, Event, Listen};
-use vrrpd_proto::track::Outcome;
+use vrrpd_proto::track::{Outcome, RunResult};
 
 use super::bfd::{BfdPacket, BfdPeers, pair_sessions, scope_of};
 use super::host::{Input, MAX_HOSTS};
@@ -193,6 +194,7 @@ impl<W: Observer> Lan<W> {
             Scheduled::Expiry(address, interface) => self.address_expires(host, address, interface),
             Scheduled::Fence(worker, id) => self.finish_fence_call(host, worker, id),
             Scheduled::Agent(job) => self.finish_job(host, job),
+            Scheduled::Probe(worker, id) => self.run_probe(host, worker, id),
             Scheduled::Power => self.power_on(host),
         }
     }
@@ -275,7 +277,16 @@ impl<W: Observer> Lan<W> {
                 if worker != self.hosts[host].worker => {}
             Input::CheckEnded(_, id, script, passed) => {
                 let cause = Cause::Check { name: &script.name, passed };
-                self.dispatch(host, cause, Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed)), None));
+                let event = if script.probes().is_empty() {
+                    Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed)), None)
+                } else {
+                    let failure = (!passed).then(|| "a probe failed".into());
+                    Event::Probed(vec![(
+                        id,
+                        RunResult::of_probes(self.now - self.hosts[host].clock_lag, failure),
+                    )])
+                };
+                self.dispatch(host, cause, event);
             }
             Input::AgentEnded(_, id, result) => {
                 self.dispatch(host, Cause::Service, Event::AgentFinished(id, result))

@@ -63,6 +63,7 @@ impl ActionKind {
             Action::RemoveStatics(statics) => Self::RemoveRouting(statics.routing.len()),
             Action::Script(_, _, ScriptAction::Run { .. }) => Self::Run,
             Action::Script(_, _, ScriptAction::Kill(_)) => Self::Kill,
+            Action::SaveCheck(..) => Self::Remember,
             Action::AnnounceReady(_) | Action::RefreshClaimFilter => Self::Service,
             Action::Service(_) | Action::Fence(_) | Action::QueryEtcd(_) | Action::Expire(..) => {
                 Self::Service

@@ -1,5 +1,6 @@
-//! Supervision of the checker process. As in keepalived, it runs from the first configuration that needs it until the
-//! daemon stops. While it is down, the kernel keeps balancing with the IPVS table as it is.
+//! Supervision of the checker process. As in keepalived, it runs from the first configuration that needs IPVS until the
+//! daemon stops. While it is down, the kernel keeps balancing with the IPVS table as it is. Without IPVS it runs only while
+//! the configuration has probes.
 
 use std::collections::HashSet;
 use std::io;
@@ -18,6 +19,7 @@ use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::notify::Alert;
 
+use super::probe_checks::ProbeChecks;
 use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
@@ -45,11 +47,13 @@ const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log settings and the BFD socket with which the supervisor starts each checker process.
+/// The log settings and the sockets with which the supervisor starts each checker process.
 struct Kind {
     log: LogSettings,
     /// The socket on which the BFD process publishes session states.
     sessions: OwnedFd,
+    /// The socket on which the VRRP process receives the results of probes.
+    probe_results: OwnedFd,
 }
 
 impl WorkerKind for Kind {
@@ -60,15 +64,19 @@ impl WorkerKind for Kind {
     fn spawn(&mut self) -> io::Result<Child<ToChecker, FromChecker>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Checker(self.log.clone()), Stdio::from(heartbeat.share()?));
-        Ok(Child::spawn("Healthcheck", &role, stdout, &[self.sessions.as_fd()])?.with_heartbeat(heartbeat))
+        let descriptors = [self.sessions.as_fd(), self.probe_results.as_fd()];
+        Ok(Child::spawn("Healthcheck", &role, stdout, &descriptors)?.with_heartbeat(heartbeat))
     }
 }
 
 /// The supervised checker process, and the state that a restarted one needs.
 pub(crate) struct CheckerProcess {
     process: Supervised<Kind>,
-    /// The checker process's part of the configuration; `None` while no configuration has needed the process.
+    /// The checker process's part of the configuration; `None` while no configuration has needed IPVS.
     config: Option<Packed<WorkerConfig>>,
+    probes: ProbeChecks,
+    /// Whether the latest process has been sent [`ToChecker::Run`]. Otherwise it only runs probes.
+    manages_ipvs: bool,
     /// The configuration has neither virtual servers nor `lvs_sync_daemon`, so the process has no status to report.
     is_idle: bool,
     /// The configuration that the IPVS table was last filled from. A restarted checker process starts with
@@ -123,6 +131,8 @@ pub(super) enum CheckerEvent {
     Reply(u32, String),
     /// A page of health problems, and the cursor of the next page.
     Problems(Vec<Problem>, Option<StatusCursor>),
+    /// From now on, the VRRP process must fail a check whose probes have no results.
+    ProbesExpected,
 }
 
 impl CheckerProcess {
@@ -133,13 +143,16 @@ impl CheckerProcess {
         config: &WorkerConfig,
         pid_files: &mut PidFiles,
         sessions: OwnedFd,
+        probe_results: OwnedFd,
     ) -> Self {
         let paths = pid_files.paths().clone();
         let (undo_log, undo) = UndoLogFile::open(RunFile::beside(&paths.worker, "balancing"));
         let needs_undo = undo != UndoLog::default();
         let mut checker = Self {
-            process: Supervised::new(Kind { log, sessions }, pid_files.take_checker()),
+            process: Supervised::new(Kind { log, sessions, probe_results }, pid_files.take_checker()),
             config: None,
+            probes: ProbeChecks::default(),
+            manages_ipvs: false,
             is_idle: true,
             applied: None,
             keeps_table: config.model.global().process.keep_table,
@@ -174,6 +187,7 @@ impl CheckerProcess {
     fn set_config(&mut self, config: &WorkerConfig) -> bool {
         let Model { global, instances, .. } = config.model.without_servers();
         let Balancing { sync_daemon, marks, .. } = &global.balancing;
+        self.probes = ProbeChecks::of(config.model.without_servers());
         let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
         self.sync_instance = instances.iter().find(|one| Some(&one.name) == name).map(|one| one.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
@@ -258,11 +272,22 @@ impl CheckerProcess {
         !self.pending_commands.is_empty() || !self.lost_commands.is_empty()
     }
 
-    /// Applies a reloaded configuration, starting the checker process if it is needed now.
+    /// Applies a reloaded configuration, starting or stopping the checker process as needed.
     pub(super) fn configure(&mut self, config: &WorkerConfig) {
+        let had_probes = !self.probes.is_empty();
         let dropped_overrides = self.set_config(config);
+        if had_probes && self.probes.is_empty() && !self.manages_ipvs && self.config.is_none() {
+            self.process.reset();
+        }
         if !self.process.is_running() {
             return self.start();
+        }
+        if !self.manages_ipvs && self.config.is_some() {
+            return self.start_balancing();
+        }
+        if had_probes || !self.probes.is_empty() {
+            // Sent before the virtual servers, which can take long to reload.
+            self.process.send(&ToChecker::SetProbes(self.probes.to_vec()));
         }
         // Without a configuration, the process only undoes what a killed daemon left, and exits by itself.
         if let Some(config) = &self.config {
@@ -285,16 +310,26 @@ impl CheckerProcess {
         }
     }
 
-    /// Starts the checker process if none is running and there is something to balance or to clean up.
+    /// Starts the checker process if none is running and there is something to balance, to probe or to clean up.
     pub(super) fn start(&mut self) {
-        if self.process.is_running() {
+        let needs_ipvs = self.applied.is_some() || self.config.is_some();
+        if self.process.is_running() || !needs_ipvs && self.probes.is_empty() {
             return;
         }
-        let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
         if self.process.start().is_err() {
             self.has_failed = true;
-            return;
+        } else if needs_ipvs {
+            self.start_balancing();
+        } else {
+            self.manages_ipvs = false;
+            self.process.send(&self.probes.run_message());
         }
+    }
+
+    /// Tells the running process to take over the IPVS table.
+    fn start_balancing(&mut self) {
+        let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
+        self.manages_ipvs = true;
         // Used only once, because that configuration may be what crashed the previous process.
         let applied = self.applied.take();
         let is_first = !self.has_filled_table;
@@ -308,6 +343,7 @@ impl CheckerProcess {
             undo_log: self.undo.clone(),
             overrides: self.overrides.all().to_vec(),
             proven: self.proven.iter().cloned().collect(),
+            probes: self.probes.to_vec(),
         }));
         let Some(config) = &self.config else { return self.process.send(&ToChecker::RemoveAll) };
         if applied.is_some_and(|applied| !config.has_same_bytes(&applied)) {
@@ -321,7 +357,11 @@ impl CheckerProcess {
             if !self.lost_commands.is_empty() {
                 return CheckerEvent::Reply(self.lost_commands.remove(0), DEFERRED.to_owned());
             }
+            if self.probes.take_unreported() {
+                return CheckerEvent::ProbesExpected;
+            }
             if std::mem::take(&mut self.has_failed) {
+                self.probes.expect_results();
                 return CheckerEvent::Failed(FailedVirtualServers {
                     reason: NOT_RUNNING.into(),
                     addresses: None,
@@ -373,6 +413,7 @@ impl CheckerProcess {
             FromChecker::Problems { problems, next, .. } => {
                 return Some(CheckerEvent::Problems(problems, next));
             }
+            FromChecker::Probing => self.probes.expect_results(),
             FromChecker::QuorumReported => self.quorum_pending = false,
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
@@ -384,13 +425,14 @@ impl CheckerProcess {
     fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
         self.lost_commands.append(&mut self.pending_commands);
         // `-I` keeps the table only at shutdown, not after `ToChecker::RemoveAll`.
-        if status.success() && (!self.keeps_table || self.config.is_none()) {
+        if self.manages_ipvs && status.success() && (!self.keeps_table || self.config.is_none()) {
             self.has_filled_table = false;
             self.applied = None;
             self.clear_undo_log();
         }
-        if self.config.is_none() && (status.success() || self.applied.is_none()) {
-            return;
+        if self.manages_ipvs && self.config.is_none() && (status.success() || self.applied.is_none()) {
+            // The process has only undone what a killed daemon left. Probes get a process of their own.
+            return self.start();
         }
         // A process that was asked to exit may still have been cleaning up when a reload brought virtual servers back.
         if !status.success() {
@@ -426,12 +468,18 @@ impl CheckerProcess {
         self.process.send(&ToChecker::QueryProblems(from));
     }
 
+    /// Records that a new VRRP process is ready for [`CheckerEvent::ProbesExpected`].
+    pub(super) fn record_vrrp_start(&mut self) {
+        self.probes.record_vrrp_start();
+    }
+
     pub(super) fn dump(&mut self, dump: Dump) {
         self.process.send(&ToChecker::Dump(dump));
     }
 
     /// Tells the checker process to exit, and to empty the IPVS table unless `keep_table` is set.
     pub(super) fn begin_stop(&mut self, keep_table: bool) {
+        self.probes = ProbeChecks::default();
         if keep_table {
             self.config = None;
             self.applied = None;
@@ -448,7 +496,10 @@ impl CheckerProcess {
     ///
     /// Returns the status that the virtual servers had before their removal, if SNMP traps need it.
     pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<StatusPage> {
-        if !self.wait_for_stop(&mut send_mail).await {
+        if !self.manages_ipvs {
+            // There is nothing to clean up.
+            self.process.kill_and_wait(drop).await;
+        } else if !self.wait_for_stop(&mut send_mail).await {
             self.start();
             self.process.send(&ToChecker::Stop);
             self.wait_for_stop(&mut send_mail).await;
@@ -488,6 +539,11 @@ impl CheckerProcess {
     /// over.
     pub(super) async fn kill(&mut self) {
         self.process.kill_and_wait(drop).await;
+        self.probes.suspend();
+        if !self.manages_ipvs {
+            // The next binary would take an inherited pid file for a process that manages IPVS.
+            self.process.update_pid_file();
+        }
     }
 
     pub(super) fn pid_file(&self) -> Option<BorrowedFd<'_>> {
@@ -537,7 +593,7 @@ impl CheckerProcess {
     }
 }
 
-/// Whether this configuration needs a checker process.
+/// Whether this configuration needs a checker process that manages IPVS.
 fn is_needed(config: &WorkerConfig) -> bool {
     let GlobalDefs { balancing, process, .. } = config.model.global();
     let follows_instance = balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());

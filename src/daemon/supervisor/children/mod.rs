@@ -7,6 +7,7 @@ mod checker;
 mod connections;
 mod control;
 mod listeners;
+mod probe_checks;
 mod router;
 mod server_overrides;
 mod undo_log;

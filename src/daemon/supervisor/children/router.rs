@@ -215,6 +215,10 @@ impl Children {
                 self.control.send(&ToControl::Invalidate);
                 return Some(ChildrenEvent::VrrpMessage(message));
             }
+            FromVrrp::Ready => {
+                self.checker.record_vrrp_start();
+                return Some(ChildrenEvent::VrrpMessage(message));
+            }
             _ => return Some(ChildrenEvent::VrrpMessage(message)),
         }
         None
@@ -226,6 +230,7 @@ impl Children {
             CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),
             CheckerEvent::Problems(page, next) => return Some(ChildrenEvent::CheckerProblems(page, next)),
             CheckerEvent::Forward(message) => self.control.forward(&message),
+            CheckerEvent::ProbesExpected => self.vrrp.send(&ToVrrp::ProbesExpected),
             CheckerEvent::Balanced(balanced) => self.set_balanced(balanced),
             CheckerEvent::Failed(reason) if self.balanced == IpvsStatus::NotYet => {
                 self.set_balanced(IpvsStatus::Except(reason))
@@ -272,6 +277,7 @@ impl Children {
 
     /// Kills the children that must not run during an upgrade. The VRRP process and the active BFD process keep running.
     pub(crate) async fn pause_for_upgrade(&mut self) {
+        self.vrrp.send(&ToVrrp::ProbesSuspended);
         self.checker.kill().await;
         self.bfd.kill_standby().await;
         self.control.kill().await;

@@ -34,6 +34,8 @@ struct Kind {
     states: Arc<StateFile>,
     /// The socket on which the BFD process publishes session states.
     sessions: OwnedFd,
+    /// The socket on which the checker process sends the results of probes.
+    probe_results: OwnedFd,
     /// The timer for the hang check. The VRRP process postpones the timer with each heartbeat, so an idle
     /// supervisor never wakes up.
     check_timer: DeadlineTimer,
@@ -50,7 +52,8 @@ impl WorkerKind for Kind {
     fn spawn(&mut self) -> io::Result<Child<ToVrrp, FromVrrp>> {
         self.states.reset_heartbeat()?;
         let (role, stdout) = (Role::Vrrp(self.log.clone()), Stdio::from(self.states.share()?));
-        let mut descriptors = vec![self.sessions.as_fd(), self.check_timer.as_fd()];
+        let mut descriptors =
+            vec![self.sessions.as_fd(), self.probe_results.as_fd(), self.check_timer.as_fd()];
         descriptors.extend(self.rollback.as_ref().map(AsFd::as_fd));
         Ok(Child::spawn("VRRP", &role, stdout, &descriptors)?.with_heartbeat(self.states.clone()))
     }
@@ -90,10 +93,12 @@ impl VrrpProcess {
         log: LogSettings,
         states: Arc<StateFile>,
         sessions: OwnedFd,
+        probe_results: OwnedFd,
         rollback: Option<OwnedFd>,
         pid_file: ChildPidFile,
     ) -> io::Result<Self> {
-        let kind = Kind { log, states, sessions, check_timer: DeadlineTimer::new()?, rollback };
+        let kind =
+            Kind { log, states, sessions, probe_results, check_timer: DeadlineTimer::new()?, rollback };
         let mut process = Supervised::new(kind, pid_file);
         process.try_start()?;
         Ok(Self { process, is_being_replaced: false, has_been_ready: false })

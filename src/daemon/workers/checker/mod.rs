@@ -1,11 +1,14 @@
-//! The checker process: runs the health checks of real servers and maintains the kernel's IPVS table.
+//! The checker process: runs the health checks of real servers, maintains the kernel's IPVS table, and runs the probes of
+//! `vrrp_script` blocks.
 //!
 //! It is a separate process so that a hang or crash delays no advert. The balancer in the protocol crate
 //! decides which real servers get traffic.
 
 mod lasting_error;
 mod namespace;
+mod prober;
 mod probes;
+mod probes_only;
 mod scripts;
 mod settings;
 mod sync_daemon;

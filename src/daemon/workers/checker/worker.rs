@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::io;
+use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,7 +24,9 @@ use vrrpd_sys::os;
 
 use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
+use super::prober::Prober;
 use super::probes::Probes;
+use super::probes_only;
 use super::scripts::Scripts;
 use super::settings::IpvsSettings;
 use super::table_watch::{Request, TableWatch, TrafficWatch};
@@ -62,16 +65,32 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
 }
 
 async fn work(log: Option<LogHandle>) -> io::Result<()> {
-    let sessions = Listener::from_stdin()?;
+    let [sessions, probe_results]: [OwnedFd; 2] =
+        os::receive_descriptors(io::stdin())?.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
+    let mut prober = Prober::new(probe_results);
     let (mut receiver, mut sender) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
     let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
-    let Some(ToChecker::Run(mut start)) =
-        receiver.next().await.context("receive a message from the supervisor")?
-    else {
-        return Ok(());
-    };
-    let mut config = start.config.unpack();
-    os::apply_scheduling("checker", &config.model.global().process.of_checkers());
+    let (mut start, mut config) =
+        match receiver.next().await.context("receive a message from the supervisor")? {
+            Some(ToChecker::Run(start)) => {
+                let config = start.config.unpack();
+                os::apply_scheduling("checker", &config.model.global().process.of_checkers());
+                (start, config)
+            }
+            Some(ToChecker::RunProbes(scheduling, checks)) => {
+                os::apply_scheduling("checker", &scheduling);
+                let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
+                prober.configure(checks, &mut sender)?;
+                let start =
+                    probes_only::run(&mut prober, &mut receiver, &mut sender, &heartbeat_file).await?;
+                let Some(start) = start else { return Ok(()) };
+                let config = start.config.unpack();
+                (start, config)
+            }
+            _ => return Ok(()),
+        };
+    prober.configure(std::mem::take(&mut start.probes), &mut sender)?;
+    let sessions = Listener::new(sessions)?;
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
     let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
     if let Some(orphan) = start.orphan {
@@ -113,6 +132,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
                 config = next.unpack();
                 start.config = next;
             }
+            Some(ToChecker::SetProbes(checks)) => prober.configure(checks, &mut sender)?,
             Some(ToChecker::IsMaster(is_master)) => start.is_master = is_master,
             Some(ToChecker::SetOverrides(overrides)) => start.overrides = overrides,
             Some(ToChecker::QueryProblems(first)) => {
@@ -129,7 +149,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             _ => return Ok(()),
         }
     };
-    let mut worker = Worker::start(start, config, opened, sender, sessions, heartbeat_file).await?;
+    let mut worker = Worker::start(start, config, opened, sender, sessions, prober, heartbeat_file).await?;
     worker.run(&mut receiver).await?;
     worker.finish().await;
     Ok(())
@@ -160,7 +180,10 @@ struct Worker {
     settings: IpvsSettings,
     /// The shared memory for this process's heartbeat, from which the supervisor detects a hang.
     heartbeat: StateWriter,
+    /// The running health checks of real servers.
     probes: Probes,
+    /// Runs the probes of `vrrp_script` blocks.
+    prober: Prober,
     scripts: Scripts,
     context: ProbeContext,
     fifos: FifoWriters,
@@ -199,6 +222,7 @@ impl Worker {
         (mut ipvs, table): (Ipvs, Vec<TableEntry>),
         mut sender: Sender<FromChecker>,
         sessions: Listener,
+        prober: Prober,
         heartbeat_file: StateWriter,
     ) -> io::Result<Self> {
         let vips = Vips::of(config.model.without_servers(), config.services());
@@ -217,6 +241,7 @@ impl Worker {
             settings,
             heartbeat: heartbeat_file,
             probes: Probes::new().context("set up the health checks")?,
+            prober,
             scripts: Scripts::default(),
             context: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone())
                 .with_vips(vips),
@@ -265,7 +290,7 @@ impl Worker {
     async fn run(&mut self, receiver: &mut Receiver<ToChecker>) -> io::Result<()> {
         while !self.stopped {
             let now = kernel::now();
-            self.heartbeat.heartbeat(now);
+            self.heartbeat.heartbeat(self.prober.heartbeat(now));
             self.settings.reconcile_if_due(&mut self.ipvs);
             if self.table_watch.deadline() <= now {
                 self.poll_table(now);
@@ -296,11 +321,11 @@ impl Worker {
         tokio::select! {
             biased;
             message = receiver.next() => match message.context("receive a message from the supervisor")? {
-                Some(message) => self.handle_message(message),
-                None => self.terminate(),
+                Some(message) => self.handle_message(message)?,
+                None => self.terminate()?,
             },
             signal = self.signals.next() => match signal {
-                Signalled::Terminate | Signalled::Interrupt => self.terminate(),
+                Signalled::Terminate | Signalled::Interrupt => self.terminate()?,
                 Signalled::Dump(dump) => self.dump(dump),
                 Signalled::Hangup => {}
             },
@@ -323,12 +348,13 @@ impl Worker {
         Ok(())
     }
 
-    fn handle_message(&mut self, message: ToChecker) {
+    fn handle_message(&mut self, message: ToChecker) -> io::Result<()> {
         match message {
             ToChecker::Reload(config) => {
                 self.reload(config.unpack(), &self.config.unpack());
                 self.config = config;
             }
+            ToChecker::SetProbes(checks) => self.prober.configure(checks, &mut self.sender)?,
             ToChecker::IsMaster(is_master) => self.settings.set_master(is_master, &mut self.ipvs),
             ToChecker::SetOverrides(overrides) => self.handle(Event::Overrides(overrides)),
             ToChecker::QueryRealServer(id, server, real) => {
@@ -346,8 +372,8 @@ impl Worker {
             ToChecker::QueryProblems(first) => self.report_problems(first),
             ToChecker::Dump(dump) => self.dump(dump),
             ToChecker::Leave => self.stopped = true,
-            // The supervisor never sends `Run` twice.
-            ToChecker::Stop | ToChecker::Run(_) => {
+            // The supervisor sends neither `Run` nor `RunProbes` after `Run`.
+            ToChecker::Stop | ToChecker::Run(_) | ToChecker::RunProbes(..) => {
                 let snmp = self.config.unpack().model.global().snmp.clone();
                 if snmp.checkers && snmp.traps {
                     let page = self.balancer.status_page(StatusCursor::default(), usize::MAX);
@@ -361,11 +387,12 @@ impl Worker {
                 self.stop();
             }
         }
+        Ok(())
     }
 
     /// Stops the checker process after a termination signal or the exit of the supervisor.
-    fn terminate(&mut self) {
-        self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop });
+    fn terminate(&mut self) -> io::Result<()> {
+        self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop })
     }
 
     /// Passes the results of completed health check probes to the balancer, and then lets it handle its expired timers.

@@ -291,6 +291,8 @@ impl Executor {
             Action::Expire(id, ends) => self.addresses.expire(Some(id), ends),
             Action::Script(id, script, ScriptAction::Run { first }) => self.scripts.run(id, &script, first),
             Action::Script(id, _, ScriptAction::Kill(signal)) => self.scripts.kill(id, signal),
+            // The worker has written it to the state file.
+            Action::SaveCheck(..) => {}
         }
         None
     }

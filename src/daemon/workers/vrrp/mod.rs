@@ -13,6 +13,7 @@ mod job;
 mod orphans;
 mod outbox;
 mod privileges;
+mod probe_results;
 mod rejected;
 mod reload;
 mod reporter;

@@ -190,6 +190,7 @@ fn check_status<'a>(check: &ScriptMonitor, trackers: impl Iterator<Item = &'a st
     TrackScriptStatus {
         name: check.settings().name.clone(),
         passes: check.has_result().then(|| check.state() == ScriptState::Up),
+        probes: check.settings().probes().iter().map(ToString::to_string).collect(),
         is_effective: check.state() != ScriptState::Unproven,
         kills: check.kills(),
         since: Some(check.since()),

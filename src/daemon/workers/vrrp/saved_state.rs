@@ -13,6 +13,7 @@ use vrrpd_sys::script::Agents;
 use super::etcd_clients::EtcdClients;
 use super::orphans;
 use super::takeover_file::TakeoverFile;
+use crate::daemon::ipc::probes::key_of;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
@@ -40,6 +41,16 @@ impl SavedState {
         let takeovers = engine.model().takeovers.iter().map(|takeover| takeover.name.as_str());
         let services = self.states.left_by_predecessor(takeovers);
         (!services.is_empty()).then_some(Event::LeftRunning(services))
+    }
+
+    /// Returns the saved states of the unchanged checks with probes. Must be called before [`Self::arrange`] rewrites the
+    /// state file.
+    pub(super) fn resume_checks(&self, engine: &Engine) -> Event<'static> {
+        let saved = self.states.checks_of_predecessor();
+        let checks = engine.probed_checks();
+        Event::SavedChecks(
+            checks.filter_map(|(id, check)| Some((id, *saved.get(&key_of(check.settings()))?))).collect(),
+        )
     }
 
     /// The saved BFD session states. They apply until the BFD process sends current ones, so that a restart moves no VIP.
@@ -78,7 +89,9 @@ impl SavedState {
         let sessions: Vec<String> = sessions.map(|session| session.name.clone()).collect();
         let services: Vec<String> = engine.services().map(|(name, _)| name).collect();
         let leases: Vec<String> = engine.leased_takeovers().map(str::to_owned).collect();
-        if let Err(error) = self.states.arrange(&keys, &sessions, &services, &leases, &left_running(engine)) {
+        let checks = engine.probed_checks().map(|(id, check)| (id, key_of(check.settings()), check.saved()));
+        let (left, checks): (_, Vec<_>) = (left_running(engine), checks.collect());
+        if let Err(error) = self.states.arrange(&keys, &sessions, &services, &leases, &left, &checks) {
             warn!(
                 "cannot extend the state file, so states will be lost if this process is replaced: {error}"
             );
@@ -96,8 +109,11 @@ impl SavedState {
         }
     }
 
-    /// Saves an instance's new VRRP state to the state file, if `action` is the notification of a state change.
+    /// Saves the new state of an instance or a check to the state file, if `action` reports one.
     pub(super) fn record(&self, action: &Action) {
+        if let Action::SaveCheck(id, state) = action {
+            self.states.record_check(*id, state);
+        }
         let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
         match (&notice.subject, &notice.kind) {
             (Subject::Instance(_), NoticeKind::Entered(state)) => self.states.record_state(*id, *state, true),

@@ -24,6 +24,7 @@ use vrrpd_sys::script::release_units;
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
 use super::privileges;
+use super::probe_results::ProbeResults;
 use super::reload::{self, Reloader, Unpacked};
 use super::reporter::Reporter;
 use super::rollback::Rollback;
@@ -60,11 +61,12 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
 
 async fn work(log: Option<DeferredLog>) -> io::Result<()> {
     let mut descriptors = os::receive_descriptors(io::stdin())?;
-    // A third descriptor is passed only during an upgrade.
-    let rollback = if descriptors.len() > 2 { descriptors.pop().map(Rollback::new) } else { None };
-    let [sessions, hang_timer]: [OwnedFd; 2] =
+    // A fourth descriptor is passed only during an upgrade.
+    let rollback = if descriptors.len() > 3 { descriptors.pop().map(Rollback::new) } else { None };
+    let [sessions, probes, hang_timer]: [OwnedFd; 3] =
         descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
     let (sessions, hang_timer) = (Listener::new(sessions)?, HangTimer::new(hang_timer));
+    let probes = ProbeResults::new(probes)?;
     let socket = role::supervisor()?;
     let mut error_socket = socket.try_clone()?;
     let (mut receiver, sender) = channel::open::<ToVrrp, FromVrrp>(socket)?;
@@ -72,10 +74,11 @@ async fn work(log: Option<DeferredLog>) -> io::Result<()> {
     else {
         return Err(supervisor_exited());
     };
-    let mut worker = Worker::start(start, sender, log, sessions, hang_timer).await.inspect_err(|error| {
-        // Nothing else has been sent yet. The write fails only if the supervisor has exited.
-        drop(channel::write(&mut error_socket, &FromVrrp::StartFailed(error.to_string())));
-    })?;
+    let mut worker =
+        Worker::start(start, sender, log, sessions, probes, hang_timer).await.inspect_err(|error| {
+            // Nothing else has been sent yet. The write fails only if the supervisor has exited.
+            drop(channel::write(&mut error_socket, &FromVrrp::StartFailed(error.to_string())));
+        })?;
     worker.rollback = rollback;
     worker.run(&mut receiver).await?;
     worker.finish().await;
@@ -98,6 +101,7 @@ struct Worker {
     tap: MasterTap,
     /// Receives the states of BFD sessions.
     sessions: Listener,
+    probes: ProbeResults,
     signals: Signals,
     dumps: DumpWriter,
     /// The connection to the rollback process, until the supervisor confirms an upgrade.
@@ -133,6 +137,7 @@ impl Worker {
         sender: Sender<FromVrrp>,
         log: Option<DeferredLog>,
         sessions: Listener,
+        probes: ProbeResults,
         hang_timer: HangTimer,
     ) -> io::Result<Self> {
         let (mut config, fingerprints) = start.config.unpack_after(&Default::default());
@@ -167,6 +172,7 @@ impl Worker {
             watches,
             tap: MasterTap::default(),
             sessions,
+            probes,
             signals: Signals::new().context("install signal handlers")?,
             dumps: DumpWriter::default(),
             rollback: None,
@@ -175,7 +181,9 @@ impl Worker {
             _log_thread: log_thread,
         };
         worker.handle_all(worker.saved.resume_left_running(worker.driver.engine()));
+        worker.handle(worker.saved.resume_checks(worker.driver.engine()));
         let engine = worker.driver.engine();
+        worker.probes.configure(engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
         worker.saved.arrange(engine);
         worker.handle_all(worker.saved.resume_sessions());
@@ -265,6 +273,7 @@ impl Worker {
                 }),
                 event = self.watches.next() => Ok(Wake::Event(event)),
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
+                event = self.probes.next() => Ok(Wake::Event(event)),
                 () = self.tap.readable() => Ok(Wake::Tapped),
                 () = self.reporter.flush(), if self.reporter.is_blocked() => Ok(Wake::Turn),
             }
@@ -331,6 +340,8 @@ impl Worker {
         match message {
             ToVrrp::Reload(config) => self.reloader.start(config, self.driver.engine().model()),
             ToVrrp::Balanced(balanced) => self.handle(Event::Ipvs(balanced)),
+            ToVrrp::ProbesExpected => self.handle(Event::ProbesExpected),
+            ToVrrp::ProbesSuspended => self.handle(Event::ProbesSuspended),
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
                 let has_hooks = |id| self.executor.has_notify_scripts(id);
@@ -496,6 +507,7 @@ impl Worker {
         self.driver.engine_mut().set_virtual_services(virtual_servers);
         self.handle(Event::Reload(Box::new(model)));
         let engine = self.driver.engine();
+        self.probes.configure(engine);
         self.reporter.set_identities(engine, unpacked.identities);
         self.saved.arrange(engine);
         self.saved.save_instances(engine, |id| self.executor.is_notify_pending(id));

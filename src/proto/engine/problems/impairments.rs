@@ -67,7 +67,7 @@ impl Impairments {
 fn source_of(fault: &Fault) -> Source {
     Source::Tracked(match fault {
         Fault::InterfaceMissing(name) | Fault::InterfaceDown(name) => Tracked::Interface(name.to_string()),
-        Fault::Script(name) => Tracked::Script(name.clone()),
+        Fault::Script(name) | Fault::Probes(name) => Tracked::Script(name.clone()),
         Fault::File(name) => Tracked::File(name.clone()),
         Fault::Process(name) => Tracked::Process(name.clone()),
         Fault::Bfd { name, .. } => Tracked::Bfd(name.clone()),

@@ -7,7 +7,7 @@ use super::impairments::{Impairment, Source};
 use crate::engine::assess::Tracked;
 use crate::engine::tracking::{Tracking, Tracks};
 use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE, Severity};
-use crate::track::{Interfaces, ScriptMonitor, ScriptState};
+use crate::track::{Interfaces, RunEnd, ScriptMonitor, ScriptState};
 use crate::vrrp::Fault;
 
 /// Explains why a healthy tracked object causes a problem.
@@ -59,7 +59,11 @@ impl TrackedView<'_> {
             summary += &format!(": {detail}");
         }
         let severity = if penalty.is_some() { Severity::Warning } else { Severity::Critical };
-        let problem = Problem::new(code, kind, name, *since, summary).with_severity(severity);
+        let mut problem = Problem::new(code, kind, name, *since, summary).with_severity(severity);
+        if let Some(check) = self.check(name).filter(|check| code == Code::CheckFailed && check.has_probes())
+        {
+            problem = problem.with_remedy(probe_remedy(check));
+        }
         // Only the BFD process knows why a session is down.
         Some(if code == Code::BfdDown { problem.with_provisional_cause() } else { problem })
     }
@@ -150,6 +154,15 @@ impl TrackedView<'_> {
         let summary = format!("BFD session {name} is {}", if is_up { "up" } else { "down" });
         let detail = is_up.then(|| REVERSED.to_owned());
         Description { code: Code::BfdDown, kind: ObjectKind::BfdSession, summary, detail }
+    }
+}
+
+fn probe_remedy(check: &ScriptMonitor) -> &'static str {
+    if check.last_failure().is_some_and(|failure| failure.end == RunEnd::NotRun) {
+        "Check the log for a crash or hang of vrrpd's checker process, and the host for overload. The check \
+         recovers by itself when its probes run again."
+    } else {
+        "Repair the service that the probe connects to, or correct the `probe` line and run `vrrpd reload`."
     }
 }
 

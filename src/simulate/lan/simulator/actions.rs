@@ -63,7 +63,7 @@ impl<W: Observer> Lan<W> {
                 let ended = Input::CheckEnded(*worker, *id, script.clone(), passed);
                 self.queue.push(self.now + SCRIPT_DURATION, host, Scheduled::Input(ended));
             }
-            Action::Script(_, _, ScriptAction::Kill(_)) => {}
+            Action::Script(_, _, ScriptAction::Kill(_)) | Action::SaveCheck(..) => {}
             Action::Service(command) => self.perform_service(host, command),
             Action::Fence(command) => self.perform_fence(host, command),
             Action::QueryEtcd(query) => self.send_etcd_request(host, query),

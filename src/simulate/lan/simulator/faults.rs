@@ -189,6 +189,7 @@ impl<W: Observer> Lan<W> {
         self.prepare(host, &model);
         self.hosts[host].model = model.clone();
         self.dispatch(host, Cause::Reload, Event::Reload(Box::new(model)));
+        self.start_probes(host);
         self.match_sessions();
         self.report_sessions(host);
         Ok(())
@@ -410,6 +411,7 @@ impl<W: Observer> Lan<W> {
         let leases = std::mem::take(&mut self.hosts[host].leases);
         self.dispatch(host, Cause::Setup, Event::Leases(leases));
         self.dispatch(host, cause, Event::Start(&resumed));
+        self.start_probes(host);
     }
 
     /// Prepares a host for a configuration, as the daemon does: counts tracked processes, which always meet

@@ -1,0 +1,111 @@
+//! The checks with probes, and the socket on which the checker process sends their results directly to the VRRP process.
+//!
+//! The supervisor holds both ends of the socket pair, so it outlives a crash of either process. The VRRP process sends
+//! only one kind of datagram, a request for the latest result of every check.
+
+use std::future::pending;
+use std::io;
+use std::os::fd::OwnedFd;
+use std::os::unix::net::UnixDatagram as StdUnixDatagram;
+
+use rustc_hash::FxHashSet;
+use tokio::net::UnixDatagram;
+use tracing::warn;
+use vrrpd_model::config::{Model, VrrpScript};
+use vrrpd_model::units::stable_hash;
+use vrrpd_proto::track::{ProbeKey, RunResult};
+use vrrpd_sys::checker::ProbeFailure;
+
+/// Maximum number of results in one datagram, which the VRRP process handles without sending an advert in between.
+pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
+/// Upper limit of the bytes that one result takes in a datagram.
+const BYTES_PER_RESULT: usize = ProbeFailure::MAX_LEN + 64;
+
+/// The result of one run of a check's probes.
+pub(crate) type ProbeResult = (ProbeKey, RunResult);
+
+/// Returns the checks with probes that an instance tracks. Of several blocks with one name, the first is used.
+pub(crate) fn tracked_checks(model: &Model) -> Vec<VrrpScript> {
+    if model.scripts.iter().all(|script| script.probes().is_empty()) {
+        return Vec::new();
+    }
+    let tracks = model.instances.iter().flat_map(|instance| &instance.track_scripts);
+    let mut names: FxHashSet<&str> = tracks.map(|track| track.name.as_str()).collect();
+    let tracked = model.scripts.iter().filter(|script| names.remove(script.name.as_str()));
+    tracked.filter(|script| !script.probes().is_empty()).cloned().collect()
+}
+
+/// Hashes all settings of a check. The result is the same in another version unless that has other settings.
+pub(crate) fn key_of(script: &VrrpScript) -> ProbeKey {
+    ProbeKey(stable_hash(postcard::to_stdvec(script).unwrap_or_default()))
+}
+
+/// The VRRP process's end of the socket.
+pub(crate) struct ResultListener(Option<UnixDatagram>);
+
+impl ResultListener {
+    /// Wraps `socket` and requests the results that a previous VRRP process has consumed. Must be called within the
+    /// tokio runtime.
+    pub(crate) fn new(socket: OwnedFd) -> io::Result<Self> {
+        let socket = StdUnixDatagram::from(socket);
+        socket.set_nonblocking(true)?;
+        // If the socket is full, an earlier request is still pending.
+        drop(socket.send(&[0]));
+        Ok(Self(Some(UnixDatagram::from_std(socket)?)))
+    }
+
+    /// Waits for the next batch of results. Cancel-safe.
+    pub(crate) async fn next(&mut self) -> Vec<ProbeResult> {
+        loop {
+            let Some(socket) = &self.0 else { return pending().await };
+            let read = async {
+                socket.readable().await?;
+                let mut bytes = Vec::with_capacity(MAX_RESULTS_PER_MESSAGE * BYTES_PER_RESULT);
+                socket.try_recv_buf(&mut bytes)?;
+                postcard::from_bytes(&bytes).map_err(io::Error::other)
+            };
+            match read.await {
+                Ok(results) => return results,
+                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+                Err(error) => {
+                    warn!("cannot receive probe results from the checker process any more: {error}");
+                    self.0 = None;
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_config::{Request, read};
+
+    use super::*;
+
+    fn checks(blocks: &str) -> Vec<VrrpScript> {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("k.conf");
+        let instance = "vrrp_instance web {\ninterface lo\nvirtual_router_id 1\n\
+                        virtual_ipaddress {\n192.0.2.1\n}\ntrack_script {\nport\n}\n}\n";
+        std::fs::write(&file, format!("{blocks}{instance}")).unwrap();
+        tracked_checks(&read(&Request::offline(&file)).for_start().unwrap())
+    }
+
+    #[test]
+    fn only_tracked_checks_with_probes_are_run() {
+        let unused = "vrrp_script unused {\nprobe tcp 127.0.0.1:81\n}\n";
+        assert_eq!(checks(&format!("{unused}vrrp_script port {{\nscript /bin/true\n}}\n")), []);
+        let found = checks(&format!("{unused}vrrp_script port {{\nprobe tcp 127.0.0.1:80\n}}\n"));
+        assert_eq!(found.iter().map(|check| &*check.name).collect::<Vec<_>>(), ["port"]);
+    }
+
+    #[test]
+    fn every_setting_changes_the_key() {
+        let key = |lines: &str| key_of(&checks(&format!("vrrp_script port {{\nprobe {lines}\n}}\n"))[0]);
+        let plain = "http://127.0.0.1/";
+        assert_eq!(key(plain), key(plain));
+        for suffix in ["health", " status 503", "\nfall 2", "\ninterval 2"] {
+            assert_ne!(key(plain), key(&format!("{plain}{suffix}")), "{suffix}");
+        }
+    }
+}

@@ -1,0 +1,64 @@
+//! What the supervisor knows about the probes of `vrrp_script` blocks: which ones the checker process must run, and
+//! whether the VRRP process can expect their results.
+
+use vrrpd_model::config::{Model, Scheduling, VrrpScript};
+
+use crate::daemon::ipc::checker::ToChecker;
+use crate::daemon::ipc::probes::tracked_checks;
+
+/// The checks with probes that instances track.
+#[derive(Debug, Default)]
+pub(super) struct ProbeChecks {
+    checks: Vec<VrrpScript>,
+    /// The settings of a checker process that is started only for the probes.
+    scheduling: Scheduling,
+    /// Whether a checker process has scheduled the checks, or has failed to. Until then no result is overdue, however
+    /// long a start or a reload takes.
+    are_results_due: bool,
+    /// Whether the VRRP process has yet to be told that results are due.
+    is_unreported: bool,
+}
+
+impl ProbeChecks {
+    pub(super) fn of(model: &Model) -> Self {
+        Self {
+            checks: tracked_checks(model),
+            scheduling: model.global.process.of_checkers(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn is_empty(&self) -> bool {
+        self.checks.is_empty()
+    }
+
+    pub(super) fn to_vec(&self) -> Vec<VrrpScript> {
+        self.checks.clone()
+    }
+
+    /// Returns the first message for a checker process that only runs the probes.
+    pub(super) fn run_message(&self) -> ToChecker {
+        ToChecker::RunProbes(self.scheduling.clone(), self.to_vec())
+    }
+
+    /// Records that a checker process has scheduled the checks, or has crashed or could not be started.
+    pub(super) fn expect_results(&mut self) {
+        self.is_unreported |= !self.is_empty() && !std::mem::replace(&mut self.are_results_due, true);
+    }
+
+    /// Records that the checker process has been stopped on purpose.
+    pub(super) fn suspend(&mut self) {
+        self.are_results_due = false;
+        self.is_unreported = false;
+    }
+
+    /// Records that a new VRRP process has started, which does not know yet whether results are due.
+    pub(super) fn record_vrrp_start(&mut self) {
+        self.is_unreported = self.are_results_due;
+    }
+
+    /// Returns whether the VRRP process must be told now that results are due.
+    pub(super) fn take_unreported(&mut self) -> bool {
+        std::mem::take(&mut self.is_unreported)
+    }
+}

@@ -1,0 +1,10 @@
+//! Runs the probes of `vrrp_script` blocks, and sends their results to the VRRP process.
+//!
+//! The probes have a thread of their own, because the main thread of the checker process can be busy with the IPVS table
+//! for seconds.
+
+mod publisher;
+mod runner;
+mod thread;
+
+pub(super) use thread::Prober;

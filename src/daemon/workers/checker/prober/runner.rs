@@ -1,0 +1,126 @@
+//! The event loop of the probe thread.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use rustc_hash::FxHashMap;
+use tokio::sync::watch;
+use tokio::task::{AbortHandle, Id, JoinSet};
+use tracing::warn;
+use vrrpd_model::config::VrrpScript;
+use vrrpd_model::units::{Instant, LogLimit};
+use vrrpd_proto::track::{ProbeKey, ProbeSchedule, RunResult};
+use vrrpd_sys::checker::{ProbeFailure, ProbeSet};
+use vrrpd_sys::kernel;
+
+use super::publisher::Publisher;
+use crate::daemon::ipc::probes::key_of;
+use crate::daemon::process::supervised::sleep_until;
+
+/// Minimum time between two warnings about probes that cannot be started.
+const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+
+/// The checks with their schedule, and the runs in progress.
+pub(super) struct Runner {
+    checks: FxHashMap<ProbeKey, Check>,
+    schedule: ProbeSchedule,
+    runs: JoinSet<(ProbeKey, Result<(), ProbeFailure>)>,
+    /// When all runs in progress will have timed out.
+    last_timeout: Instant,
+    publisher: Publisher,
+    /// Tells the main thread when this one must next wake up, in nanoseconds.
+    wakes_at: Arc<AtomicU64>,
+    shortage_log: LogLimit<()>,
+}
+
+struct Check {
+    probes: Arc<ProbeSet>,
+    run: Option<AbortHandle>,
+}
+
+impl Runner {
+    pub(super) fn new(publisher: Publisher, wakes_at: Arc<AtomicU64>) -> Self {
+        Self {
+            checks: FxHashMap::default(),
+            schedule: ProbeSchedule::default(),
+            runs: JoinSet::new(),
+            last_timeout: Instant::ZERO,
+            publisher,
+            wakes_at,
+            shortage_log: LogLimit::new(WARNING_INTERVAL),
+        }
+    }
+
+    /// Runs the checks that the main thread has most recently set, until that thread drops its end of the channel.
+    pub(super) async fn run(mut self, mut checks: watch::Receiver<Vec<VrrpScript>>) {
+        loop {
+            let now = kernel::now();
+            self.publisher.send_if_due(now);
+            self.start_due(now);
+            let deadline = Instant::earliest(&[self.schedule.deadline(), self.publisher.deadline()]);
+            let timeout = (!self.runs.is_empty()).then_some(self.last_timeout);
+            let wakes_at = Instant::earliest(&[deadline, timeout]).unwrap_or(Instant::MAX);
+            self.wakes_at.store(wakes_at.as_nanos(), Ordering::Relaxed);
+            tokio::select! {
+                biased;
+                changed = checks.changed() => {
+                    if changed.is_err() {
+                        return;
+                    }
+                    let scripts = checks.borrow_and_update().clone();
+                    self.configure(&scripts);
+                }
+                // An error is the end of a run that a reload has cancelled.
+                Some(ended) = self.runs.join_next_with_id() => if let Ok((task, (key, outcome))) = ended {
+                    self.finish(task, key, outcome);
+                },
+                () = self.publisher.resend_on_request() => {}
+                () = sleep_until(deadline) => {}
+            }
+        }
+    }
+
+    fn configure(&mut self, scripts: &[VrrpScript]) {
+        let keys: Vec<ProbeKey> = scripts.iter().map(key_of).collect();
+        let mut before = std::mem::take(&mut self.checks);
+        for (key, script) in keys.iter().zip(scripts) {
+            // The probes of an unchanged check are replaced too, so that a reload reads its `ca_file` again.
+            let probes = Arc::new(ProbeSet::new(script.probes()));
+            let run = before.remove(key).and_then(|check| check.run);
+            self.checks.insert(*key, Check { probes, run });
+        }
+        for run in before.into_values().filter_map(|check| check.run) {
+            run.abort();
+        }
+        self.publisher.retain(|key| self.checks.contains_key(key));
+        self.schedule.configure(kernel::now(), keys.into_iter().zip(scripts));
+    }
+
+    fn start_due(&mut self, now: Instant) {
+        while let Some((key, timeout)) = self.schedule.start_next(now) {
+            let Some(check) = self.checks.get_mut(&key) else { continue };
+            let probes = check.probes.clone();
+            self.last_timeout = self.last_timeout.max(now + timeout);
+            check.run = Some(self.runs.spawn(async move { (key, probes.run(timeout).await) }));
+        }
+    }
+
+    fn finish(&mut self, task: Id, key: ProbeKey, outcome: Result<(), ProbeFailure>) {
+        // A run can complete just before a reload cancels it.
+        if self.checks.get_mut(&key).and_then(|check| check.run.take_if(|run| run.id() == task)).is_none() {
+            return;
+        }
+        let now = kernel::now();
+        if let Some(failure) = outcome.as_ref().err().filter(|failure| failure.is_shortage()) {
+            if let Some(suppressed) = self.shortage_log.admit(now, &()) {
+                warn!("Cannot run a probe, retrying: {failure}{suppressed}");
+            }
+            return self.schedule.postpone(now, key);
+        }
+        if self.schedule.finish(now, key, outcome.is_ok()) {
+            let cause = outcome.err().map(|failure| failure.to_string().into());
+            self.publisher.publish(key, RunResult::of_probes(now, cause));
+        }
+    }
+}

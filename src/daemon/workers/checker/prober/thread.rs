@@ -1,0 +1,72 @@
+//! The checker process's handle to the thread that runs the probes.
+
+use std::os::fd::OwnedFd;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::{io, thread};
+
+use tokio::sync::watch;
+use vrrpd_model::config::VrrpScript;
+use vrrpd_model::units::Instant;
+
+use super::publisher::Publisher;
+use super::runner::Runner;
+use crate::daemon::ipc::channel::Sender;
+use crate::daemon::ipc::checker::FromChecker;
+use crate::daemon::process::context::Context;
+use crate::daemon::process::{heartbeat, signals};
+
+/// The probe thread, which is started for the first check and runs until the process exits.
+pub(crate) struct Prober {
+    /// The socket to the VRRP process, until the thread takes it.
+    socket: Option<OwnedFd>,
+    checks: watch::Sender<Vec<VrrpScript>>,
+    /// When the thread must next wake up, in nanoseconds. A time in the past means that it hangs.
+    wakes_at: Arc<AtomicU64>,
+}
+
+impl Prober {
+    pub(crate) fn new(socket: OwnedFd) -> Self {
+        let wakes_at = Arc::new(AtomicU64::new(Instant::MAX.as_nanos()));
+        Self { socket: Some(socket), checks: watch::Sender::default(), wakes_at }
+    }
+
+    /// Replaces the checks to run, and confirms that to the supervisor.
+    pub(crate) fn configure(
+        &mut self,
+        checks: Vec<VrrpScript>,
+        supervisor: &mut Sender<FromChecker>,
+    ) -> io::Result<()> {
+        let has_checks = !checks.is_empty();
+        if let Some(socket) = self.socket.take_if(|_| has_checks) {
+            self.spawn(socket).context("start the thread for probes")?;
+        }
+        self.checks.send_replace(checks);
+        if has_checks {
+            supervisor.report(&FromChecker::Probing);
+        }
+        Ok(())
+    }
+
+    fn spawn(&self, socket: OwnedFd) -> io::Result<()> {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runner = {
+            let _runtime = runtime.enter();
+            Runner::new(Publisher::new(socket)?, self.wakes_at.clone())
+        };
+        let checks = self.checks.subscribe();
+        let run = move || runtime.block_on(runner.run(checks));
+        signals::with_all_blocked(|| thread::Builder::new().spawn(run)).map(drop)
+    }
+
+    /// Returns the heartbeat of the process at `now`, which stands still if the probe thread hangs.
+    ///
+    /// With probes, the supervisor's timeout counts from when the next heartbeat is due. A hang then always lasts that
+    /// timeout, and its effect on a check does not depend on how old the last heartbeat happened to be.
+    pub(crate) fn heartbeat(&self, now: Instant) -> Instant {
+        if self.checks.borrow().is_empty() {
+            return now;
+        }
+        now.min(Instant::from_nanos(self.wakes_at.load(Ordering::Relaxed))) + heartbeat::INTERVAL
+    }
+}

@@ -1,0 +1,52 @@
+//! The main loop of a checker process that only runs probes. It never opens IPVS, which would load the kernel module.
+
+use std::io;
+
+use tokio::time::sleep;
+use vrrpd_sys::kernel;
+
+use super::prober::Prober;
+use crate::daemon::ipc::channel::{Receiver, Sender};
+use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker};
+use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::process::context::Context;
+use crate::daemon::process::heartbeat;
+use crate::daemon::process::signals::{self, Signalled, Signals};
+
+/// Answers the supervisor until the process must exit, or until a reload needs IPVS. Then returns the initial state
+/// for load balancing, with all signals blocked as at the start of the process.
+pub(super) async fn run(
+    prober: &mut Prober,
+    receiver: &mut Receiver<ToChecker>,
+    sender: &mut Sender<FromChecker>,
+    heartbeat_file: &StateWriter,
+) -> io::Result<Option<Start>> {
+    let mut signals = Signals::new().context("receive signals")?;
+    loop {
+        heartbeat_file.heartbeat(prober.heartbeat(kernel::now()));
+        let message = tokio::select! {
+            biased;
+            message = receiver.next() => message.context("receive a message from the supervisor")?,
+            signal = signals.next() => match signal {
+                Signalled::Terminate | Signalled::Interrupt => None,
+                Signalled::Hangup | Signalled::Dump(_) => continue,
+            },
+            // If the supervisor has exited, the receiver reports that.
+            _ = sender.flush(), if sender.is_waiting() => continue,
+            () = sleep(heartbeat::INTERVAL) => continue,
+        };
+        match message {
+            Some(ToChecker::Run(start)) => {
+                signals::block_all();
+                return Ok(Some(start));
+            }
+            Some(ToChecker::SetProbes(checks)) => prober.configure(checks, sender)?,
+            Some(ToChecker::QueryProblems(first)) => {
+                sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
+            }
+            None | Some(ToChecker::Stop | ToChecker::Leave | ToChecker::RemoveAll) => return Ok(None),
+            // The other messages concern virtual servers.
+            Some(_) => {}
+        }
+    }
+}
