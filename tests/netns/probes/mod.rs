@@ -4,3 +4,4 @@ mod scenario;
 mod servers;
 
 mod kinds;
+mod lifecycle;
