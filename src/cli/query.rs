@@ -1,4 +1,4 @@
-//! Runs the subcommands that read the daemon's state: `status`, `why`, `watch`, `wait` and `metrics`.
+//! Runs the subcommands that read the daemon's state: `status`, `why`, `nodes`, `watch`, `wait` and `metrics`.
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
@@ -27,6 +27,7 @@ pub fn run_query(query: &Query, socket: &Path) -> Exit {
             let text = if *json { reply.json } else { text::explanation(&reply.value, Utc::now(), style) };
             Outcome { status, ..Outcome::output(text) }
         }),
+        Query::Nodes { json } => return nodes(socket, *json),
         Query::Wait { name, state, timeout, json } => wait(socket, name, state, *timeout, *json),
         Query::Watch { names, json } => {
             watch(socket, names, *json).map(|status| Outcome { status, ..Outcome::default() })
@@ -59,8 +60,27 @@ fn check(socket: &Path, names: &[String], expected: &[(String, String)]) -> Exit
             Exit::Unreachable.code(),
         ),
     };
-    // A failed write is UNKNOWN, because status 1 would mean WARNING.
-    match Outcome::output(line).print_reply() {
+    print_plugin_output(line, status)
+}
+
+/// Runs `vrrpd nodes`, which has the exit statuses of a monitoring plugin.
+fn nodes(socket: &Path, json: bool) -> Exit {
+    let reply = match client::nodes(socket) {
+        Ok(reply) => reply,
+        Err(ClientError::Rejected(404, error)) if error.code == "unknown_path" => {
+            let message = "the running daemon is too old to support `vrrpd nodes`; run `vrrpd upgrade` to switch to the \
+                           installed binary";
+            return Outcome::error(Exit::Unreachable, message).print_reply();
+        }
+        Err(error) => return Outcome::error(Exit::Unreachable, describe(&error, socket)).print_reply(),
+    };
+    let text = if json { reply.json } else { text::nodes(&reply.value, Utc::now(), Stream::Stdout.style()) };
+    print_plugin_output(text, reply.value.verdict.exit_status())
+}
+
+/// Prints `text` and returns `status`. A failed write is UNKNOWN, because status 1 would mean WARNING.
+fn print_plugin_output(text: String, status: u8) -> Exit {
+    match Outcome::output(text).print_reply() {
         Exit::Success => status.into(),
         _ => Exit::Unreachable,
     }

@@ -67,7 +67,7 @@ impl Stream {
         }
     }
 
-    /// Returns the style of `status`, `why` and `watch`. In a pipe their lines are never wrapped, so that `grep` finds them.
+    /// Returns the style of `status`, `why`, `nodes` and `watch`. In a pipe their lines are never wrapped, so that `grep` finds them.
     pub(super) fn style(self) -> Style {
         let terminal = self.terminal();
         Style::new(terminal.color, terminal.width.filter(|_| self.is_terminal()))

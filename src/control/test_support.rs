@@ -1,5 +1,7 @@
 //! Fixtures shared by the unit tests of this crate.
 
+pub(crate) mod cluster;
+
 use std::time::Duration;
 
 use vrrpd_config::{Request, read};

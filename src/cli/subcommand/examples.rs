@@ -11,6 +11,7 @@ pub fn examples(name: &str) -> &'static [&'static str] {
         ],
         "status" => &["vrrpd status", "vrrpd status web --json", "vrrpd status --check --expect web=master"],
         "why" => &["vrrpd why", "vrrpd why web"],
+        "nodes" => &["vrrpd nodes", "vrrpd nodes --json"],
         "watch" => &["vrrpd watch", "vrrpd watch web --json"],
         "wait" => &["vrrpd wait web master --timeout 10s", "vrrpd wait web settled"],
         "metrics" => &["vrrpd metrics", "vrrpd metrics --output /var/lib/node_exporter/vrrpd.prom"],

@@ -44,6 +44,19 @@ pub enum Query {
         #[arg(long)]
         json: bool,
     },
+    /// Show all nodes of the cluster and whether each VIP has a standby
+    ///
+    /// Polls the nodes in the `nodes` line of `global_defs`, and shows the state and priority of each instance on each node. Then
+    /// reports split brain, instances without a master or a standby, differences between the running configurations, and nodes
+    /// that are in maintenance or do not reply.
+    ///
+    /// The exit status is 0 if nothing is wrong, 1 if there is a warning, 2 if a VIP is on two nodes or on none, and 3 if the
+    /// daemon cannot be asked, has no `nodes` line, or for a usage error.
+    Nodes {
+        /// Print JSON
+        #[arg(long)]
+        json: bool,
+    },
     /// Print state changes as they happen
     ///
     /// Prints the current status, then one line for each state change. Reconnects if the daemon restarts.

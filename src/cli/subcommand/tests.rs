@@ -157,6 +157,16 @@ fn options_that_would_be_ignored_are_usage_errors() {
 }
 
 #[test]
+fn a_usage_error_of_nodes_is_not_mistaken_for_a_finding() {
+    for line in ["nodes web", "nodes --check", "nodes -r", "--deny warnings nodes", "--no-such-option nodes"]
+    {
+        let outcome = parse_as(Vrrpd, line).expect_err(line);
+        assert_eq!((outcome.status.code(), outcome.out.as_str()), (3, ""), "{line}: {}", outcome.err);
+    }
+    assert_eq!(action("nodes -r /run/a.pid --json"), Action::Query(Query::Nodes { json: true }));
+}
+
+#[test]
 fn queries_accept_options_in_any_position_and_states_in_any_case() {
     let expect = vec![("web".to_owned(), "master".to_owned()), ("db".to_owned(), "backup".to_owned())];
     assert_eq!(

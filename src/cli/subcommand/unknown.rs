@@ -44,6 +44,7 @@ fn advice(word: &str) -> Option<String> {
         "format" => Some("fmt"),
         "failover" | "move" => Some("switchover"),
         "health" | "info" | "list" | "show" | "state" => Some("status"),
+        "cluster" | "members" | "peers" => Some("nodes"),
         "history" | "log" | "logs" => Some("why"),
         "genhash" => Some("--genhash"),
         _ => nearest(word, command.get_subcommands().map(clap::Command::get_name)),

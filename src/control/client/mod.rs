@@ -5,5 +5,5 @@ mod requests;
 mod textfile;
 
 pub use connection::{ClientError, Reply};
-pub use requests::{events, send, status, wait, why};
+pub use requests::{events, nodes, send, status, wait, why};
 pub use textfile::{Written, write_metrics};

@@ -6,7 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
-use crate::api::{self, ControlCommand, Explanation, Health, Node, NodeExplanation, Problem, Report};
+use crate::api::{
+    self, ClusterStatus, ControlCommand, Explanation, Health, Node, NodeExplanation, Problem, Report,
+};
 use crate::server::percent_encode;
 
 /// Returns the status of the whole node, or of the instances, sync groups and virtual servers that `names` select.
@@ -66,6 +68,11 @@ pub fn why(socket: &Path, name: Option<&str>) -> Result<Reply<Explanation>, Clie
         }
         result => result,
     }
+}
+
+/// Returns the state of all nodes in the `nodes` line, which the daemon polls first.
+pub fn nodes(socket: &Path) -> Result<Reply<ClusterStatus>, ClientError> {
+    get(socket, "/v1/nodes", Duration::ZERO)?.parse()
 }
 
 /// Waits until the instance or sync group `name` meets `condition`. The reply has status 200 if it does, and 408 on timeout.

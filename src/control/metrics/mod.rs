@@ -5,6 +5,7 @@
 mod exporters;
 mod exposition;
 mod health;
+mod nodes;
 mod render;
 mod series;
 mod services;

@@ -5,8 +5,9 @@ use vrrpd_model::config::MetricNames;
 
 use super::exposition::Exposition;
 use super::series::{InstanceView, addresses};
-use super::{exporters, health, services, virtual_servers, vrrpd};
+use super::{exporters, health, nodes, services, virtual_servers, vrrpd};
 use crate::api::Health;
+use crate::nodes::overview;
 use crate::state::StateCache;
 
 /// Renders the Prometheus metrics under each selected naming scheme: vrrpd's own, or that of a keepalived
@@ -20,6 +21,9 @@ pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
         left_out += health::write(&mut out, &cache.health());
         health::write_bfd_sessions(&mut out, &cache.bfd_sessions());
         services::write(&mut out, cache, &instances);
+        if let Some(cluster) = overview(&cache.node_views()) {
+            nodes::write(&mut out, &cluster);
+        }
         let servers = cache.virtual_servers.to_api(None, cache.clock());
         left_out += virtual_servers::write(&mut out, &servers, cache.virtual_servers.error().as_deref());
         if left_out > 0 {

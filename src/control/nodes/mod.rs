@@ -6,12 +6,14 @@ mod assessment;
 mod cluster;
 mod drift;
 mod finding;
+mod overview;
 mod report;
 mod router;
 mod view;
 
 pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
+pub(crate) use overview::overview;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub use view::{Contact, NodeView};

@@ -19,6 +19,7 @@ use super::limits::Peer;
 use super::routes::{self, Route};
 use super::service::ControlService;
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
+use crate::nodes::overview;
 use crate::state::StateCache;
 use crate::{metrics, web};
 
@@ -125,6 +126,10 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
         Ok(Route::Node) => report_response(service).await,
+        Ok(Route::Nodes) => {
+            service.refresh_nodes().await;
+            nodes_response(service).await
+        }
     };
     if is_head { http::write_head(stream, &response).await } else { http::write(stream, &response).await }
 }
@@ -138,11 +143,12 @@ async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) 
         Ok(Route::Metrics(names)) => metrics_response(service, names).await,
         Ok(Route::Page) => page_response(service).await,
         Ok(Route::Node) => report_response(service).await,
+        Ok(Route::Nodes) => nodes_response(service).await,
         Err(response) if response.status != 404 => response,
         _ => http::error_response(
             404,
             "unknown_path",
-            "unknown path; this port serves only /, /metrics and /v1/node",
+            "unknown path; this port serves only /, /metrics, /v1/node and /v1/nodes",
         ),
     };
     if request.method == "HEAD" {
@@ -178,6 +184,20 @@ async fn report_response(service: &ControlService) -> Response {
     } else {
         http::json(503, &ErrorBody::vrrp_unresponsive())
     }
+}
+
+/// Compares this node's current state with the last replies of the other nodes.
+async fn nodes_response(service: &ControlService) -> Response {
+    if service.cache().nodes.is_enabled() && !service.refresh_report().await {
+        return http::json(503, &ErrorBody::vrrp_unresponsive());
+    }
+    let Some(cluster) = overview(&service.cache().node_views()) else {
+        let message = "the running configuration has no `nodes` line; on every node, add `@vrrpd metrics ADDRESS:9165` with \
+                       its own address and `@vrrpd nodes ADDRESS:9165 ADDRESS:9165 ...` with all of them to `global_defs`, \
+                       then run `vrrpd reload`";
+        return http::error_response(404, "no_nodes", message);
+    };
+    http::json(200, &cluster)
 }
 
 async fn json_response<T: serde::Serialize>(

@@ -21,6 +21,8 @@ pub(crate) enum Route {
     Page,
     /// `/v1/node`: the report that other nodes poll. Also served over TCP.
     Node,
+    /// `/v1/nodes`: the state of all nodes. Also served over TCP, there from the last periodic poll.
+    Nodes,
     /// `/v1/events`: the current status, then one line for each state change. With `?health=1`, also one for each
     /// change of the problems.
     Events { with_health: bool },
@@ -45,6 +47,7 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
         ["v1", "why"] => Ok(Route::Why(None)),
         ["v1", "why", name] => Ok(Route::Why(Some(name.to_owned()))),
         ["v1", "node"] => Ok(Route::Node),
+        ["v1", "nodes"] => Ok(Route::Nodes),
         [] => Ok(Route::Page),
         ["metrics"] => metrics(request).map(Route::Metrics),
         ["v1", "events"] => Ok(Route::Events {
@@ -69,8 +72,7 @@ pub(crate) fn route(request: &Request) -> Result<Route, Response> {
             }
         }
         _ => {
-            let message =
-                "unknown path; use /, /metrics, /v1/status, /v1/why, /v1/node, /v1/events or /v1/wait";
+            let message = "unknown path; use /, /metrics, /v1/status, /v1/why, /v1/node, /v1/nodes, /v1/events or /v1/wait";
             Err(error_response(404, "unknown_path", message))
         }
     }

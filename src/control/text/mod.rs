@@ -6,6 +6,7 @@ pub(crate) mod format;
 pub(crate) mod instances;
 mod legacy;
 pub(crate) mod monitors;
+pub(crate) mod nodes;
 pub(crate) mod problems;
 pub(crate) mod services;
 mod status;
@@ -19,6 +20,7 @@ mod why;
 
 pub use check::{check, plugin_text};
 pub use format::change;
+pub use nodes::nodes;
 pub use status::table;
 pub use style::Style;
 pub(crate) use style::Tone;

@@ -55,6 +55,11 @@ impl Style {
         Self { color, width }
     }
 
+    /// Returns the number of columns of the terminal, or `None` for a pipe or file.
+    pub(super) fn width(self) -> Option<usize> {
+        self.width
+    }
+
     /// Formats `prefix` and the escaped `text` as lines that fit the width. Further lines are indented by the
     /// length of `prefix`. A word that is longer than a line is not split.
     pub(crate) fn wrap(self, prefix: &str, text: &str) -> String {

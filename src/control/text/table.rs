@@ -8,65 +8,76 @@ use super::style::{Style, Tone};
 
 /// Limit on the width of a column. A longer cell shifts only the rest of its own row.
 const MAX_COLUMN_WIDTH: usize = 100;
+/// The number of spaces between two columns.
+const GAP: usize = 2;
 
-/// The escaped text of a table cell, and its length in characters.
-struct Cell {
+/// The escaped text of a table cell, its length in characters, and its color.
+pub(super) struct Cell {
     text: String,
     width: usize,
+    tone: Tone,
 }
 
 impl Cell {
-    fn new(mut text: String) -> Self {
+    pub(super) fn new(mut text: String, tone: Tone) -> Self {
         if let Cow::Owned(escaped) = visible(&text) {
             text = escaped;
         }
-        Self { width: text.chars().count(), text }
+        Self { width: text.chars().count(), text, tone }
+    }
+
+    pub(super) fn heading(title: &str) -> Self {
+        Self::new(title.to_owned(), Tone::Heading)
+    }
+
+    /// Creates the cell for a state as named in JSON, which is shown in uppercase and in color.
+    fn state(mut state: String) -> Self {
+        let tone = Tone::of_state(&state);
+        state.make_ascii_uppercase();
+        Self::new(state, tone)
     }
 }
 
-/// Formats a header and rows in columns, and escapes every cell. Cells in the column `STATE` are states as named in JSON,
-/// which are shown in uppercase and in color. Returns an empty string if there are no rows.
+/// Formats a header and rows in columns, and escapes every cell. Cells in the column `STATE` are states as named in JSON.
+/// Returns an empty string if there are no rows.
 pub(super) fn columns<const N: usize>(
     header: [&str; N],
     rows: impl Iterator<Item = [String; N]>,
     style: Style,
 ) -> String {
-    let rows: Vec<_> = rows.map(|row| row.map(Cell::new)).collect();
-    if rows.is_empty() {
-        return String::new();
-    }
-    let mut widths = header.map(str::len);
-    for row in &rows {
-        for (width, cell) in widths.iter_mut().zip(row) {
-            *width = (*width).max(cell.width.min(MAX_COLUMN_WIDTH));
-        }
-    }
+    let cell =
+        |(text, title)| if title == "STATE" { Cell::state(text) } else { Cell::new(text, Tone::Plain) };
+    let mut table = vec![Vec::from(header.map(Cell::heading))];
+    table.extend(rows.map(|row| row.into_iter().zip(header).map(cell).collect()));
+    if table.len() == 1 { String::new() } else { align(&table, style) }
+}
+
+/// Formats rows of equal length in columns.
+pub(super) fn align(rows: &[Vec<Cell>], style: Style) -> String {
+    let widths = column_widths(rows);
     let mut text = String::new();
-    for (title, width) in header.iter().zip(widths) {
-        push_cell(&mut text, title, width - title.len(), Tone::Heading, style);
-    }
-    end_row(&mut text);
-    for row in &rows {
-        for ((cell, title), width) in row.iter().zip(header).zip(widths) {
-            let padding = width.saturating_sub(cell.width);
-            if title == "STATE" {
-                let tone = Tone::of_state(&cell.text);
-                push_cell(&mut text, &cell.text.to_ascii_uppercase(), padding, tone, style);
-            } else {
-                push_cell(&mut text, &cell.text, padding, Tone::Plain, style);
-            }
+    for row in rows {
+        for (cell, width) in row.iter().zip(&widths) {
+            text.push_str(&style.paint(cell.tone, &cell.text));
+            text.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.width) + GAP));
         }
-        end_row(&mut text);
+        text.truncate(text.trim_end_matches(' ').len());
+        text.push('\n');
     }
     text
 }
 
-fn push_cell(text: &mut String, cell: &str, padding: usize, tone: Tone, style: Style) {
-    text.push_str(&style.paint(tone, cell));
-    text.extend(std::iter::repeat_n(' ', padding + 2));
+/// Returns the width of the table that [`align`] makes of `rows`.
+pub(super) fn width(rows: &[Vec<Cell>]) -> usize {
+    column_widths(rows).iter().map(|width| width + GAP).sum::<usize>().saturating_sub(GAP)
 }
 
-fn end_row(text: &mut String) {
-    text.truncate(text.trim_end_matches(' ').len());
-    text.push('\n');
+fn column_widths(rows: &[Vec<Cell>]) -> Vec<usize> {
+    let mut widths = vec![0; rows.first().map_or(0, Vec::len)];
+    for row in rows {
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = (*width).max(cell.width.min(MAX_COLUMN_WIDTH));
+        }
+    }
+    widths
 }

@@ -9,8 +9,9 @@ use sha2::{Digest, Sha256};
 
 use super::html::Html;
 use super::table::TIME_FORMAT;
-use super::{health, instances, monitors, servers};
+use super::{health, instances, monitors, nodes, servers};
 use crate::api::{Timestamp, Verdict};
+use crate::nodes::overview;
 use crate::state::StateCache;
 
 const STYLE: &str = include_str!("page.css");
@@ -45,6 +46,9 @@ pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Ut
     health::verdict(&mut out, name, &health, node.as_ref().map_or(&[], |node| &node.instances));
     health::problems(&mut out, &health, now);
     if let Some(node) = &node {
+        if let Some(cluster) = overview(&cache.node_views()) {
+            nodes::write(&mut out, &cluster, now);
+        }
         instances::instances(&mut out, cache, &node.instances, now);
         monitors::write(&mut out, &node.monitors, now);
         instances::services(&mut out, &node.instances);

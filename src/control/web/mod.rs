@@ -7,6 +7,7 @@ mod health;
 mod html;
 mod instances;
 mod monitors;
+mod nodes;
 mod servers;
 mod table;
 

@@ -26,7 +26,20 @@ pub(super) fn section<T>(
     if rows.peek().is_none() {
         return;
     }
-    out.element("<h2>", title, "</h2>\n<table>\n<thead><tr>");
+    out.element("<h2>", title, "</h2>\n");
+    table(out, header, rows, "vrrpd status", cells);
+}
+
+/// Writes a table. `command` is the subcommand that prints the rows beyond the limit.
+pub(super) fn table<T>(
+    out: &mut Html,
+    header: &[&str],
+    rows: impl IntoIterator<Item = T>,
+    command: &'static str,
+    cells: impl Fn(&mut Html, T),
+) {
+    let mut rows = rows.into_iter();
+    out.markup("<table>\n<thead><tr>");
     for column in header {
         out.element("<th>", column, "</th>");
     }
@@ -38,7 +51,8 @@ pub(super) fn section<T>(
     }
     out.markup("</tbody>\n</table>\n");
     if let more @ 1.. = rows.count() {
-        out.element("<p>", more, " more rows are not shown. <code>vrrpd status</code> lists them all.</p>\n");
+        out.element("<p>", more, " more rows are not shown. ");
+        out.element("<code>", command, "</code> lists them all.</p>\n");
     }
 }
 

@@ -1,0 +1,92 @@
+//! The JSON types of `/v1/nodes`: every node of the `nodes` line, the state of its instances, and what is wrong.
+
+use std::collections::HashMap;
+use std::net::SocketAddr;
+
+use serde::{Deserialize, Serialize};
+
+use super::common::Timestamp;
+use super::health::Verdict;
+
+/// All nodes, as this node last saw them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterStatus {
+    pub schema: u8,
+    /// The severity of the worst finding.
+    pub verdict: Verdict,
+    /// The nodes in the order of the `nodes` line.
+    pub nodes: Vec<ClusterNode>,
+    /// The virtual routers that any node runs, those of this node first.
+    pub instances: Vec<ClusterInstance>,
+    /// The findings, most severe first.
+    pub findings: Vec<ClusterFinding>,
+}
+
+/// One node of the cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterNode {
+    /// The node's `router_id` or host name, or `None` if it has never replied.
+    pub name: Option<String>,
+    /// The node's entry in the `nodes` line. It comes from this node's configuration, never from a reply.
+    pub address: SocketAddr,
+    #[serde(rename = "self")]
+    pub is_self: bool,
+    pub version: Option<String>,
+    /// When the last valid reply arrived. `None` for this node, and for a node that has never replied.
+    pub last_seen: Option<Timestamp>,
+    /// Set while the node's state is not known. `instances` is then empty.
+    pub unknown: Option<UnknownNode>,
+    pub instances: Vec<NodeInstance>,
+}
+
+/// Why the state of a node is not known.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnknownNode {
+    pub reason: String,
+    pub since: Timestamp,
+}
+
+/// The state of a virtual router on one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeInstance {
+    /// The name of the [`ClusterInstance`]. The node's own configuration may use another.
+    pub name: String,
+    pub state: String,
+    /// The effective priority.
+    pub priority: u8,
+    pub maintenance: bool,
+}
+
+/// A virtual router that one or more nodes run.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterInstance {
+    /// The instance name, which is unique within the reply.
+    pub name: String,
+    /// The number of nodes that could take over from the master.
+    pub standbys: usize,
+}
+
+/// A conclusion from comparing the nodes.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterFinding {
+    /// The stable name of the finding, such as `no_standby`.
+    pub kind: String,
+    pub severity: Verdict,
+    /// What the finding is about: usually the name of an instance or node.
+    pub subject: String,
+    /// One sentence that names the instance and the nodes.
+    pub message: String,
+}
+
+impl ClusterStatus {
+    /// Returns the first `limit` findings of each kind, so that hundreds of one kind cannot hide a different one.
+    pub(crate) fn listed_findings(&self, limit: usize) -> Vec<&ClusterFinding> {
+        let mut counts = HashMap::new();
+        let is_listed = |finding: &&ClusterFinding| {
+            let count = counts.entry(finding.kind.clone()).or_insert(0);
+            *count += 1;
+            *count <= limit
+        };
+        self.findings.iter().filter(is_listed).collect()
+    }
+}

@@ -1,0 +1,78 @@
+//! Builds the reply of `/v1/nodes`, from which `vrrpd nodes`, the status page and the metrics are rendered.
+
+use std::collections::HashSet;
+
+use super::assessment::Assessment;
+use super::finding::Finding;
+use super::router::VirtualRouter;
+use super::view::{Contact, NodeView};
+use crate::api::{
+    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode,
+};
+
+/// Assesses the nodes and describes the result. Returns `None` if the configuration has no `nodes` line.
+pub(crate) fn overview(views: &[NodeView]) -> Option<ClusterStatus> {
+    if views.is_empty() {
+        return None;
+    }
+    let Assessment { routers, findings } = Assessment::of(views);
+    let instances = instances(&routers, views);
+    let nodes = views.iter().enumerate().map(|(index, view)| {
+        let states = routers.iter().zip(&instances).filter_map(|(router, instance)| {
+            let report = router.instances[index]?;
+            Some(NodeInstance {
+                name: instance.name.clone(),
+                state: report.state.clone(),
+                priority: report.priority,
+                maintenance: report.maintenance,
+            })
+        });
+        node(view, states.collect())
+    });
+    let nodes = nodes.collect();
+    let findings: Vec<ClusterFinding> = findings.into_iter().map(finding).collect();
+    let verdict = findings.iter().map(|finding| finding.severity).max().unwrap_or_default();
+    Some(ClusterStatus { schema: SCHEMA, verdict, nodes, instances, findings })
+}
+
+/// Names the virtual routers. If a name is taken, as after a change of the VRID on one node, that of the node is appended.
+fn instances(routers: &[VirtualRouter<'_>], views: &[NodeView]) -> Vec<ClusterInstance> {
+    let mut taken = HashSet::new();
+    let instance = |router: &VirtualRouter<'_>| {
+        let is_new = taken.insert(router.name.to_owned());
+        let name = match router.members().next() {
+            Some((node, _)) if !is_new => format!("{} ({})", router.name, views[node].label(views)),
+            _ => router.name.to_owned(),
+        };
+        ClusterInstance { name, standbys: router.standbys() }
+    };
+    routers.iter().map(instance).collect()
+}
+
+fn node(view: &NodeView, instances: Vec<NodeInstance>) -> ClusterNode {
+    let (last_seen, unknown) = match &view.contact {
+        Contact::Local(_) => (None, None),
+        Contact::Seen { at, .. } => (Some(*at), None),
+        Contact::Unknown { reason, since, last_seen, .. } => {
+            (*last_seen, Some(UnknownNode { reason: reason.clone(), since: *since }))
+        }
+    };
+    ClusterNode {
+        name: view.name().map(str::to_owned),
+        address: view.address,
+        is_self: view.is_local(),
+        version: view.report().map(|report| report.version.clone()),
+        last_seen,
+        unknown,
+        instances,
+    }
+}
+
+fn finding(Finding { kind, subject, text, .. }: Finding) -> ClusterFinding {
+    ClusterFinding {
+        kind: kind.as_str().to_owned(),
+        severity: kind.severity().into(),
+        subject,
+        message: text,
+    }
+}
