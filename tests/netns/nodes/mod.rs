@@ -4,3 +4,4 @@ mod site;
 
 mod alerts;
 mod polling;
+mod views;
