@@ -9,16 +9,19 @@ use vrrpd_model::units::{IfIndex, Vrid, WirePriority};
 use crate::packet::Datagram;
 use crate::packet::vrrp::{glance, is_garbled, stated_interval, vrid};
 
-/// Maximum number of flows in a log: 255 VRIDs in both families on 32 links. With 255 addresses each they take 70 MB.
+/// Maximum number of flows in a log: 255 VRIDs in both families on 32 links.
 const MAX_FLOWS: usize = 16_384;
 /// Maximum number of flows with one VRID, so that a flood from many addresses does not displace other VRIDs.
 const MAX_FLOWS_PER_VRID: usize = 2048;
+/// Maximum number of addresses in all flows of a log. Each advert of a flood may list 255.
+const MAX_ADDRESSES: usize = 8 * MAX_FLOWS;
 
 /// Adverts, grouped by sender and virtual router.
 #[derive(Clone, Debug, Default)]
 pub struct AdvertLog {
     flows: BTreeMap<Vrid, BTreeMap<FlowKey, Flow>>,
     len: usize,
+    address_count: usize,
     is_incomplete: bool,
 }
 
@@ -48,7 +51,9 @@ pub struct Flow {
 impl AdvertLog {
     /// Records a packet. One that is not an advert, has a wrong checksum or is for VRID 0 is ignored.
     pub fn record(&mut self, at: Duration, interface: IfIndex, datagram: &Datagram<'_>) {
-        let (Ok(vrid), Some((priority, listing))) = (vrid(datagram.payload), glance(datagram)) else { return };
+        let (Ok(vrid), Some((priority, listing))) = (vrid(datagram.payload), glance(datagram)) else {
+            return;
+        };
         let version = datagram.payload.first().map_or(0, |first| first >> 4);
         if !matches!(version, 2 | 3) || (datagram.destination.is_multicast() && is_garbled(datagram)) {
             return;
@@ -56,17 +61,16 @@ impl AdvertLog {
         let Datagram { source, destination, .. } = *datagram;
         let key = FlowKey { interface, vrid, source, destination, sealed: datagram.sealed.is_some() };
         let flows = self.flows.entry(vrid).or_default();
-        let (count, first) = match flows.get(&key) {
-            Some(flow) => (flow.count.saturating_add(1), flow.first),
-            None if self.len >= MAX_FLOWS || flows.len() >= MAX_FLOWS_PER_VRID => {
-                self.is_incomplete = true;
-                return;
-            }
-            None => {
-                self.len += 1;
-                (1, at)
-            }
-        };
+        let old = flows.get(&key);
+        let address_count = self.address_count - old.map_or(0, |flow| flow.addresses.len()) + listing.count();
+        let is_full = self.len >= MAX_FLOWS || flows.len() >= MAX_FLOWS_PER_VRID;
+        if address_count > MAX_ADDRESSES || (old.is_none() && is_full) {
+            self.is_incomplete = true;
+            return;
+        }
+        self.address_count = address_count;
+        self.len += usize::from(old.is_none());
+        let (count, first) = old.map_or((1, at), |flow| (flow.count.saturating_add(1), flow.first));
         let (interval, addresses) = (stated_interval(datagram), listing.iter().collect());
         flows.insert(key, Flow { count, first, last: at, version, priority, interval, addresses });
     }
@@ -89,5 +93,26 @@ impl AdvertLog {
     /// Whether some adverts were not recorded, so that the absence of one proves nothing.
     pub fn is_incomplete(&self) -> bool {
         self.is_incomplete
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_flood_of_long_adverts_fills_a_log_only_if_its_senders_differ() {
+        let advert = [&[0x31, 51, 100, 255, 0, 100, 0, 0][..], &[10; 4 * 255]].concat();
+        let log_of = |senders: u32| {
+            let mut log = AdvertLog::default();
+            for number in 0..1_000 {
+                let source = (number % senders).to_be_bytes().into();
+                let datagram = Datagram::new(source, [10, 0, 0, 1].into(), &advert);
+                log.record(Duration::ZERO, IfIndex::new(2).unwrap(), &datagram);
+            }
+            (log.iter().count(), log.is_incomplete())
+        };
+        assert_eq!(log_of(2), (2, false));
+        assert_eq!(log_of(1_000), (MAX_ADDRESSES / 255, true));
     }
 }
