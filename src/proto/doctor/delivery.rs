@@ -75,6 +75,10 @@ impl Delivery<'_> {
             return Some(finding);
         }
         let mut finding = Finding::new(Code::AdvertsDropped, format!("this host drops {adverts}"));
+        if source.is_ipv6() && self.target.endpoint.source.is_none() {
+            let name = self.name_of(key.interface);
+            finding.notes.push(format!("{name} has no link-local address; check its disable_ipv6 sysctl"));
+        }
         let is_local = source.is_ipv4() && self.interfaces.holding(source).is_some();
         if is_local {
             let note =

@@ -1,6 +1,6 @@
 //! Faults that keep adverts from getting through.
 
-use super::site::{MULTICAST, Site, Variant, for_each};
+use super::site::{LIMIT, MULTICAST, Site, Variant, for_each};
 use crate::protocol::Protocol::{V2Ah, V3, V3Ipv6, V3Ipv6Unicast, V3Unicast};
 
 const DROPPED: &str = "adverts-dropped";
@@ -139,4 +139,12 @@ fn the_commands_of_firewalld_and_ufw_are_suggested_where_their_chains_exist() {
         report.assert_mentions(command);
         assert!(!report.json.to_string().contains("inet off"), "{}", report.json);
     }
+}
+
+#[test]
+fn disabled_ipv6_is_suggested_as_the_cause_of_dropped_adverts() {
+    let site = Site::new((V3Ipv6, &[]));
+    site.shell(2, "sysctl net.ipv6.conf.eth0.disable_ipv6=1");
+    let _master = site.start(1, "MASTER");
+    site.lab.wait(LIMIT, "the sysctl is named", || site.doctor(2).json.to_string().contains("disable_ipv6"));
 }
