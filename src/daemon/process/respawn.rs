@@ -13,16 +13,18 @@ const WINDOW: Duration = Duration::from_secs(60);
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(1), Duration::from_secs(32));
 /// Restart delay with [`RestartPolicy::Unlimited`] once [`BACKOFF`] is exhausted.
 const MAX_DELAY: Duration = Duration::from_secs(60);
-/// Delay before a start that failed for lack of resources is retried.
+/// Delay before a start that failed for lack of resources is retried, and restart delay with [`RestartPolicy::Prompt`].
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// What happens when a process keeps crashing after the longest restart delay.
+/// What happens when a process keeps crashing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RestartPolicy {
     /// The daemon exits if a worker keeps crashing, so that its service manager notices the failure.
     Limited,
     /// A worker that keeps crashing is restarted once a minute, indefinitely.
     Unlimited,
+    /// A worker that keeps crashing is restarted once a second, indefinitely.
+    Prompt,
 }
 
 /// When to restart a crashed process.
@@ -51,6 +53,10 @@ impl Restarts {
         Self { policy, run_time: Duration::ZERO, crashes: VecDeque::new(), backoff: BACKOFF, due_at: None }
     }
 
+    pub(super) fn set_policy(&mut self, policy: RestartPolicy) {
+        self.policy = policy;
+    }
+
     /// Records that a process crashed at `now` after running for `lifetime`, and schedules its restart.
     pub(super) fn record_exit(&mut self, now: Instant, lifetime: Duration) -> Restart {
         self.run_time += lifetime;
@@ -62,6 +68,7 @@ impl Restarts {
             return Restart::Now;
         }
         let delay = match self.policy {
+            RestartPolicy::Prompt => RETRY_DELAY,
             _ if !self.backoff.is_longest() => self.backoff.next_pause(),
             RestartPolicy::Unlimited => MAX_DELAY,
             RestartPolicy::Limited => return Restart::Never,
@@ -114,6 +121,14 @@ mod tests {
             now = restarts.due_at().unwrap_or(now);
             restarts.cancel();
         }
+    }
+
+    #[test]
+    fn the_prompt_policy_has_no_backoff() {
+        let mut restarts = Restarts::new(RestartPolicy::Prompt);
+        let decisions: Vec<_> =
+            (0..20).map(|_| restarts.record_exit(Instant::ZERO, Duration::ZERO)).collect();
+        assert_eq!(decisions[IMMEDIATE_RESTARTS..], [Restart::After(RETRY_DELAY); 15]);
     }
 
     #[test]

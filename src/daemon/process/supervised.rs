@@ -207,6 +207,11 @@ impl<W: WorkerKind> Supervised<W> {
         restart
     }
 
+    /// Replaces [`WorkerKind::RESTART`] for the following crashes.
+    pub(crate) fn set_restart_policy(&mut self, policy: RestartPolicy) {
+        self.restarts.set_policy(policy);
+    }
+
     /// Cancels a pending restart, but remembers the crashes that led to it.
     pub(crate) fn cancel_restart(&mut self) {
         self.restarts.cancel();

@@ -31,7 +31,7 @@ use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::pid_files::PidFiles;
-use crate::daemon::process::respawn::Restart;
+use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::supervised::{ChildExit, Condition, Event, Supervised, WorkerKind};
@@ -439,6 +439,9 @@ impl CheckerProcess {
             Supervised::<Kind>::log_unexpected_exit(status);
         }
         self.has_failed = true;
+        // A backoff would outlast the results of probes, and fail the checks on every node that has the same crash.
+        let policy = if self.probes.is_empty() { Kind::RESTART } else { RestartPolicy::Prompt };
+        self.process.set_restart_policy(policy);
         if self.process.schedule_restart(lifetime) == Restart::Now {
             self.start();
         }
