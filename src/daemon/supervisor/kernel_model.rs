@@ -27,7 +27,7 @@ pub(super) fn kernel_part(mut model: Model) -> Model {
     }
 }
 
-/// The interfaces that instances, static entries and link settings name; names may repeat.
+/// The interfaces that instances, static entries, probes and link settings name; names may repeat.
 pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
     let instances = || model.instances.iter();
     let own = instances().flat_map(|instance| instance.interface.iter().chain(&instance.vrf));
@@ -45,6 +45,7 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
             route.dev.iter().chain(route.next_hops.iter().flat_map(|hop| &hop.dev)).chain(vrf)
         }))
         .chain(rules.flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing)))
+        .chain(model.scripts.iter().flat_map(|check| check.probes()).flat_map(|probe| probe.interfaces()))
         .chain(model.announce_limits.groups.iter().flat_map(|group| &group.interfaces))
         .chain(model.link_delays.iter().map(|delay| &delay.name))
         .chain(model.linkbeats.iter().map(|(name, _)| name))

@@ -99,6 +99,12 @@ impl Probe {
         }
     }
 
+    /// Returns the interfaces that the probe names, after `%` or `dev`.
+    pub fn interfaces(&self) -> impl Iterator<Item = &IfName> {
+        let device = if let Self::Ping(ping) = self { ping.interface.as_ref() } else { None };
+        self.hosts().iter().filter_map(ProbeHost::zone).chain(device)
+    }
+
     /// Formats the probe with all its options, as the arguments of a `probe` line.
     pub fn line(&self) -> String {
         match self {

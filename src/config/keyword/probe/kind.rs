@@ -1,6 +1,6 @@
 //! Selects the kind of a probe by its first argument.
 
-use vrrpd_model::config::{Probe, ProbeEndpoint, ProbeHost};
+use vrrpd_model::config::{Probe, ProbeEndpoint};
 use vrrpd_model::text::nearest;
 
 use super::arguments::{Arguments, mistyped};
@@ -27,8 +27,7 @@ pub(in crate::keyword) fn parse(line: &mut Line<'_, '_>) -> Result<Probe, Reject
         }
     };
     arguments.finish()?;
-    let device = if let Probe::Ping(ping) = &probe { ping.interface.as_ref() } else { None };
-    for interface in probe.hosts().iter().filter_map(ProbeHost::zone).chain(device) {
+    for interface in probe.interfaces() {
         line.context.check_interface(interface, kind.position);
     }
     Ok(probe)

@@ -60,14 +60,15 @@ mod tests {
                     virtual_ipaddress {;192.0.2.1 dev c;};virtual_routes {;10.0.0.0/8 dev d vrf e;};\
                     virtual_rules {;iif f oif g table 5 priority 5;};};static_ipaddress {;192.0.2.2 dev h;};\
                     static_routes {;10.0.0.0/8 nexthop via 192.0.2.9 dev i;};linkbeat_interfaces {;j;};\
-                    garp_group {;garp_interval 1;interface k;};interface_up_down_delays {;l 0.5;};";
+                    garp_group {;garp_interval 1;interface k;};interface_up_down_delays {;l 0.5;};\
+                    vrrp_script chk {;probe ping ::1 dev m;probe tcp [fe80::1%n]:80;};";
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), text.replace(';', "\n")).unwrap();
         let model = read(&Request::offline(file.path())).model.unwrap();
         let mut names: Vec<_> = interface_names(&model).map(IfName::as_str).collect();
         names.sort_unstable();
         names.dedup();
-        assert_eq!(names.concat(), "abcdefghijkl");
+        assert_eq!(names.concat(), "abcdefghijklmn");
     }
 
     #[test]
