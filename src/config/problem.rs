@@ -229,7 +229,9 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         _ => Severity::Error,
     };
     let text = match (kind, keyword) {
-        (ProblemKind::Expected { .. }, Some(keyword)) => format!("invalid value for `{keyword}`: {kind}"),
+        (ProblemKind::Expected { .. } | ProblemKind::NodeAddress { .. }, Some(keyword)) => {
+            format!("invalid value for `{keyword}`: {kind}")
+        }
         _ => kind.to_string(),
     };
     let mut problem = warning(lines, *position, kind.code(), &text)?;

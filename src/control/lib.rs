@@ -25,8 +25,8 @@ pub use api::{
 };
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
-    COMMAND_SOCKET, ControlService, StatusQuery, outcome_of, read_command, serve, serve_privileged,
-    serve_remote, write_outcome,
+    COMMAND_SOCKET, ControlService, StatusQuery, answer_handover_query, confirmed_outcome_of, handed_over,
+    outcome_of, read_command, serve, serve_privileged, serve_remote, write_outcome,
 };
 pub use snmp::Agent;
 #[cfg(any(test, fuzzing))]

@@ -57,5 +57,6 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         waits_for_fence: None,
         fence_error: None,
         is_notifying: false,
+        lacks_vip: false,
     }
 }

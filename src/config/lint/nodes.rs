@@ -9,7 +9,7 @@ use super::Finding;
 pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     let (nodes, listeners) = (&model.global.nodes, &model.global.metrics.addresses);
     let accepts = |listener: &SocketAddr, node: &SocketAddr| {
-        let is_wildcard = listener.ip().is_unspecified() && (listener.is_ipv6() || node.is_ipv4());
+        let is_wildcard = listener.ip().is_unspecified() && listener.is_ipv4() == node.is_ipv4();
         listener.port() == node.port() && (is_wildcard || listener.ip() == node.ip())
     };
     let is_listed = listeners.iter().any(|listener| nodes.iter().any(|node| accepts(listener, node)));

@@ -107,18 +107,21 @@ impl<'a> Cluster<'a> {
     }
 
     fn no_master(&self, router: &VirtualRouter<'_>) -> Option<Finding> {
-        if !self.are_simultaneous(router.members()) {
-            return None;
-        }
+        self.are_simultaneous(router.members()).then(|| {
+            let text = format!("is on no node: {}", self.why_no_master(router.members()));
+            self.finding(FindingKind::NoMaster, router, router.members().map(|(node, _)| node), &text)
+        })
+    }
+
+    /// Describes the state of each of `members`, none of which is MASTER.
+    pub(super) fn why_no_master<'m>(&self, members: impl Iterator<Item = Member<'m>>) -> String {
         let describe =
             |(node, instance): Member<'_>| match (&instance.waits_for, Obstacle::of(instance, None)) {
                 (Some(what), _) => format!("{} is waiting for {what}", self.label(node)),
                 (None, Some(obstacle)) => obstacle.describe(self.label(node)),
                 (None, None) => format!("{} is BACKUP", self.label(node)),
             };
-        let text =
-            format!("is on no node: {}", router.members().map(describe).collect::<Vec<_>>().join("; "));
-        Some(self.finding(FindingKind::NoMaster, router, router.members().map(|(node, _)| node), &text))
+        members.map(describe).collect::<Vec<_>>().join("; ")
     }
 
     fn no_standby(&self, router: &VirtualRouter<'_>, (holder, master): Member<'_>) -> Finding {

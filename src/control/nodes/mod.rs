@@ -7,13 +7,17 @@ mod cluster;
 mod drift;
 mod finding;
 mod overview;
+mod handover;
 mod report;
 mod router;
+#[cfg(test)]
+mod tests;
 mod view;
 
 pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
 pub(crate) use overview::overview;
+pub use handover::{HandoverAnswer, HandoverQuery, Progress};
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub use view::{Contact, NodeView};

@@ -94,10 +94,15 @@ impl NodeReport {
         let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
         let checks = self.checks.iter_mut().flat_map(|check| [&mut check.name, &mut check.state]);
         for text in own.chain(instances).chain(checks).chain(self.settings.texts_mut()) {
-            *text = visible_within(text, MAX_TEXT_LEN);
+            *text = escape(text);
         }
         self
     }
+}
+
+/// Returns `text` as it appears in a report.
+pub(super) fn escape(text: &str) -> String {
+    visible_within(text, MAX_TEXT_LEN)
 }
 
 impl InstanceReport {

@@ -1,6 +1,7 @@
 //! The server side of the HTTP API: the read-only socket, the metrics port and the command socket.
 
 mod commands;
+mod handover;
 mod http;
 mod limits;
 mod listener;
@@ -10,6 +11,7 @@ mod routes;
 mod service;
 
 pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
+pub use handover::{answer_handover_query, confirmed_outcome_of, handed_over};
 pub(crate) use http::percent_encode;
 pub use listener::{serve, serve_privileged, serve_remote};
 pub use outcome::outcome_of;

@@ -44,7 +44,7 @@ pub fn outcome_of(reply: &OperatorReply) -> Outcome {
     }
 }
 
-fn is_done(outcome: &TargetOutcome) -> bool {
+pub(super) fn is_done(outcome: &TargetOutcome) -> bool {
     match outcome {
         TargetOutcome::Announced
         | TargetOutcome::HandedOver(..)
@@ -80,7 +80,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
     }
 }
 
-fn message(name: &str, outcome: &TargetOutcome) -> String {
+pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
     match outcome {
         TargetOutcome::Announced => {
             format!("{name}: sent gratuitous ARP or neighbor advertisements for the VIPs")
@@ -242,7 +242,7 @@ fn master_text(master: CurrentMaster) -> String {
     }
 }
 
-fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
+pub(super) fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
     match way_back {
         Failback::MaintenanceOff => {
             format!("This node stays in maintenance until `vrrpd maintenance off {name}`")

@@ -36,7 +36,7 @@ pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
             state: state_name(status.state).to_owned(),
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
-            holds_vip: status.state == State::Master && !incomplete.contains(name),
+            holds_vip: status.state == State::Master && !status.lacks_vip && !incomplete.contains(name),
             maintenance: status
                 .admin_override
                 .as_ref()

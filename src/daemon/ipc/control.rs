@@ -3,6 +3,7 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
     ServerHistory, StatusBatch,
@@ -80,6 +81,8 @@ pub(crate) enum ToControl {
     Connection(Peer, Result<(), ConnectError>),
     /// The last status of the virtual servers before the shutdown removed them.
     ServersRemoved(StatusPage),
+    /// Requests a poll of the other nodes for the operator command with this ID.
+    HandoverQuery(u32, HandoverQuery),
     /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
@@ -102,4 +105,6 @@ pub(crate) enum FromControl {
     BusCommand(BusCommand),
     /// What a periodic poll of the other nodes has shown.
     NodesPolled(PollRound),
+    /// The response to [`ToControl::HandoverQuery`].
+    HandoverAnswer(u32, HandoverAnswer),
 }

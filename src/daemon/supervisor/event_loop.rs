@@ -7,6 +7,7 @@ use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
 
 use tracing::{error, info};
+use vrrpd_control::nodes::HandoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RefusalReason};
 use vrrpd_model::config::Model;
 use vrrpd_proto::vrrp::{ResumeState, State};
@@ -262,6 +263,7 @@ impl<'a> Supervisor<'a> {
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
             ChildrenEvent::ServerReply(id, reply) => self.commands.reply(id, Outcome::Done(reply)),
+            ChildrenEvent::HandoverAnswer(id, answer) => self.commands.peers_answered(id, answer),
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
             ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
@@ -315,6 +317,11 @@ impl<'a> Supervisor<'a> {
                 let vrrp = self.children.vrrp_mut();
                 if self.commands.await_vrrp(command.id, vrrp.is_running()) {
                     vrrp.send(&ToVrrp::Command(command));
+                }
+            }
+            Request::Peers(id, query) => {
+                if !self.children.control_mut().query_handover(id, query) {
+                    self.commands.peers_answered(id, HandoverAnswer::Unverified);
                 }
             }
             Request::Server { id, by, command } => {

@@ -94,6 +94,8 @@ pub struct InstanceStatus {
     /// Whether notify scripts of the instance are queued or running. Set by the engine's caller, which runs
     /// the scripts.
     pub is_notifying: bool,
+    /// Whether the kernel has rejected a VIP that has no `no_track`. Set by the engine's caller, which adds the VIPs.
+    pub lacks_vip: bool,
 }
 
 impl Deref for InstanceSnapshot {
@@ -131,6 +133,7 @@ impl InstanceStatus {
             waits_for_fence: None,
             fence_error: None,
             is_notifying: false,
+            lacks_vip: false,
         }
     }
 

@@ -3,5 +3,6 @@
 mod site;
 
 mod alerts;
+mod commands;
 mod polling;
 mod views;

@@ -13,6 +13,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use tokio::time::timeout;
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition, PollRound};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
@@ -92,6 +93,8 @@ pub(super) enum ControlEvent {
     BusCommands(BTreeSet<BusCommand>),
     /// The result of a periodic poll of the other nodes.
     NodesPolled(PollRound),
+    /// The answer to [`ControlProcess::query_handover`] for the command with this ID.
+    HandoverAnswer(u32, HandoverAnswer),
 }
 
 impl ControlProcess {
@@ -213,6 +216,12 @@ impl ControlProcess {
         self.send(&ToControl::Problems { requested_at, problems });
     }
 
+    /// Asks the control process to poll the other nodes for the command `id`. Returns false if it is not running.
+    pub(crate) fn query_handover(&mut self, id: u32, query: HandoverQuery) -> bool {
+        self.process.send(&ToControl::HandoverQuery(id, query));
+        self.process.is_running()
+    }
+
     /// Records the end of a reload, and whether the new configuration was applied.
     pub(crate) fn record_reload(&mut self, is_applied: bool) {
         let now = kernel::now();
@@ -245,7 +254,12 @@ impl ControlProcess {
                 Some(FromControl::Problems(at)) => return ControlEvent::Problems(at),
                 Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 // Only the unprivileged process serves SNMP and D-Bus, and polls other nodes.
-                Some(FromControl::BusCommand(_) | FromControl::Connect(_) | FromControl::NodesPolled(_)) => {}
+                Some(
+                    FromControl::BusCommand(_)
+                    | FromControl::Connect(_)
+                    | FromControl::NodesPolled(_)
+                    | FromControl::HandoverAnswer(..),
+                ) => {}
                 None => self.embedded = None,
             }
         }
@@ -272,6 +286,9 @@ impl ControlProcess {
                 Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
                 Event::Message(FromControl::Problems(at)) => return ControlEvent::Problems(at),
                 Event::Message(FromControl::NodesPolled(round)) => return ControlEvent::NodesPolled(round),
+                Event::Message(FromControl::HandoverAnswer(id, answer)) => {
+                    return ControlEvent::HandoverAnswer(id, answer);
+                }
                 Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
                 Event::Exited(exit) => {

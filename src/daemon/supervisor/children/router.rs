@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 
+use vrrpd_control::nodes::HandoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
@@ -50,6 +51,8 @@ pub(crate) enum ChildrenEvent {
     BusCommands(BTreeSet<BusCommand>),
     /// The reply to the `vrrpd server` command with this ID.
     ServerReply(u32, String),
+    /// What a poll of the other nodes means for the command with this ID.
+    HandoverAnswer(u32, HandoverAnswer),
     /// An email from the checker process.
     Mail(Alert),
     /// The emails for alerts about other nodes.
@@ -257,6 +260,9 @@ impl Children {
                     self.control.send(&ToControl::NodeAlerts(self.node_alerts.raised().collect()));
                 }
                 return Some(ChildrenEvent::ProblemsRequested(at));
+            }
+            ControlEvent::HandoverAnswer(id, answer) => {
+                return Some(ChildrenEvent::HandoverAnswer(id, answer));
             }
             ControlEvent::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
             ControlEvent::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),

@@ -6,12 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason, outcome_of};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
+use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
 use vrrpd_model::config::GlobalDefs;
+use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
 use vrrpd_sys::kernel;
 
 use super::admin_state::{AdminStore, AfterWrite};
+use super::peer_checks::{PeerChecks, Step};
 use super::socket::{CommandId, CommandSocket, Received, Requester};
 use crate::daemon::process::pid_paths::PidPaths;
 
@@ -19,6 +22,7 @@ use crate::daemon::process::pid_paths::PidPaths;
 pub(crate) struct Commands {
     socket: CommandSocket,
     admin_state: AdminStore,
+    peer_checks: PeerChecks,
     /// Commands that the VRRP process has not answered yet.
     awaiting_vrrp: Vec<CommandId>,
 }
@@ -33,6 +37,8 @@ pub(crate) enum Request {
     Server { id: CommandId, by: Requester, command: RealServerCommand },
     /// An operator command for the VRRP process.
     Vrrp(OperatorCommand),
+    /// A query for the control process, whose answer must be passed to [`Commands::peers_answered`].
+    Peers(CommandId, HandoverQuery),
 }
 
 impl Request {
@@ -50,6 +56,7 @@ impl Commands {
         Self {
             socket: CommandSocket::new(paths.control_socket().with_file_name(COMMAND_SOCKET), inherited),
             admin_state: AdminStore::load(paths),
+            peer_checks: PeerChecks::default(),
             awaiting_vrrp: Vec::new(),
         }
     }
@@ -57,6 +64,7 @@ impl Commands {
     /// Opens or closes the command socket according to `control` and `control_group`.
     pub(crate) fn configure(&mut self, global: &GlobalDefs) {
         self.socket.configure(global);
+        self.peer_checks.configure(!global.nodes.is_empty());
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.
@@ -67,7 +75,7 @@ impl Commands {
     /// Whether an operator command or a write of the maintenance file is in progress that an upgrade would
     /// interrupt.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.awaiting_vrrp.is_empty() || self.admin_state.is_writing()
+        !self.awaiting_vrrp.is_empty() || self.peer_checks.is_busy() || self.admin_state.is_writing()
     }
 
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
@@ -86,6 +94,7 @@ impl Commands {
         tokio::select! {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
+            step = self.peer_checks.next() => self.continue_after_poll(step),
             (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
@@ -134,11 +143,31 @@ impl Commands {
                 (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
         };
-        let must_persist = matches!(
-            task,
-            OperatorAction::EnterMaintenance { .. } | OperatorAction::Service(ServiceAction::Unmanage)
-        );
         let command = OperatorCommand { id, names, action: task, info: Arc::new(remark) };
+        let command = self.peer_checks.before(command)?;
+        self.execute(command)
+    }
+
+    fn continue_after_poll(&mut self, step: Step) -> Option<Request> {
+        match step {
+            Step::Ask(id, query) => return Some(Request::Peers(id, query)),
+            Step::Execute(command) => return self.execute(command),
+            Step::Refuse(id, message) => {
+                info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
+                self.reply(id, Outcome::Failed(message));
+            }
+            Step::Conclude(id, outcome) => self.admin_state.reply_after_write(id, outcome),
+        }
+        None
+    }
+
+    fn execute(&mut self, command: OperatorCommand) -> Option<Request> {
+        let must_persist = matches!(
+            command.action,
+            OperatorAction::EnterMaintenance { .. }
+                | OperatorAction::VerifiedHandover { maintenance: true, .. }
+                | OperatorAction::Service(ServiceAction::Unmanage)
+        );
         if must_persist {
             // These states must survive a reboot, so the command starts only if its result can be saved.
             self.admin_state.check_space(command);
@@ -186,8 +215,15 @@ impl Commands {
     pub(crate) fn vrrp_answered(&mut self, results: Vec<(CommandId, OperatorReply)>) {
         for (id, result) in results {
             self.awaiting_vrrp.retain(|pending| *pending != id);
-            self.admin_state.reply_after_write(id, outcome_of(&result));
+            if let Some(outcome) = self.peer_checks.after(id, result) {
+                self.admin_state.reply_after_write(id, outcome);
+            }
         }
+    }
+
+    /// Records the answer to a [`Request::Peers`].
+    pub(crate) fn peers_answered(&mut self, id: CommandId, answer: HandoverAnswer) {
+        self.peer_checks.record(id, answer);
     }
 
     /// Fails the commands that the VRRP process had not answered when it exited.

@@ -2,6 +2,7 @@
 
 mod admin_state;
 mod dispatch;
+mod peer_checks;
 mod socket;
 
 pub(super) use dispatch::{Commands, Request};

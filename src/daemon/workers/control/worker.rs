@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::future::OptionFuture;
 use nix::unistd::{Gid, Uid, User};
 use tokio::net::{TcpListener, UnixListener};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::{JoinSet, LocalSet, spawn_local};
 use tracing::warn;
 use vrrpd_control as control;
 use vrrpd_control::ControlService;
@@ -114,6 +114,7 @@ pub(super) async fn serve(
     let mut server_query = ServerQuery::default();
     let mut problem_query = ProblemQuery::default();
     let mut bus = Bus::serve(service);
+    let mut handover_answers = JoinSet::new();
     let mut requests = Vec::new();
     loop {
         for request in requests.drain(..) {
@@ -136,6 +137,10 @@ pub(super) async fn serve(
             }
             Some(round) = OptionFuture::from(poller.as_mut().map(Poller::next_round)) => {
                 requests.push(FromControl::NodesPolled(round));
+                continue;
+            }
+            Some(Ok(answer)) = handover_answers.join_next() => {
+                requests.push(answer);
                 continue;
             }
             () = service.problems_requested() => {
@@ -189,6 +194,12 @@ pub(super) async fn serve(
                 }
             }
             ToControl::ServersRemoved(last_status) => service.servers_removed(last_status),
+            ToControl::HandoverQuery(id, query) => {
+                let service = service.clone();
+                handover_answers.spawn_local(async move {
+                    FromControl::HandoverAnswer(id, control::answer_handover_query(&service, &query).await)
+                });
+            }
             ToControl::Invalidate => service.invalidate(),
             ToControl::End => {
                 service.shut_down();

@@ -546,6 +546,11 @@ impl Executor {
         problems
     }
 
+    /// Whether the kernel has rejected a VIP of `instance` that has no `no_track`.
+    pub(super) fn lacks_vip(&self, instance: &Instance) -> bool {
+        instance.held().iter().any(|vip| !vip.address.no_track && self.addresses.rejection(vip).is_some())
+    }
+
     /// Returns the number of TCP connections that `reset_connections` has reset.
     pub(super) fn connections_reset(&self) -> u64 {
         self.resets.total()

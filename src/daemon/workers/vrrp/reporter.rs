@@ -137,9 +137,12 @@ impl Reporter {
         delays: AdvertDelays,
         connections_reset: u64,
         has_scripts: impl Fn(InstanceId) -> bool,
+        lacks_vip: impl Fn(&Instance) -> bool,
     ) {
         let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
-        for (id, (_, status, _)) in engine.ids().skip(first).zip(&mut instances) {
+        let running = engine.ids().zip(engine.instances()).skip(first);
+        for ((id, instance), (_, status, _)) in running.zip(&mut instances) {
+            status.lacks_vip = lacks_vip(instance);
             status.is_notifying = has_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;

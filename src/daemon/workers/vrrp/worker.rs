@@ -345,8 +345,16 @@ impl Worker {
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
                 let has_hooks = |id| self.executor.has_notify_scripts(id);
+                let lacks_vip = |instance: &_| self.executor.lacks_vip(instance);
                 let (delays, resets) = (self.driver.delays(), self.executor.connections_reset());
-                self.reporter.queue_statuses(first, self.driver.engine(), delays, resets, has_hooks);
+                self.reporter.queue_statuses(
+                    first,
+                    self.driver.engine(),
+                    delays,
+                    resets,
+                    has_hooks,
+                    lacks_vip,
+                );
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();

@@ -125,6 +125,7 @@ impl Commands {
             command.action,
             OperatorAction::SwitchOver { .. }
                 | OperatorAction::ForceSwitchOver { .. }
+                | OperatorAction::VerifiedHandover { .. }
                 | OperatorAction::EnterMaintenance { force: false, .. }
         );
         let slots = named_slots(&command.names, view).ok()?;
@@ -227,21 +228,32 @@ impl Commands {
                 }
                 return Progress::LeftMaintenance;
             }
-            OperatorAction::EnterMaintenance { .. } if !is_master => {
+            OperatorAction::EnterMaintenance { .. }
+            | OperatorAction::VerifiedHandover { maintenance: true, .. }
+                if !is_master =>
+            {
                 out.push(unit.set_state(renewed_maintenance(command, unit)));
                 return Progress::EnteredMaintenance;
             }
-            OperatorAction::SwitchOver { .. } | OperatorAction::ForceSwitchOver { .. } if !is_master => {
+            OperatorAction::SwitchOver { .. }
+            | OperatorAction::ForceSwitchOver { .. }
+            | OperatorAction::VerifiedHandover { .. }
+                if !is_master =>
+            {
                 return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master()) };
             }
             OperatorAction::SwitchOver { release } => {
-                SwitchoverOptions { release, force: false, state: AdminState::Hold }
+                SwitchoverOptions { release, force: false, is_verified: false, state: AdminState::Hold }
             }
             OperatorAction::ForceSwitchOver { release } => {
-                SwitchoverOptions { release, force: true, state: AdminState::Hold }
+                SwitchoverOptions { release, force: true, is_verified: false, state: AdminState::Hold }
             }
             OperatorAction::EnterMaintenance { release, force } => {
-                SwitchoverOptions { release, force, state: AdminState::Maintenance }
+                SwitchoverOptions { release, force, is_verified: false, state: AdminState::Maintenance }
+            }
+            OperatorAction::VerifiedHandover { release, maintenance } => {
+                let state = if maintenance { AdminState::Maintenance } else { AdminState::Hold };
+                SwitchoverOptions { release, force: false, is_verified: true, state }
             }
         };
         let started = Switchover::new(now, command, target.name.clone(), unit).away(unit, options, out);

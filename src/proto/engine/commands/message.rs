@@ -119,6 +119,14 @@ pub enum OperatorAction {
         /// Enter maintenance mode even if no peer takes over.
         force: bool,
     },
+    /// Like [`Self::SwitchOver`], or [`Self::EnterMaintenance`] without `force`, after the next master has reported that
+    /// it is healthy. Its priority is then not taken as a sign of failing checks.
+    VerifiedHandover {
+        /// Remove the VIPs before a peer has become MASTER.
+        release: bool,
+        /// Enter maintenance mode.
+        maintenance: bool,
+    },
     /// Confirm manually that the named nodes are powered off, so that they need not be fenced.
     ConfirmFenced,
     /// Leave maintenance mode and take part in the election again.

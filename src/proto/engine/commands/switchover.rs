@@ -22,6 +22,8 @@ pub(super) struct SwitchoverOptions {
     pub(super) release: bool,
     /// `--force`: proceed even if a service fails to stop or is unmanaged, or the peer's checks seem to be failing.
     pub(super) force: bool,
+    /// The next master has reported that its checks are no worse than those of this node.
+    pub(super) is_verified: bool,
     /// The administrative state to set once the VIPs have moved.
     pub(super) state: AdminState,
 }
@@ -87,7 +89,7 @@ impl Switchover {
     pub(super) fn away(
         mut self,
         unit: Unit<'_>,
-        SwitchoverOptions { release, force, state }: SwitchoverOptions,
+        SwitchoverOptions { release, force, is_verified, state }: SwitchoverOptions,
         out: &mut Vec<CommandEffect>,
     ) -> Result<Self, TargetOutcome> {
         let takeovers = unit.takeovers();
@@ -112,7 +114,7 @@ impl Switchover {
         out.extend(unit.set_handover(|instance| {
             let degraded = degraded_priorities(instance.settings());
             // A node below its own floor, such as after a service failure, could not keep the VIPs from that peer.
-            let accepts_any = force || instance.priority().get() < degraded.floor();
+            let accepts_any = force || is_verified || instance.priority().get() < degraded.floor();
             Handover::Leaving {
                 is_maintenance: state == AdminState::Maintenance,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },

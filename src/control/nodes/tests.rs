@@ -1,0 +1,264 @@
+//! Tests the assessment and the handover queries on reports built from configurations.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::cluster::NodeSettings;
+
+use super::*;
+use crate::api::Timestamp;
+use crate::test_support::model;
+
+const NOW: u64 = 1000;
+const WEB: (&str, u8, &str) = ("web", 51, "192.0.2.100");
+
+fn time(seconds: u64) -> Timestamp {
+    Timestamp::from_unix(Duration::from_secs(seconds))
+}
+
+/// Returns an instance from its name, VRID and VIPs.
+fn block((name, vrid, vips): (&str, u8, &str), lines: &str) -> String {
+    let vips = vips.replace(' ', "\n");
+    format!(
+        "vrrp_instance {name} {{\ninterface eth0\nvirtual_router_id {vrid}\n{lines}\nvirtual_ipaddress {{\n{vips}\n}}\n}}\n"
+    )
+}
+
+/// Returns the report of node `number`. `state` applies to all instances: a VRRP state, followed by `maintenance` or
+/// by the names of failing checks.
+fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
+    let settings = NodeSettings::of(&model(configuration));
+    let words: Vec<&str> = state.split(' ').collect();
+    let checks =
+        || words[1..].iter().filter(|word| **word != "maintenance").map(|name| format!("check {name}"));
+    let instances = settings.instances.iter().map(|one| InstanceReport {
+        name: one.name.clone(),
+        state: words[0].to_owned(),
+        since: time(0),
+        priority: 200 - u8::try_from(number).unwrap(),
+        holds_vip: words[0] == "master",
+        maintenance: words.contains(&"maintenance"),
+        abstains: false,
+        adverts_blocked: false,
+        failing: checks().collect(),
+        waits_for: None,
+        services: Vec::new(),
+    });
+    NodeReport {
+        schema: 1,
+        node: format!("lb{number}"),
+        version: "1".to_owned(),
+        daemon_id: number.to_string(),
+        at: time(NOW),
+        instances: instances.collect(),
+        checks: Vec::new(),
+        settings,
+    }
+}
+
+/// Returns the views of the first node, which has just polled the others.
+fn views(reports: impl IntoIterator<Item = Option<NodeReport>>) -> Vec<NodeView> {
+    let view = |(host, report): (u8, Option<NodeReport>)| {
+        let contact = match report.map(Arc::new) {
+            Some(report) if host == 1 => Contact::Local(report),
+            Some(report) => Contact::Seen { report, at: time(NOW) },
+            None => {
+                Contact::Unknown { reason: "refused".to_owned(), since: time(0), name: None, last_seen: None }
+            }
+        };
+        NodeView { address: ([192, 0, 2, host], 9165).into(), contact }
+    };
+    (1..).zip(reports).map(view).collect()
+}
+
+/// Returns a cluster that runs `web`, from the states of its nodes. `?` is an unknown node.
+fn cluster(states: &str) -> Vec<NodeView> {
+    let node = |(number, state)| (state != "?").then(|| report(number, &block(WEB, ""), state));
+    views((1..).zip(states.split(", ")).map(node))
+}
+
+/// Returns the findings except unknown nodes, with `!` after the kind of those that raise an alert.
+fn findings(views: &[NodeView]) -> Vec<String> {
+    let all = Assessment::of(views).findings.into_iter().filter(|one| one.kind != FindingKind::UnknownNode);
+    all.map(|one| format!("{}{} {}", one.kind.as_str(), if one.alerts { "!" } else { "" }, one.text))
+        .collect()
+}
+
+#[test]
+fn each_combination_of_states_has_its_finding() {
+    for (states, expected) in [
+        ("master, backup, backup", ""),
+        ("master a, backup a", ""),
+        ("master, backup, ?", ""),
+        ("backup, ?", ""),
+        ("master, fault haproxy", "no_standby! web has no standby: lb2 is in FAULT (check haproxy)"),
+        ("fault haproxy, master", "no_standby web has no standby: lb1 is in FAULT (check haproxy)"),
+        ("master a, backup a b", "no_standby! web has no standby: check b is failing on lb2"),
+        ("master, later", "no_standby! web has no standby: lb2 is in LATER"),
+        ("master, backup maintenance", "maintenance web has no standby: lb2 is in maintenance"),
+        (
+            "master, backup maintenance, ?",
+            "no_standby! web has no standby: lb2 is in maintenance; 192.0.2.3 is unknown (refused)",
+        ),
+        ("master, fault a, backup", "node_degraded web cannot move to lb2: lb2 is in FAULT (check a)"),
+        ("fault a, backup", "no_master web is on no node: lb1 is in FAULT (check a); lb2 is BACKUP"),
+        (
+            "master, backup, master",
+            "split_brain! web has a split brain: the VIP is on lb1 and lb3; run `vrrpd doctor` on these nodes",
+        ),
+    ] {
+        assert_eq!(findings(&cluster(states)).join("\n"), expected, "{states}");
+    }
+}
+
+#[test]
+fn reports_from_before_and_after_a_failover_are_neither_two_masters_nor_none() {
+    for state in ["master", "backup"] {
+        for (changed, count) in [(NOW - 2, 0), (NOW - 4, 1)] {
+            let mut views = cluster(&format!("{state}, {state}"));
+            let (mut own, mut other) =
+                (views[0].report().unwrap().clone(), views[1].report().unwrap().clone());
+            own.instances[0].since = time(changed);
+            // The other node's clock is far ahead.
+            other.at = time(100 * NOW);
+            other.instances[0].since = time(99 * NOW + 500);
+            views[0].contact = Contact::Local(Arc::new(own));
+            views[1].contact = Contact::Seen { report: Arc::new(other), at: time(NOW - 3) };
+            assert_eq!(findings(&views).len(), count, "{state} since {changed}");
+        }
+    }
+}
+
+#[test]
+fn instances_are_matched_and_compared_as_by_the_cluster_lint() {
+    let password = |secret| format!("authentication {{\nauth_type PASS\nauth_pass {secret}\n}}");
+    let db = ("db", 52, "192.0.2.101");
+    for (ours, theirs, state, expected) in [
+        (block(WEB, ""), block(("www", 51, WEB.2), ""), "backup", ""),
+        (block(WEB, &password("one")), block(WEB, &password("two")), "backup", ""),
+        (
+            block(("db", 52, "192.0.2.101 192.0.2.77"), ""),
+            block(db, ""),
+            "backup",
+            "config_drift! db differs: lb1 has the address 192.0.2.77 and lb2 does not",
+        ),
+        (
+            block(WEB, &password("one")),
+            block(WEB, ""),
+            "backup",
+            "config_drift! web differs: lb1 uses `auth_type PASS`",
+        ),
+        (
+            block(WEB, "") + &block(db, ""),
+            block(WEB, ""),
+            "backup",
+            "no_standby! db has no standby: no other node has",
+        ),
+        (
+            block(WEB, ""),
+            block(("web", 52, WEB.2), ""),
+            "master",
+            "split_brain! 192.0.2.100 has a split brain",
+        ),
+    ] {
+        let found =
+            findings(&views([Some(report(1, &ours, "master")), Some(report(2, &theirs, state))])).join("\n");
+        assert!(
+            found.starts_with(expected) && found.is_empty() == expected.is_empty(),
+            "{expected}: {found}"
+        );
+    }
+}
+
+#[test]
+fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
+    let instance = |number: u32| {
+        let vips = format!("fe80::1 2001:db8:{number:x}::1");
+        block((&format!("customer_vlan_{number}"), 51, &vips), "version 3")
+            .replace("eth0", &format!("bond0.{number}"))
+    };
+    let own = report(1, &(0..4000).map(instance).collect::<String>(), "master");
+    let json = serde_json::to_vec(&own).unwrap();
+    assert!(json.len() < 2 << 20, "{}", json.len());
+    let mut other = NodeReport::parse(&json).unwrap();
+    other.settings.instances.reverse();
+    for instance in &mut other.instances {
+        instance.state = "backup".to_owned();
+    }
+    let views = views([Some(own), Some(other)]);
+    let Assessment { routers, findings } = Assessment::of(&views);
+    assert_eq!((routers.len(), findings.first()), (4000, None));
+}
+
+#[test]
+fn a_report_of_this_or_a_later_version_is_read_and_escaped() {
+    let json = r#"{"schema":1,"node":"lb\u001b2","version":"9","at":"2030-01-01T00:00:00Z","later":[1],
+        "instances":[{"name":"web","state":"backup","since":"2030-01-01T00:00:00Z","priority":100,"later":1}],
+        "settings":{"instances":[{"name":"web","vrid":51,"family":"V4","interface":"eth0","priority":100,
+        "advert_interval":{"V2":1},"down_timer_adverts":3,"transport":{"Multicast":{"group":"224.0.0.18"}},
+        "authentication":{"type":"later","key":1},"addresses":["192.0.2.100"],"later":{}}]}}"#;
+    let other = NodeReport::parse(json.as_bytes()).unwrap();
+    assert_eq!(other.node, "lb\\x1b2");
+    assert_eq!(findings(&views([Some(report(1, &block(WEB, ""), "master")), Some(other)])), [""; 0]);
+}
+
+#[test]
+fn a_handover_is_refused_only_if_every_other_node_is_known_to_be_worse() {
+    for (states, expected) in [
+        ("master, backup", "Verified"),
+        ("master a, backup a", "Verified"),
+        ("master, fault a, backup", "Verified"),
+        ("master, backup a, backup", "Unverified"),
+        ("master, fault a, ?", "Unverified"),
+        ("master, init", "Unverified"),
+        ("master, master", "Unverified"),
+        ("backup, fault a", "Unverified"),
+        ("master, backup maintenance", "web: no other node can take over: lb2 is in maintenance\n"),
+        (
+            "master, fault a, backup b",
+            "web: no other node can take over: lb2 is in FAULT (check a); check b is failing on lb3\n",
+        ),
+    ] {
+        for names in [Vec::new(), vec!["web".to_owned()]] {
+            let text = match HandoverQuery::Before(names).answer(&cluster(states)) {
+                HandoverAnswer::Refused(text) => text,
+                answer => format!("{answer:?}"),
+            };
+            assert!(text.starts_with(expected), "{states}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_sync_group_needs_one_node_that_can_take_all_its_members() {
+    let text = block(WEB, "") + &block(("db", 52, "192.0.2.101"), "");
+    let text = text + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
+    let backup = |number: usize| {
+        let mut report = report(number, &text, "backup");
+        report.instances[number - 2].failing.push("check a".to_owned());
+        Some(report)
+    };
+    let views = views([Some(report(1, &text, "master")), backup(2), backup(3)]);
+    let answer = HandoverQuery::Before(vec!["db".to_owned()]).answer(&views);
+    assert!(matches!(&answer, HandoverAnswer::Refused(text) if text.starts_with("both: ")), "{answer:?}");
+}
+
+#[test]
+fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
+    let progress =
+        |views: &[NodeView]| format!("{:?}", HandoverQuery::After(vec!["web".to_owned()]).answer(views));
+    assert!(progress(&cluster("backup, ?")).contains("Unknown"));
+    assert!(progress(&cluster("backup, fault a")).contains("Stuck(\"no node holds the VIP: lb2 is in FAULT"));
+    for (holds_vip, state, expected) in [
+        (true, "running", "Complete(\"lb2\")"),
+        (true, "starting", "Waiting(\"service db is starting on lb2\")"),
+        (true, "retrying", "Stuck(\"service db is retrying on lb2\")"),
+        (false, "running", "Stuck(\"lb2 is MASTER, but a VIP"),
+    ] {
+        let mut master = report(2, &block(WEB, ""), "master");
+        master.instances[0].holds_vip = holds_vip;
+        master.instances[0].services.push(ServiceReport { name: "db".to_owned(), state: state.to_owned() });
+        let found = progress(&views([Some(report(1, &block(WEB, ""), "backup")), Some(master), None]));
+        assert!(found.contains(expected), "{found}");
+    }
+}

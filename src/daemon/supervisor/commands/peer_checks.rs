@@ -1,0 +1,248 @@
+//! With `nodes`, holds `switchover` and `maintenance` back until the other nodes have been polled, and their replies
+//! until the new master has reported the takeover.
+//!
+//! The control process polls. If it does not answer, a command continues as it would without `nodes`.
+
+use std::future::pending;
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep_until};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, Progress};
+use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, outcome_of};
+use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
+
+use super::socket::CommandId;
+
+/// Timeout for the control process's answer. It may have to wait for an earlier poll, and each for a silent node.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+/// Pause between the polls of an incomplete takeover.
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
+/// How long a takeover may be incomplete while no node is working on it. Reports lag behind the adverts.
+const STUCK_TIMEOUT: Duration = Duration::from_secs(5);
+/// Limit on the whole wait for the new master, which may wait indefinitely for a lease or for fencing.
+const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// The commands that are waiting for the other nodes' reports.
+#[derive(Default)]
+pub(super) struct PeerChecks {
+    is_enabled: bool,
+    checks: Vec<Check>,
+}
+
+/// What the supervisor must do next for a command.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Step {
+    /// Send this query to the control process, and pass its answer to [`PeerChecks::record`].
+    Ask(CommandId, HandoverQuery),
+    Execute(OperatorCommand),
+    /// Reply with this message without executing the command.
+    Refuse(CommandId, String),
+    /// Reply to a command that has been executed.
+    Conclude(CommandId, Outcome),
+}
+
+struct Check {
+    id: CommandId,
+    stage: Stage,
+    /// When to send the query or, once it has been sent, to stop waiting for the answer.
+    due: Instant,
+    is_sent: bool,
+    answer: Option<HandoverAnswer>,
+}
+
+enum Stage {
+    Before(OperatorCommand),
+    After {
+        reply: OperatorReply,
+        began: Instant,
+        /// When a node was last seen working on the takeover.
+        last_activity: Instant,
+    },
+}
+
+impl PeerChecks {
+    /// Sets whether the configuration has a `nodes` line.
+    pub(super) fn configure(&mut self, is_enabled: bool) {
+        self.is_enabled = is_enabled;
+    }
+
+    pub(super) fn is_busy(&self) -> bool {
+        !self.checks.is_empty()
+    }
+
+    /// Holds a command back if it moves VIPs without `--force`. Otherwise returns it.
+    pub(super) fn before(&mut self, command: OperatorCommand) -> Option<OperatorCommand> {
+        if !self.is_enabled || verified(command.action).is_none() {
+            return Some(command);
+        }
+        self.add(command.id, Stage::Before(command), Instant::now());
+        None
+    }
+
+    /// Holds the reply to a command back if it has moved VIPs. Otherwise returns the outcome.
+    pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Outcome> {
+        if !self.is_enabled || handed_over(&reply).is_empty() {
+            return Some(outcome_of(&reply));
+        }
+        let now = Instant::now();
+        self.add(id, Stage::After { reply, began: now, last_activity: now }, now);
+        None
+    }
+
+    /// Records the control process's answer to [`Step::Ask`].
+    pub(super) fn record(&mut self, id: CommandId, answer: HandoverAnswer) {
+        if let Some(check) = self.checks.iter_mut().find(|check| check.id == id && check.is_sent) {
+            check.answer = Some(answer);
+        }
+    }
+
+    /// Waits until a command needs the supervisor. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Step {
+        loop {
+            if let Some(step) = self.step(Instant::now()) {
+                return step;
+            }
+            match self.deadline() {
+                Some(deadline) => sleep_until(deadline).await,
+                None => pending().await,
+            }
+        }
+    }
+
+    fn deadline(&self) -> Option<Instant> {
+        self.checks.iter().map(|check| check.due).min()
+    }
+
+    fn step(&mut self, now: Instant) -> Option<Step> {
+        while let Some(index) =
+            self.checks.iter().position(|check| check.answer.is_some() || check.due <= now)
+        {
+            let check = &mut self.checks[index];
+            if !check.is_sent {
+                check.is_sent = true;
+                check.due = now + ANSWER_TIMEOUT;
+                return Some(Step::Ask(check.id, check.stage.query()));
+            }
+            let check = self.checks.remove(index);
+            if let Some(step) = self.advance(now, check) {
+                return Some(step);
+            }
+        }
+        None
+    }
+
+    fn add(&mut self, id: CommandId, stage: Stage, due: Instant) {
+        self.checks.push(Check { id, stage, due, is_sent: false, answer: None });
+    }
+
+    /// Acts on an answer or its timeout. Returns `None` if the nodes are to be polled again.
+    fn advance(&mut self, now: Instant, Check { id, stage, answer, .. }: Check) -> Option<Step> {
+        Some(match (stage, answer) {
+            (Stage::Before(_), Some(HandoverAnswer::Refused(message))) => Step::Refuse(id, message),
+            (Stage::Before(command), Some(HandoverAnswer::Verified)) => Step::Execute(OperatorCommand {
+                action: verified(command.action).unwrap_or(command.action),
+                ..command
+            }),
+            (Stage::Before(command), _) => Step::Execute(command),
+            (Stage::After { reply, began, mut last_activity }, Some(HandoverAnswer::Progress(progress))) => {
+                if progress.iter().any(|one| matches!(one, Progress::Waiting(_))) {
+                    last_activity = now;
+                }
+                let is_settled =
+                    progress.iter().all(|one| matches!(one, Progress::Complete(_) | Progress::Unknown));
+                if !is_settled && now - last_activity < STUCK_TIMEOUT && now - began < TAKEOVER_TIMEOUT {
+                    self.add(id, Stage::After { reply, began, last_activity }, now + RETRY_INTERVAL);
+                    return None;
+                }
+                Step::Conclude(id, confirmed_outcome_of(&reply, &progress))
+            }
+            (Stage::After { reply, .. }, _) => Step::Conclude(id, outcome_of(&reply)),
+        })
+    }
+}
+
+impl Stage {
+    fn query(&self) -> HandoverQuery {
+        match self {
+            Self::Before(command) => HandoverQuery::Before(command.names.clone()),
+            Self::After { reply, .. } => HandoverQuery::After(handed_over(reply)),
+        }
+    }
+}
+
+/// Returns the form of `action` for a verified standby, or `None` if it needs no standby.
+fn verified(action: OperatorAction) -> Option<OperatorAction> {
+    match action {
+        OperatorAction::SwitchOver { release } => {
+            Some(OperatorAction::VerifiedHandover { release, maintenance: false })
+        }
+        OperatorAction::EnterMaintenance { release, force: false } => {
+            Some(OperatorAction::VerifiedHandover { release, maintenance: true })
+        }
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use vrrpd_proto::engine::{Failback, TargetOutcome};
+
+    use super::*;
+
+    fn enabled() -> PeerChecks {
+        PeerChecks { is_enabled: true, checks: Vec::new() }
+    }
+
+    fn command(action: OperatorAction) -> OperatorCommand {
+        OperatorCommand { id: 1, names: Vec::new(), action, info: Arc::default() }
+    }
+
+    /// Advances `now` until there is a step.
+    fn next(checks: &mut PeerChecks, now: &mut Instant) -> Step {
+        loop {
+            match checks.step(*now) {
+                Some(step) => return step,
+                None => *now = checks.deadline().unwrap(),
+            }
+        }
+    }
+
+    #[test]
+    fn a_command_is_executed_unchanged_if_the_control_process_does_not_answer() {
+        let switchover = || command(OperatorAction::SwitchOver { release: false });
+        assert!(PeerChecks::default().before(switchover()).is_some());
+        let (mut checks, mut now) = (enabled(), Instant::now());
+        assert!(checks.before(command(OperatorAction::ForceSwitchOver { release: false })).is_some());
+        assert!(checks.before(switchover()).is_none());
+        assert_eq!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Before(Vec::new())));
+        assert_eq!(next(&mut checks, &mut now), Step::Execute(switchover()));
+        assert!(!checks.is_busy());
+    }
+
+    #[test]
+    fn an_incomplete_takeover_fails_soon_unless_a_node_is_working_on_it() {
+        let reason = || "the reason".to_owned();
+        for (progress, limit) in
+            [(Progress::Stuck(reason()), STUCK_TIMEOUT), (Progress::Waiting(reason()), TAKEOVER_TIMEOUT)]
+        {
+            let mut checks = enabled();
+            let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
+            assert_eq!(checks.after(1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
+            let began = checks.deadline().unwrap();
+            let mut now = began;
+            let last = loop {
+                match next(&mut checks, &mut now) {
+                    Step::Ask(id, _) => checks.record(id, HandoverAnswer::Progress(vec![progress.clone()])),
+                    step => break step,
+                }
+            };
+            assert!(
+                matches!(&last, Step::Conclude(1, Outcome::Failed(text)) if text.contains("the reason")),
+                "{last:?}"
+            );
+            assert_eq!(now - began, limit);
+        }
+    }
+}
