@@ -6,8 +6,8 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use vrrpd_control::api::{Instance, Node};
-use vrrpd_control::client;
+use vrrpd_control::api::{ClusterStatus, Instance, Node};
+use vrrpd_control::client::{self, Reply};
 use vrrpd_model::text::visible;
 
 use super::stream::Stream;
@@ -69,9 +69,19 @@ fn poll_state(socket: &Path, names: &[String]) -> Arc<Mutex<String>> {
     let names: Vec<String> = names.iter().take(MAX_INSTANCES).cloned().collect();
     let (weak, socket) = (Arc::downgrade(&state), socket.to_owned());
     let poll = move || {
+        let mut has_nodes = true;
         while !names.is_empty() {
-            let text =
-                client::status(&socket, &names).map(|reply| describe(&reply.value)).unwrap_or_default();
+            let mut text = String::new();
+            if let Ok(Reply { value: node, .. }) = client::status(&socket, &names) {
+                text = describe(&node);
+                if has_nodes && node.instances.iter().any(|instance| instance.state == "backup") {
+                    let cluster = client::nodes(&socket);
+                    has_nodes = cluster.is_ok();
+                    // It comes first, because the line is cut at the terminal's width.
+                    let peer = cluster.ok().and_then(|reply| describe_waiting_peer(&reply.value, &node));
+                    text.insert_str(0, &peer.map(|peer| peer + "; ").unwrap_or_default());
+                }
+            }
             match weak.upgrade().as_deref().map(Mutex::lock) {
                 Some(Ok(mut state)) => *state = text,
                 _ => return,
@@ -90,6 +100,16 @@ pub(super) fn describe(node: &Node) -> String {
         parts.push(format!("and {} more", node.instances.len() - MAX_INSTANCES));
     }
     visible(&parts.join("; ")).into_owned()
+}
+
+/// Describes what another node is waiting for in its takeover of one of the instances in `own`.
+fn describe_waiting_peer(cluster: &ClusterStatus, own: &Node) -> Option<String> {
+    cluster.nodes.iter().filter(|peer| !peer.is_self).find_map(|peer| {
+        let mut shared =
+            peer.instances.iter().filter(|one| own.instances.iter().any(|own| own.name == one.name));
+        let what = shared.find_map(|instance| instance.waits_for.as_ref())?;
+        Some(visible(&format!("{} is waiting for {what}", peer.name.as_ref()?)).into_owned())
+    })
 }
 
 fn describe_instance(instance: &Instance) -> String {

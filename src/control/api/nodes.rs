@@ -55,6 +55,9 @@ pub struct NodeInstance {
     /// The effective priority.
     pub priority: u8,
     pub maintenance: bool,
+    /// What the instance is waiting for in a takeover, such as `service db to start`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub waits_for: Option<String>,
 }
 
 /// A virtual router that one or more nodes run.

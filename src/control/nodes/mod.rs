@@ -6,8 +6,8 @@ mod assessment;
 mod cluster;
 mod drift;
 mod finding;
-mod overview;
 mod handover;
+mod overview;
 mod report;
 mod router;
 #[cfg(test)]
@@ -16,8 +16,8 @@ mod view;
 
 pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
-pub(crate) use overview::overview;
 pub use handover::{HandoverAnswer, HandoverQuery, Progress};
+pub(crate) use overview::overview;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub use view::{Contact, NodeView};

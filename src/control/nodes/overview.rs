@@ -25,6 +25,7 @@ pub(crate) fn overview(views: &[NodeView]) -> Option<ClusterStatus> {
                 state: report.state.clone(),
                 priority: report.priority,
                 maintenance: report.maintenance,
+                waits_for: report.waits_for.clone(),
             })
         });
         node(view, states.collect())

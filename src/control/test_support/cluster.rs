@@ -15,7 +15,13 @@ pub(crate) fn now() -> DateTime<Utc> {
 }
 
 fn instance(name: &str, state: &str, priority: u8) -> NodeInstance {
-    NodeInstance { name: name.to_owned(), state: state.to_owned(), priority, maintenance: false }
+    NodeInstance {
+        name: name.to_owned(),
+        state: state.to_owned(),
+        priority,
+        maintenance: false,
+        waits_for: None,
+    }
 }
 
 fn node(number: u8, instances: Vec<NodeInstance>) -> ClusterNode {
