@@ -61,7 +61,7 @@ fn an_invalid_probe_prevents_a_start_and_every_reload() {
         lab.wait(LIMIT, "the reload is rejected", || {
             run_command(&node, &["status", "--json"]).1.contains("reload_rejected")
         });
-        for command in [&["reload"][..], &["reload", "--force"], &["upgrade", "--force"]] {
+        for command in [&["reload"][..], &["reload", "--force"], &["upgrade"]] {
             let (status, output) = run_command(&node, command);
             assert!(
                 status == Some(1) && output.contains("invalid `probe`"),
