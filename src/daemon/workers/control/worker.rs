@@ -34,6 +34,8 @@ use crate::exit::Exit;
 
 /// Time without a client after which the control process exits; a little over Prometheus's default scrape interval.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(70);
+/// Time without a client after which the control process exits once a reload has removed `nodes`.
+const IDLE_TIMEOUT_AFTER_NODES: Duration = Duration::from_secs(1);
 
 /// The unprivileged accounts that the control process may run as, in order of preference.
 const USERS: [&str; 2] = ["vrrpd", "nobody"];
@@ -116,11 +118,15 @@ pub(super) async fn serve(
     let mut bus = Bus::serve(service);
     let mut handover_answers = JoinSet::new();
     let mut requests = Vec::new();
+    let mut idle_timeout = IDLE_TIMEOUT;
     loop {
         for request in requests.drain(..) {
             sender.report(&request);
         }
         let is_permanent = service.update(|cache| cache.is_always_needed());
+        if service.update(|cache| cache.nodes.is_enabled()) {
+            idle_timeout = IDLE_TIMEOUT_AFTER_NODES;
+        }
         let message = tokio::select! {
             biased;
             message = receiver.next() => message.context("read from the supervisor")?,
@@ -162,7 +168,7 @@ pub(super) async fn serve(
             }
             _ = sender.flush(), if sender.is_waiting() => continue,
             // The supervisor starts a new control process for the next client.
-            () = service.idle_for(IDLE_TIMEOUT), if !is_permanent => return Ok(()),
+            () = service.idle_for(idle_timeout), if !is_permanent => return Ok(()),
         };
         set_clock(service);
         let Some(message) = message else { return Ok(()) };
