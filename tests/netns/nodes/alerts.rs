@@ -66,13 +66,17 @@ impl Watched {
     }
 }
 
+/// Drops all incoming adverts on both nodes. The link then shows the split brain too, so a poll that times out on a
+/// busy machine does not end the alert.
 fn block_adverts(site: &Site) {
-    for rule in [
-        "add table bridge block",
-        "add chain bridge block adverts { type filter hook forward priority 0 ; }",
-        "add rule bridge block adverts meta l4proto 112 drop",
-    ] {
-        site.lab.bridge.output(&format!("nft {rule}"));
+    nft_on_both(site, "add table inet block");
+    nft_on_both(site, "add chain inet block adverts { type filter hook input priority 0 ; }");
+    nft_on_both(site, "add rule inet block adverts meta l4proto 112 drop");
+}
+
+fn nft_on_both(site: &Site, command: &str) {
+    for number in [1, 2] {
+        site.lab.host(number).output(&format!("nft {command}"));
     }
 }
 
@@ -137,7 +141,7 @@ fn a_split_brain_with_vmac_is_raised_once_on_both_nodes_and_outlives_their_proce
         site.lab.wait(LIMIT, "the alert is still raised", || watched.views_with("split_brain") == 3);
     }
 
-    site.lab.bridge.output("nft delete table bridge block");
+    nft_on_both(&site, "delete table inet block");
     for (watched, [begin, end]) in nodes.iter_mut().zip(&alerts) {
         watched.wait_for_alerts(&site, "split_brain", &[begin, end]);
         assert_eq!(watched.views_with("split_brain"), 0);
