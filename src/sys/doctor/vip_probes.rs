@@ -1,4 +1,4 @@
-//! Finds out who has each VIP: this host by its address list, and other hosts by duplicate-address probes.
+//! Finds out which hosts have each VIP: this one by its address list, and others by duplicate-address probes.
 //!
 //! The probes are the daemon's own (see [`AddressProbe`]). IPv6 ones are not sent from `::`, which would fail another
 //! host's duplicate address detection and be answered to all nodes. Answers are captured ahead of the firewall.
