@@ -50,9 +50,11 @@ fn a_firewall_for_established_connections_is_found_before_and_after_the_start() 
         site.expect(2, &[DROPPED]);
         // Node 2 takes the VIP, and from then on receives node 1's adverts as replies to its own.
         let _second = site.start(2, "MASTER");
-        let report = site.expect(2, &[WOULD_BE_DROPPED]);
-        report.assert_mentions("established");
-        site.repair(2, &report);
+        // A run during which node 1 stalls has the same code with another message.
+        site.lab.wait(LIMIT, "the connection is named", || {
+            site.expect(2, &[WOULD_BE_DROPPED]).json.to_string().contains("established")
+        });
+        site.repair(2, &site.expect(2, &[WOULD_BE_DROPPED]));
         site.expect(2, &[]);
     });
 }
