@@ -13,7 +13,7 @@ use crate::text::nodes::{States, label, last_seen};
 /// Limit on the instances that get a column each. With more, each instance gets a row in a second table.
 const MAX_INSTANCE_COLUMNS: usize = 5;
 /// Limit on the findings of one kind that the page shows.
-const MAX_FINDINGS_PER_KIND: usize = 10;
+const MAX_FINDINGS_PER_KIND: usize = 5;
 /// The subcommand that prints what the page omits.
 const COMMAND: &str = "vrrpd nodes";
 
