@@ -202,7 +202,7 @@ impl Handover<'_> {
                 }
             }
             (None, None) if instance.holds_vip => Progress::Complete(node.to_owned()),
-            (None, None) => Progress::Stuck(format!("{node} is MASTER, but a VIP or route is missing there")),
+            (None, None) => Progress::Stuck(format!("a VIP or route is missing on {node}")),
         }
     }
 }

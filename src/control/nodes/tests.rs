@@ -253,7 +253,7 @@ fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
         (true, "running", "Complete(\"lb2\")"),
         (true, "starting", "Waiting(\"service db is starting on lb2\")"),
         (true, "retrying", "Stuck(\"service db is retrying on lb2\")"),
-        (false, "running", "Stuck(\"lb2 is MASTER, but a VIP"),
+        (false, "running", "Stuck(\"a VIP or route is missing on lb2"),
     ] {
         let mut master = report(2, &block(WEB, ""), "master");
         master.instances[0].holds_vip = holds_vip;
