@@ -4,7 +4,7 @@ use super::*;
 use crate::test_support::{at, cache_for, instance_status};
 
 const TWO: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
-                   authentication {\nauth_type PASS\nauth_pass secret\n}\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
+                   authentication {\nauth_type PASS\nauth_pass hunter2\n}\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
                    vrrp_instance db {\ninterface eth0\nvirtual_router_id 52\nvirtual_ipaddress {\n10.0.0.101\n}\n}\n\
                    vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
 
@@ -65,7 +65,8 @@ fn an_unknown_name_gets_a_suggestion() {
 #[test]
 fn the_cache_holds_no_password() {
     let cache = cache_for(TWO);
-    assert!(!format!("{cache:?}").contains("secret"));
+    let text = format!("{cache:?}");
+    assert!(!text.contains("hunter2") && !text.contains("Password("), "{text}");
 }
 
 #[test]

@@ -65,33 +65,38 @@ fn a_weighted_check_prevents_a_handover_only_if_it_passes_on_this_node() {
     assert!(second.has_address(VIP));
 }
 
-#[test]
-fn a_handover_succeeds_only_when_the_services_run_on_the_new_master() {
-    for starts in [true, false] {
-        let site = Site::new(2);
-        let (agent, running) = (site.file("agent", 2), site.file("running", 2));
-        let start = if starts { "sleep 2; touch $file" } else { "exit 1" };
-        let script = format!(
-            "#!/bin/sh\nfile={}\ncase $1 in\nstart) {start};;\nstop) rm -f $file;;\n\
+/// Starts a pair in which lb2 has a service whose start runs the shell command `start`. The service is running while
+/// `$file` exists.
+fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
+    let (agent, running) = (site.file("agent", 2), site.file("running", 2));
+    let script = format!(
+        "#!/bin/sh\nfile={}\ncase $1 in\nstart) {start};;\nstop) rm -f $file;;\n\
              monitor) test -e $file || exit 7;;\nesac\n",
-            running.display()
-        );
-        fs::write(&agent, script).unwrap();
-        fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
-        // Only lb2 has the service, so nothing but its report makes lb1 wait for it.
-        let service = format!(
-            "vrrp_service db {{\nagent {}\non_fail retry\n}}\nvrrp_takeover web {{\nservices {{\naddress\ndb\n}}\n}}\n",
-            agent.display()
-        );
-        let [first, _second] =
-            start_pair(&site, |number, text| if number == 2 { text + &service } else { text });
-        if starts {
-            assert_command(&first, "maintenance on web", 0, "10.0.0.2 is MASTER");
-            assert!(running.exists());
-        } else {
-            assert_command(&first, "switchover web --release", 1, "but service db is retrying on lb2");
-        }
-    }
+        running.display()
+    );
+    fs::write(&agent, script).unwrap();
+    fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
+    // Only lb2 has the service, so nothing but its report makes lb1 wait for it.
+    let service = format!(
+        "vrrp_service db {{\nagent {}\non_fail retry\n}}\nvrrp_takeover web {{\nservices {{\naddress\ndb\n}}\n}}\n",
+        agent.display()
+    );
+    start_pair(site, |number, text| if number == 2 { text + &service } else { text })
+}
+
+#[test]
+fn a_handover_returns_when_the_services_run_on_the_new_master() {
+    let site = Site::new(2);
+    let [first, _second] = start_pair_with_service(&site, "sleep 2; touch $file");
+    assert_command(&first, "maintenance on web", 0, "10.0.0.2 is MASTER");
+    assert!(site.file("running", 2).exists());
+}
+
+#[test]
+fn a_handover_fails_if_a_service_does_not_start_on_the_new_master() {
+    let site = Site::new(2);
+    let [first, _second] = start_pair_with_service(&site, "exit 1");
+    assert_command(&first, "switchover web", 1, "but service db is retrying on lb2");
 }
 
 #[test]
