@@ -85,7 +85,7 @@ mod tests {
     fn checks(blocks: &str) -> Vec<VrrpScript> {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("k.conf");
-        let instance = "vrrp_instance web {\ninterface lo\nvirtual_router_id 1\n\
+        let instance = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 1\n\
                         virtual_ipaddress {\n192.0.2.1\n}\ntrack_script {\nport\n}\n}\n";
         std::fs::write(&file, format!("{blocks}{instance}")).unwrap();
         tracked_checks(&read(&Request::offline(&file)).for_start().unwrap())

@@ -260,9 +260,17 @@ mod exclusive {
         let capture = Capture::start(&lab);
         let node = lab.host(1).start(Program::Subject, &text);
         wait_for_master(&lab, &node);
+        let started = node.uptime();
         server.wait_for_probes(&lab, 4_000);
+        let took = node.uptime() - started;
+        assert!(took < Duration::from_secs(8), "4,000 probes took {took:?}");
         assert_undisturbed(&node);
-        let gap = capture.frames().longest_gap(1);
+        let frames = capture.frames();
+        let times: Vec<Duration> = frames.of(1).map(|advert| advert.at).collect();
+        // A few adverts may be late because the test machine is busy.
+        let late = times.windows(2).filter(|pair| pair[1] - pair[0] > Duration::from_millis(120)).count();
+        assert!(late * 5 < times.len(), "{late} of {} adverts were late", times.len());
+        let gap = frames.longest_gap(1);
         assert!(gap < Duration::from_millis(300), "a backup would have taken over after {gap:?}");
     }
 }
