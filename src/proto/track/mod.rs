@@ -14,7 +14,7 @@ pub use address_table::LinkAddress;
 pub use file::{Effect, effect_of_file, number_in_file};
 pub use interface::{Interfaces, Link, Stacking, StackingKind};
 pub use link_delay::LinkDelays;
-pub use probe_schedule::{ProbeKey, ProbeSchedule};
+pub use probe_schedule::{ProbeKey, ProbeRun, ProbeSchedule};
 pub use process::{Quorum, matches_process, needs_command_line};
 pub use run_result::{Outcome, RunEnd, RunResult};
 pub use script::{SavedCheck, ScriptAction, ScriptMonitor, ScriptState, Signal};

@@ -23,25 +23,46 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct ProbeKey(pub u64);
 
-/// The schedule of all checks with probes. As with scripts, the runs of one check never overlap.
+/// One run of a check's probes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ProbeRun {
+    pub key: ProbeKey,
+    pub timeout: Duration,
+    started: Instant,
+}
+
+/// The schedule of all checks with probes.
+///
+/// If `timeout` exceeds `interval`, up to `fall` runs of a check overlap. A silent server therefore fails the check
+/// within `fall` intervals plus `timeout`.
 #[derive(Debug, Default)]
 pub struct ProbeSchedule {
     checks: FxHashMap<ProbeKey, Timing>,
-    /// The checks that are not running, by the time of their next run.
-    idle: BTreeSet<(Instant, ProbeKey)>,
+    /// The checks that may start another run, by [`Timing::next_run`].
+    queue: BTreeSet<(Instant, ProbeKey)>,
 }
 
 #[derive(Debug)]
 struct Timing {
     interval: Duration,
     timeout: Duration,
-    /// When the current or last run started.
-    started: Instant,
-    /// When the run after the current one is due.
+    /// How many more runs may be in progress.
+    free_runs: u32,
     next_run: Instant,
-    /// Whether the previous run was discarded because of a stall. The next one counts in any case, so that an overloaded
-    /// host still detects a dead service.
-    is_repeat: bool,
+    /// When the newest run whose result has counted was started.
+    newest_result: Instant,
+    /// When a stall first caused a run to be discarded. A run that starts later counts in any case, so that an
+    /// overloaded host still detects a dead service.
+    stalled_at: Option<Instant>,
+}
+
+impl Timing {
+    fn new(now: Instant, script: &VrrpScript) -> Self {
+        let (interval, timeout) = (script.interval, script.timeout.unwrap_or(script.interval));
+        let overlapping = timeout.as_nanos().div_ceil(interval.as_nanos().max(1));
+        let free_runs = u32::try_from(overlapping).unwrap_or(u32::MAX).clamp(1, script.fall.get());
+        Self { interval, timeout, free_runs, next_run: now, newest_result: Instant::ZERO, stalled_at: None }
+    }
 }
 
 impl ProbeSchedule {
@@ -53,67 +74,89 @@ impl ProbeSchedule {
         for (key, script) in checks {
             let timing = before.remove(&key).unwrap_or_else(|| {
                 new.push(key);
-                let (interval, timeout) = (script.interval, script.timeout.unwrap_or(script.interval));
-                Timing { interval, timeout, started: now, next_run: now, is_repeat: false }
+                Timing::new(now, script)
             });
             self.checks.insert(key, timing);
         }
-        self.idle.retain(|(_, key)| !before.contains_key(key));
-        self.stagger(now, new);
+        self.queue.retain(|(_, key)| !before.contains_key(key));
+        self.stagger(now, &new);
     }
 
     /// Schedules checks that are all due at `now` in batches.
-    fn stagger(&mut self, now: Instant, keys: Vec<ProbeKey>) {
+    fn stagger(&mut self, now: Instant, keys: &[ProbeKey]) {
         let mut delay = Duration::ZERO;
         for batch in keys.chunks(BATCH) {
             for key in batch {
-                let Some(timing) = self.checks.get(key) else { continue };
-                let period = timing.interval.clamp(BATCH_INTERVAL, MAX_FIRST_DELAY);
-                let offset = u64::try_from(delay.as_nanos() % period.as_nanos()).unwrap_or(0);
-                self.idle.insert((now + Duration::from_nanos(offset), *key));
+                self.update(*key, |timing| {
+                    let period = timing.interval.clamp(BATCH_INTERVAL, MAX_FIRST_DELAY);
+                    let offset = u64::try_from(delay.as_nanos() % period.as_nanos()).unwrap_or(0);
+                    timing.next_run = now + Duration::from_nanos(offset);
+                });
             }
             delay += BATCH_INTERVAL;
         }
     }
 
+    /// Calls `change` on a check, unless a reload has removed it, and updates its place in the queue.
+    fn update<T>(&mut self, key: ProbeKey, change: impl FnOnce(&mut Timing) -> T) -> Option<T> {
+        let timing = self.checks.get_mut(&key)?;
+        self.queue.remove(&(timing.next_run, key));
+        let result = change(timing);
+        if timing.free_runs > 0 {
+            self.queue.insert((timing.next_run, key));
+        }
+        Some(result)
+    }
+
     /// Returns when to call [`Self::start_next`].
     pub fn deadline(&self) -> Option<Instant> {
-        self.idle.first().map(|(at, _)| *at)
+        self.queue.first().map(|(at, _)| *at)
     }
 
-    /// Returns a check that is due, with its timeout. The caller must run it, and then call [`Self::finish`] or
-    /// [`Self::postpone`].
-    pub fn start_next(&mut self, now: Instant) -> Option<(ProbeKey, Duration)> {
+    /// Returns a run that is due. The caller must perform it, and then call [`Self::finish`] or [`Self::postpone`].
+    pub fn start_next(&mut self, now: Instant) -> Option<ProbeRun> {
         if now.since(self.deadline()?) >= STALL_THRESHOLD {
-            let later = self.idle.split_off(&(now, ProbeKey(0)));
-            let overdue = std::mem::replace(&mut self.idle, later);
-            self.stagger(now, overdue.into_iter().map(|(_, key)| key).collect());
+            let overdue = self.queue.iter().take_while(|(due, _)| *due <= now);
+            self.stagger(now, &overdue.map(|(_, key)| *key).collect::<Vec<_>>());
         }
-        self.deadline().filter(|due| *due <= now)?;
-        let (due, key) = self.idle.pop_first()?;
-        let timing = self.checks.get_mut(&key)?;
-        timing.started = now;
-        timing.next_run = due + timing.interval;
-        Some((key, timing.timeout))
+        let &(due, key) = self.queue.first().filter(|(due, _)| *due <= now)?;
+        self.update(key, |timing| {
+            timing.free_runs -= 1;
+            timing.next_run = due + timing.interval;
+            ProbeRun { key, timeout: timing.timeout, started: now }
+        })
     }
 
-    /// Records the end of a run, and returns whether its result counts. A failure that is noticed long after the
-    /// timeout does not, because the host was paused and the server may have answered in time. That run is repeated.
-    pub fn finish(&mut self, now: Instant, key: ProbeKey, is_success: bool) -> bool {
-        let Some(timing) = self.checks.get_mut(&key) else { return false };
-        let was_stalled = now.since(timing.started + timing.timeout) >= STALL_THRESHOLD;
-        timing.is_repeat = was_stalled && !is_success && !timing.is_repeat;
-        // The default timeout ends just after the next run was due. Skipping that run would double the time to fail.
-        let due = if timing.is_repeat { now } else { timing.next_run.max(now) };
-        self.idle.insert((due, key));
-        !timing.is_repeat
+    /// Records the end of a run, and returns whether its result counts.
+    ///
+    /// It does not if a later run has already ended. Neither does a failure that is noticed long after the timeout,
+    /// because the host was paused and the server may have answered in time. That run is repeated.
+    pub fn finish(&mut self, now: Instant, run: ProbeRun, is_success: bool) -> bool {
+        let counts = self.update(run.key, |timing| {
+            timing.free_runs += 1;
+            // The default timeout ends just after the next run was due. Skipping that run would double the time to fail.
+            timing.next_run = timing.next_run.max(now);
+            if run.started < timing.newest_result {
+                return false;
+            }
+            let was_stalled = now.since(run.started + run.timeout) >= STALL_THRESHOLD;
+            if was_stalled && !is_success && run.started < *timing.stalled_at.get_or_insert(now) {
+                timing.next_run = now;
+                return false;
+            }
+            timing.newest_result = run.started;
+            timing.stalled_at = None;
+            true
+        });
+        counts.unwrap_or(false)
     }
 
     /// Schedules a retry of a run that the host lacked the resources for. Such a run has no result.
-    pub fn postpone(&mut self, now: Instant, key: ProbeKey) {
-        if let Some(timing) = self.checks.get(&key) {
-            self.idle.insert((now + RETRY_INTERVAL.min(timing.interval), key));
-        }
+    pub fn postpone(&mut self, now: Instant, run: ProbeRun) {
+        self.update(run.key, |timing| {
+            timing.free_runs += 1;
+            timing.next_run = now + RETRY_INTERVAL.min(timing.interval);
+        });
     }
 }
 
@@ -126,78 +169,98 @@ mod tests {
 
     use super::*;
 
-    const KEY: ProbeKey = ProbeKey(0);
-
     fn at(milliseconds: u64) -> Instant {
         Instant::ZERO + Duration::from_millis(milliseconds)
     }
 
-    /// Configures checks with an interval and a timeout of 1 s.
-    fn configure(schedule: &mut ProbeSchedule, now: Instant, keys: std::ops::Range<u64>) {
+    /// Configures checks with `interval 1`, `fall 3` and a `timeout` in seconds.
+    fn configure(schedule: &mut ProbeSchedule, now: Instant, keys: std::ops::Range<u64>, timeout: u64) {
         let script = VrrpScript {
             name: "check".into(),
             test: Test::Probes(Vec::new()),
             interval: Duration::from_secs(1),
-            timeout: None,
+            timeout: Some(Duration::from_secs(timeout)),
             weight: Weight::FAULT,
             reverse: false,
             rise: NonZeroU32::MIN,
-            fall: NonZeroU32::MIN,
+            fall: NonZeroU32::new(3).unwrap(),
             init_fail: false,
             unproven: false,
         };
         schedule.configure(now, keys.map(|key| (ProbeKey(key), &script)));
     }
 
-    fn start_all(schedule: &mut ProbeSchedule, now: Instant) -> Vec<ProbeKey> {
-        std::iter::from_fn(|| Some(schedule.start_next(now)?.0)).collect()
+    fn start_all(schedule: &mut ProbeSchedule, now: Instant) -> Vec<ProbeRun> {
+        std::iter::from_fn(|| schedule.start_next(now)).collect()
     }
 
-    /// Returns a schedule whose only check has started at time 0.
-    fn running() -> ProbeSchedule {
+    /// Returns a schedule with one check, and the run that it has started at time 0.
+    fn running(timeout: u64) -> (ProbeSchedule, ProbeRun) {
         let mut schedule = ProbeSchedule::default();
-        configure(&mut schedule, at(0), 0..1);
-        assert_eq!(schedule.start_next(at(0)), Some((KEY, Duration::from_secs(1))));
-        schedule
+        configure(&mut schedule, at(0), 0..1, timeout);
+        let run = schedule.start_next(at(0)).unwrap();
+        assert_eq!(run.timeout.as_secs(), timeout);
+        (schedule, run)
     }
 
     #[test]
     fn runs_start_once_per_interval_without_drift() {
-        let mut schedule = running();
+        let (mut schedule, mut run) = running(1);
         for second in 1..10 {
-            assert!(schedule.finish(at(second * 1_000 - 700), KEY, true));
+            assert!(schedule.finish(at(second * 1_000 - 700), run, true));
             assert_eq!(schedule.deadline(), Some(at(second * 1_000)));
-            assert_eq!(start_all(&mut schedule, at(second * 1_000 + 3)), [KEY]);
+            run = schedule.start_next(at(second * 1_000 + 3)).unwrap();
         }
     }
 
     #[test]
-    fn a_timeout_costs_no_run_and_runs_do_not_overlap() {
-        let mut schedule = running();
-        assert_eq!(start_all(&mut schedule, at(1_001)), []);
-        assert!(schedule.finish(at(1_002), KEY, false));
-        assert_eq!(start_all(&mut schedule, at(1_002)), [KEY]);
+    fn the_default_timeout_costs_no_run_and_causes_no_overlap() {
+        let (mut schedule, run) = running(1);
+        assert_eq!(schedule.start_next(at(1_001)), None);
+        assert!(schedule.finish(at(1_002), run, false));
+        assert_eq!(start_all(&mut schedule, at(1_002)).len(), 1);
     }
 
     #[test]
-    fn a_failure_after_a_pause_is_repeated_once() {
-        let mut schedule = running();
-        assert!(!schedule.finish(at(60_000), KEY, false));
-        assert_eq!(start_all(&mut schedule, at(60_000)), [KEY]);
-        assert!(schedule.finish(at(120_000), KEY, false));
-        assert!(running().finish(at(60_000), KEY, true), "a late success counts");
+    fn with_a_long_timeout_as_many_runs_overlap_as_it_takes_to_fail() {
+        let (mut schedule, first) = running(10);
+        let [second, third] = [1_000, 2_000].map(|now| schedule.start_next(at(now)).unwrap());
+        assert_eq!(schedule.deadline(), None);
+        for (now, run) in [(10_000, first), (11_000, second), (12_000, third)] {
+            assert!(schedule.finish(at(now), run, false));
+            assert_eq!(start_all(&mut schedule, at(now)).len(), 1);
+        }
+    }
+
+    #[test]
+    fn a_timeout_does_not_count_after_a_later_run_has_succeeded() {
+        let (mut schedule, first) = running(2);
+        let second = schedule.start_next(at(1_000)).unwrap();
+        assert!(schedule.finish(at(1_001), second, true));
+        assert!(!schedule.finish(at(2_000), first, false));
+    }
+
+    #[test]
+    fn failures_after_a_pause_are_repeated_once() {
+        let (mut schedule, first) = running(2);
+        let second = schedule.start_next(at(1_000)).unwrap();
+        assert_eq!([first, second].map(|run| schedule.finish(at(60_000), run, false)), [false; 2]);
+        let repeated = schedule.start_next(at(60_000)).unwrap();
+        assert!(schedule.finish(at(120_000), repeated, false));
+        let (mut schedule, run) = running(1);
+        assert!(schedule.finish(at(60_000), run, true), "a late success counts");
     }
 
     #[test]
     fn many_checks_start_in_batches_at_first_and_after_a_pause() {
         let mut schedule = ProbeSchedule::default();
-        configure(&mut schedule, at(0), 0..1_000);
+        configure(&mut schedule, at(0), 0..1_000, 1);
         for start in [0, 1_000, 60_000] {
             for now in (start..start + 1_000).step_by(10).map(at) {
                 let started = start_all(&mut schedule, now);
                 assert_eq!(started.len(), BATCH, "at {now}");
-                for key in started {
-                    schedule.finish(now, key, true);
+                for run in started {
+                    schedule.finish(now, run, true);
                 }
             }
         }
@@ -205,20 +268,20 @@ mod tests {
 
     #[test]
     fn a_reload_starts_new_checks_and_keeps_the_schedule_of_the_others() {
-        let mut schedule = running();
-        schedule.finish(at(1), KEY, true);
-        configure(&mut schedule, at(500), 0..2);
-        assert_eq!(start_all(&mut schedule, at(500)), [ProbeKey(1)]);
-        assert_eq!(schedule.deadline(), Some(at(1_000)));
-        configure(&mut schedule, at(600), 0..0);
-        assert!(!schedule.finish(at(700), ProbeKey(1), false));
+        let (mut schedule, run) = running(1);
+        schedule.finish(at(1), run, true);
+        configure(&mut schedule, at(500), 0..2, 1);
+        let new = schedule.start_next(at(500)).unwrap();
+        assert_eq!((new.key, schedule.deadline()), (ProbeKey(1), Some(at(1_000))));
+        configure(&mut schedule, at(600), 0..0, 1);
+        assert!(!schedule.finish(at(700), new, false));
         assert_eq!(schedule.deadline(), None);
     }
 
     #[test]
     fn a_postponed_run_is_retried_soon() {
-        let mut schedule = running();
-        schedule.postpone(at(0), KEY);
+        let (mut schedule, run) = running(1);
+        schedule.postpone(at(0), run);
         assert_eq!(schedule.deadline(), Some(at(0) + RETRY_INTERVAL));
     }
 }

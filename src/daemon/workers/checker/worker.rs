@@ -121,7 +121,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
             }
         }
         // Retry, because the module may be loaded later or a reload may remove the virtual servers.
-        heartbeat_file.heartbeat(kernel::now() + 2 * RETRY_INTERVAL);
+        heartbeat_file.heartbeat(prober.heartbeat(kernel::now()) + 2 * RETRY_INTERVAL);
         let message = async {
             sender.flush().await?;
             receiver.next().await

@@ -10,7 +10,7 @@ use tokio::task::{AbortHandle, Id, JoinSet};
 use tracing::warn;
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::{Instant, LogLimit};
-use vrrpd_proto::track::{ProbeKey, ProbeSchedule, RunResult};
+use vrrpd_proto::track::{ProbeKey, ProbeRun, ProbeSchedule, RunResult};
 use vrrpd_sys::checker::{ProbeFailure, ProbeSet};
 use vrrpd_sys::kernel;
 
@@ -25,7 +25,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) struct Runner {
     checks: FxHashMap<ProbeKey, Check>,
     schedule: ProbeSchedule,
-    runs: JoinSet<(ProbeKey, Result<(), ProbeFailure>)>,
+    runs: JoinSet<(ProbeRun, Result<(), ProbeFailure>)>,
     /// When all runs in progress will have timed out.
     last_timeout: Instant,
     publisher: Publisher,
@@ -36,7 +36,7 @@ pub(super) struct Runner {
 
 struct Check {
     probes: Arc<ProbeSet>,
-    run: Option<AbortHandle>,
+    runs: Vec<AbortHandle>,
 }
 
 impl Runner {
@@ -72,8 +72,8 @@ impl Runner {
                     self.configure(&scripts);
                 }
                 // An error is the end of a run that a reload has cancelled.
-                Some(ended) = self.runs.join_next_with_id() => if let Ok((task, (key, outcome))) = ended {
-                    self.finish(task, key, outcome);
+                Some(ended) = self.runs.join_next_with_id() => if let Ok((task, (run, outcome))) = ended {
+                    self.finish(task, run, outcome);
                 },
                 () = self.publisher.resend_on_request() => {}
                 () = sleep_until(deadline) => {}
@@ -87,10 +87,10 @@ impl Runner {
         for (key, script) in keys.iter().zip(scripts) {
             // The probes of an unchanged check are replaced too, so that a reload reads its `ca_file` again.
             let probes = Arc::new(ProbeSet::new(script.probes()));
-            let run = before.remove(key).and_then(|check| check.run);
-            self.checks.insert(*key, Check { probes, run });
+            let runs = before.remove(key).map(|check| check.runs).unwrap_or_default();
+            self.checks.insert(*key, Check { probes, runs });
         }
-        for run in before.into_values().filter_map(|check| check.run) {
+        for run in before.into_values().flat_map(|check| check.runs) {
             run.abort();
         }
         self.publisher.retain(|key| self.checks.contains_key(key));
@@ -98,29 +98,29 @@ impl Runner {
     }
 
     fn start_due(&mut self, now: Instant) {
-        while let Some((key, timeout)) = self.schedule.start_next(now) {
-            let Some(check) = self.checks.get_mut(&key) else { continue };
+        while let Some(run) = self.schedule.start_next(now) {
+            let Some(check) = self.checks.get_mut(&run.key) else { continue };
             let probes = check.probes.clone();
-            self.last_timeout = self.last_timeout.max(now + timeout);
-            check.run = Some(self.runs.spawn(async move { (key, probes.run(timeout).await) }));
+            self.last_timeout = self.last_timeout.max(now + run.timeout);
+            check.runs.push(self.runs.spawn(async move { (run, probes.run(run.timeout).await) }));
         }
     }
 
-    fn finish(&mut self, task: Id, key: ProbeKey, outcome: Result<(), ProbeFailure>) {
+    fn finish(&mut self, task: Id, run: ProbeRun, outcome: Result<(), ProbeFailure>) {
         // A run can complete just before a reload cancels it.
-        if self.checks.get_mut(&key).and_then(|check| check.run.take_if(|run| run.id() == task)).is_none() {
-            return;
-        }
+        let Some(check) = self.checks.get_mut(&run.key) else { return };
+        let Some(index) = check.runs.iter().position(|handle| handle.id() == task) else { return };
+        check.runs.swap_remove(index);
         let now = kernel::now();
         if let Some(failure) = outcome.as_ref().err().filter(|failure| failure.is_shortage()) {
             if let Some(suppressed) = self.shortage_log.admit(now, &()) {
                 warn!("Cannot run a probe, retrying: {failure}{suppressed}");
             }
-            return self.schedule.postpone(now, key);
+            return self.schedule.postpone(now, run);
         }
-        if self.schedule.finish(now, key, outcome.is_ok()) {
+        if self.schedule.finish(now, run, outcome.is_ok()) {
             let cause = outcome.err().map(|failure| failure.to_string().into());
-            self.publisher.publish(key, RunResult::of_probes(now, cause));
+            self.publisher.publish(run.key, RunResult::of_probes(now, cause));
         }
     }
 }
