@@ -2,8 +2,7 @@
 
 use std::io;
 
-use tokio::time::sleep;
-use vrrpd_sys::kernel;
+use vrrpd_sys::kernel::{self, DeadlineTimer};
 
 use super::prober::Prober;
 use crate::daemon::ipc::channel::{Receiver, Sender};
@@ -22,8 +21,11 @@ pub(super) async fn run(
     heartbeat_file: &StateWriter,
 ) -> io::Result<Option<Start>> {
     let mut signals = Signals::new().context("receive signals")?;
+    let mut timer = DeadlineTimer::new().context("create a timer")?;
     loop {
-        heartbeat_file.heartbeat(prober.heartbeat(kernel::now()));
+        let now = kernel::now();
+        heartbeat_file.heartbeat(prober.heartbeat(now));
+        timer.set(Some(now + heartbeat::INTERVAL)).context("set the timer")?;
         let message = tokio::select! {
             biased;
             message = receiver.next() => message.context("receive a message from the supervisor")?,
@@ -33,7 +35,10 @@ pub(super) async fn run(
             },
             // If the supervisor has exited, the receiver reports that.
             _ = sender.flush(), if sender.is_waiting() => continue,
-            () = sleep(heartbeat::INTERVAL) => continue,
+            result = timer.expired() => {
+                result.context("wait for the timer")?;
+                continue;
+            }
         };
         match message {
             Some(ToChecker::Run(start)) => {

@@ -1,5 +1,6 @@
 //! The event loop of the probe thread.
 
+use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,11 +13,10 @@ use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::{Instant, LogLimit};
 use vrrpd_proto::track::{ProbeKey, ProbeRun, ProbeSchedule, RunResult};
 use vrrpd_sys::checker::{ProbeFailure, ProbeSet};
-use vrrpd_sys::kernel;
+use vrrpd_sys::kernel::{self, DeadlineTimer};
 
 use super::publisher::Publisher;
 use crate::daemon::ipc::probes::key_of;
-use crate::daemon::process::supervised::sleep_until;
 
 /// Minimum time between two warnings about probes that cannot be started.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -29,6 +29,8 @@ pub(super) struct Runner {
     /// When all runs in progress will have timed out.
     last_timeout: Instant,
     publisher: Publisher,
+    /// Used instead of tokio's timers, which wake the thread twice for a long sleep.
+    timer: DeadlineTimer,
     /// Tells the main thread when this one must next wake up, in nanoseconds.
     wakes_at: Arc<AtomicU64>,
     shortage_log: LogLimit<()>,
@@ -40,20 +42,22 @@ struct Check {
 }
 
 impl Runner {
-    pub(super) fn new(publisher: Publisher, wakes_at: Arc<AtomicU64>) -> Self {
-        Self {
+    /// Creates a runner without checks. Must be called within the tokio runtime.
+    pub(super) fn new(publisher: Publisher, wakes_at: Arc<AtomicU64>) -> io::Result<Self> {
+        Ok(Self {
             checks: FxHashMap::default(),
             schedule: ProbeSchedule::default(),
             runs: JoinSet::new(),
             last_timeout: Instant::ZERO,
             publisher,
+            timer: DeadlineTimer::new()?,
             wakes_at,
             shortage_log: LogLimit::new(WARNING_INTERVAL),
-        }
+        })
     }
 
     /// Runs the checks that the main thread has most recently set, until that thread drops its end of the channel.
-    pub(super) async fn run(mut self, mut checks: watch::Receiver<Vec<VrrpScript>>) {
+    pub(super) async fn run(mut self, mut checks: watch::Receiver<Vec<VrrpScript>>) -> io::Result<()> {
         loop {
             let now = kernel::now();
             self.publisher.send_if_due(now);
@@ -62,11 +66,12 @@ impl Runner {
             let timeout = (!self.runs.is_empty()).then_some(self.last_timeout);
             let wakes_at = Instant::earliest(&[deadline, timeout]).unwrap_or(Instant::MAX);
             self.wakes_at.store(wakes_at.as_nanos(), Ordering::Relaxed);
+            self.timer.set(deadline)?;
             tokio::select! {
                 biased;
                 changed = checks.changed() => {
                     if changed.is_err() {
-                        return;
+                        return Ok(());
                     }
                     let scripts = checks.borrow_and_update().clone();
                     self.configure(&scripts);
@@ -76,7 +81,7 @@ impl Runner {
                     self.finish(task, run, outcome);
                 },
                 () = self.publisher.resend_on_request() => {}
-                () = sleep_until(deadline) => {}
+                result = self.timer.expired() => result?,
             }
         }
     }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{io, thread};
 
 use tokio::sync::watch;
+use tracing::error;
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
 
@@ -52,10 +53,15 @@ impl Prober {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let runner = {
             let _runtime = runtime.enter();
-            Runner::new(Publisher::new(socket)?, self.wakes_at.clone())
+            Runner::new(Publisher::new(socket)?, self.wakes_at.clone())?
         };
         let checks = self.checks.subscribe();
-        let run = move || runtime.block_on(runner.run(checks));
+        // After an error the heartbeat stands still, so the supervisor replaces the process.
+        let run = move || {
+            if let Err(error) = runtime.block_on(runner.run(checks)) {
+                error!("cannot run probes any more: {error}");
+            }
+        };
         signals::with_all_blocked(|| thread::Builder::new().spawn(run)).map(drop)
     }
 
