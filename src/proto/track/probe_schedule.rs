@@ -31,6 +31,14 @@ pub struct ProbeRun {
     started: Instant,
 }
 
+impl ProbeRun {
+    /// Returns the same run for a start that has been delayed until `now`.
+    #[must_use]
+    pub fn starting_at(self, now: Instant) -> Self {
+        Self { started: now, ..self }
+    }
+}
+
 /// The schedule of all checks with probes.
 ///
 /// If `timeout` exceeds `interval`, up to `fall` runs of a check overlap. A silent server therefore fails the check

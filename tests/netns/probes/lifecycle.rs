@@ -246,6 +246,26 @@ fn a_pause_of_all_processes_fails_no_check_but_a_hung_checker_process_does() {
     assert!(why.contains("check port failed: not run"), "{why}");
 }
 
+#[test]
+fn dead_servers_cannot_take_all_file_descriptors_from_a_check_that_passes() {
+    const DEAD: usize = 200;
+    let lab = Lab::new(1);
+    let server = Server::start(&lab);
+    lab.host(1).ip("neighbour add 10.0.0.9 lladdr 02:00:00:00:00:09 dev eth0");
+    let names: Vec<String> = (0..DEAD).map(|number| format!("dead{number}")).collect();
+    let dead = |name| format!("vrrp_script {name} {{\nprobe tcp 10.0.0.9:80\nweight -1\n}}\n");
+    let blocks = check("port", OPEN, "") + &names.iter().map(dead).collect::<String>();
+    let text = configuration(&blocks, &format!("port\n{}", names.join("\n")));
+    let node = lab.host(1).start_wrapped(&["prlimit", "--nofile=128"], Program::Subject, &text);
+    node.wait_for_log("Cannot run a probe, retrying");
+    lab.wait(LIMIT, "the dead servers' checks have failed", || node.count_log("VRRP_Script(dead") >= DEAD);
+    server.wait_for_probes(&lab, 5);
+    wait_for_master(&lab, &node);
+    let failures = node.count_log("VRRP_Script(port) failed");
+    server.wait_for_probes(&lab, 25);
+    assert_eq!(node.count_log("VRRP_Script(port) failed"), failures);
+}
+
 /// Tests that run alone, because they measure the time between adverts.
 mod exclusive {
     use super::*;

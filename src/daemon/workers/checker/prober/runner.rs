@@ -1,5 +1,6 @@
 //! The event loop of the probe thread.
 
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -20,12 +21,18 @@ use crate::daemon::ipc::probes::key_of;
 
 /// Minimum time between two warnings about probes that cannot be started.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
+/// Number of runs that a shortage never limits, because so few cannot be its cause.
+const MIN_RUN_LIMIT: usize = 32;
 
 /// The checks with their schedule, and the runs in progress.
 pub(super) struct Runner {
     checks: FxHashMap<ProbeKey, Check>,
     schedule: ProbeSchedule,
     runs: JoinSet<(ProbeRun, Result<(), ProbeFailure>)>,
+    /// While this many runs are in progress, checks whose last run has failed must wait. It is lowered after a shortage,
+    /// so that dead servers cannot take all file descriptors from the checks that pass.
+    run_limit: usize,
+    waiting: VecDeque<ProbeRun>,
     /// When all runs in progress will have timed out.
     last_timeout: Instant,
     publisher: Publisher,
@@ -39,6 +46,8 @@ pub(super) struct Runner {
 struct Check {
     probes: Arc<ProbeSet>,
     runs: Vec<AbortHandle>,
+    /// Whether the last run has failed.
+    has_failed: bool,
 }
 
 impl Runner {
@@ -48,6 +57,8 @@ impl Runner {
             checks: FxHashMap::default(),
             schedule: ProbeSchedule::default(),
             runs: JoinSet::new(),
+            run_limit: usize::MAX,
+            waiting: VecDeque::new(),
             last_timeout: Instant::ZERO,
             publisher,
             timer: DeadlineTimer::new()?,
@@ -92,23 +103,38 @@ impl Runner {
         for (key, script) in keys.iter().zip(scripts) {
             // The probes of an unchanged check are replaced too, so that a reload reads its `ca_file` again.
             let probes = Arc::new(ProbeSet::new(script.probes()));
-            let runs = before.remove(key).map(|check| check.runs).unwrap_or_default();
-            self.checks.insert(*key, Check { probes, runs });
+            let (runs, has_failed) =
+                before.remove(key).map(|check| (check.runs, check.has_failed)).unwrap_or_default();
+            self.checks.insert(*key, Check { probes, runs, has_failed });
         }
         for run in before.into_values().flat_map(|check| check.runs) {
             run.abort();
         }
+        self.waiting.retain(|run| self.checks.contains_key(&run.key));
         self.publisher.retain(|key| self.checks.contains_key(key));
         self.schedule.configure(kernel::now(), keys.into_iter().zip(scripts));
     }
 
     fn start_due(&mut self, now: Instant) {
         while let Some(run) = self.schedule.start_next(now) {
-            let Some(check) = self.checks.get_mut(&run.key) else { continue };
-            let probes = check.probes.clone();
-            self.last_timeout = self.last_timeout.max(now + run.timeout);
-            check.runs.push(self.runs.spawn(async move { (run, probes.run(run.timeout).await) }));
+            if self.checks.get(&run.key).is_some_and(|check| check.has_failed) {
+                self.waiting.push_back(run);
+            } else {
+                self.start(now, run);
+            }
         }
+        while self.runs.len() < self.run_limit
+            && let Some(run) = self.waiting.pop_front()
+        {
+            self.start(now, run.starting_at(now));
+        }
+    }
+
+    fn start(&mut self, now: Instant, run: ProbeRun) {
+        let Some(check) = self.checks.get_mut(&run.key) else { return };
+        let probes = check.probes.clone();
+        self.last_timeout = self.last_timeout.max(now + run.timeout);
+        check.runs.push(self.runs.spawn(async move { (run, probes.run(run.timeout).await) }));
     }
 
     fn finish(&mut self, task: Id, run: ProbeRun, outcome: Result<(), ProbeFailure>) {
@@ -121,9 +147,11 @@ impl Runner {
             if let Some(suppressed) = self.shortage_log.admit(now, &()) {
                 warn!("Cannot run a probe, retrying: {failure}{suppressed}");
             }
+            self.run_limit = (self.runs.len() / 2).max(MIN_RUN_LIMIT);
             return self.schedule.postpone(now, run);
         }
         if self.schedule.finish(now, run, outcome.is_ok()) {
+            check.has_failed = outcome.is_err();
             let cause = outcome.err().map(|failure| failure.to_string().into());
             self.publisher.publish(run.key, RunResult::of_probes(now, cause));
         }
