@@ -2,6 +2,7 @@
 
 use std::io::{ErrorKind, Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream};
+use std::thread;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
@@ -106,6 +107,44 @@ fn a_stop_resets_more_connections_than_one_step_handles() {
 }
 
 #[test]
+fn a_client_that_reconnects_at_once_reaches_the_next_master() {
+    let (lab, protocol) = (Lab::new(2), Protocol::V3);
+    let master = start_master(&lab, protocol, &[KEYWORD]);
+    let backup = lab.host(2).start(Program::Subject, &protocol.configuration(2, LOW, &[KEYWORD]));
+    backup.wait_for_log("Entering BACKUP STATE");
+    let listeners = [&master, &backup]
+        .map(|node| node.host().namespace().inside(|| TcpListener::bind("0.0.0.0:80")).unwrap());
+    // So many connections that the first clients reconnect before the last are reset.
+    let clients: Vec<_> =
+        (0..100).map(|_| Connection::open(&lab, &listeners[0], protocol.bare_vip())).collect();
+    let reconnect = |mut connection: Connection| {
+        let vip = connection.client.peer_addr().unwrap();
+        connection.assert_reset();
+        let client = TcpStream::connect_timeout(&vip, LIMIT).unwrap();
+        client.set_read_timeout(Some(LIMIT)).unwrap();
+        (&client).read_exact(&mut [0]).unwrap();
+    };
+    lab.bridge.inside(|| {
+        thread::scope(|scope| {
+            let count = clients.len();
+            for connection in clients {
+                scope.spawn(move || reconnect(connection));
+            }
+            command(&master, &["switchover", "VI_1"]);
+            listeners[1].set_nonblocking(true).unwrap();
+            let mut accepted = Vec::new();
+            lab.wait(LIMIT, "all clients are connected to node 2", || {
+                while let Ok((mut server, _)) = listeners[1].accept() {
+                    server.write_all(b"x").unwrap();
+                    accepted.push(server);
+                }
+                accepted.len() == count
+            });
+        });
+    });
+}
+
+#[test]
 fn only_a_vip_that_leaves_and_has_the_keyword_is_reset() {
     let (lab, protocol) = (Lab::new(1), Protocol::V3);
     let other = "vrrp_instance other {\ninterface eth0\nvirtual_router_id 52\nversion 3\nadvert_int 0.1\n\
@@ -153,5 +192,5 @@ fn a_kernel_without_support_gets_one_warning() {
     assert!(status == Some(1) && output.contains("reset_unavailable"), "{output}");
     assert!(master.stop(LIMIT).success());
     assert!(!master.has_address(protocol.vip()));
-    master.assert_logged("the kernel was built without CONFIG_INET_DIAG_DESTROY", 1);
+    master.assert_logged("the kernel lacks CONFIG_INET_DIAG_DESTROY", 1);
 }

@@ -1,7 +1,7 @@
 //! `reset_connections`: resets the TCP connections on a VIP before it is removed, so that clients reconnect at once.
 //!
-//! The reset runs in steps between adverts, ahead of the queued address and route changes. The priority 0 advert has
-//! been sent by then, so the next MASTER does not wait for it.
+//! A firewall rule first stops new connections to the VIP. The reset then runs in steps between adverts, ahead of the queued
+//! address and route changes. The priority 0 advert has been sent by then, so the next MASTER does not wait for it.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -13,10 +13,12 @@ use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::engine::Engine;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_proto::vrrp::InterfaceAddress;
-use vrrpd_sys::kernel::{TcpReset, TcpResetError};
+use vrrpd_sys::kernel::{Firewall, FirewallTicket, TcpReset, TcpResetError};
 
-/// How long resets may delay the queued changes. Another node may already hold the VIPs.
-const TIME_LIMIT: Duration = Duration::from_millis(200);
+/// How long a pass waits for its firewall rule before it starts without.
+const FIREWALL_TIMEOUT: Duration = Duration::from_millis(100);
+/// How long resets may delay the queued changes, including that wait. Another node may already hold the VIPs.
+const TIME_LIMIT: Duration = Duration::from_millis(250);
 
 /// Decides which connections to reset, and for how long.
 #[derive(Default)]
@@ -25,8 +27,10 @@ pub(super) struct ConnectionReset {
     enabled: FxHashSet<IpAddr>,
     /// The VIPs that wait for the next pass. A pass visits every socket of the host, so instances share it.
     waiting: Vec<(IfIndex, IpAddr)>,
-    pass: Option<TcpReset>,
-    /// When the previous step began, while there is work.
+    pass: Option<Pass>,
+    /// Whether the firewall drops TCP packets to any VIP.
+    is_dropping: bool,
+    /// When the previous step began, while resets are pending.
     last_step: Option<Instant>,
     /// How long resets have delayed the queued changes since the queue was last empty.
     delay: Duration,
@@ -36,6 +40,13 @@ pub(super) struct ConnectionReset {
     logged: u64,
     /// Since when and why connections cannot be reset.
     failure: Option<(Instant, TcpResetError)>,
+}
+
+struct Pass {
+    sockets: TcpReset,
+    /// The firewall rule for the VIPs of this pass, and when to stop waiting for it.
+    rule: FirewallTicket,
+    rule_timeout: Instant,
 }
 
 impl ConnectionReset {
@@ -57,18 +68,27 @@ impl ConnectionReset {
 
     /// Schedules the reset for those of `vips` that have `reset_connections`.
     pub(super) fn push(&mut self, vips: &[InterfaceAddress]) {
-        if self.delay < TIME_LIMIT {
+        if self.delay < TIME_LIMIT && !matches!(self.failure, Some((_, TcpResetError::Unsupported))) {
             let vips = vips.iter().map(InterfaceAddress::key);
             self.waiting.extend(vips.filter(|(_, address)| self.enabled.contains(address)));
         }
     }
 
-    pub(super) fn has_work(&self) -> bool {
+    /// Whether queued changes must wait, because a reset reaches the client only while the VIP and its routes exist.
+    pub(super) fn is_pending(&self) -> bool {
         self.pass.is_some() || !self.waiting.is_empty()
     }
 
-    /// Performs one step of the scheduled resets. Call it only if [`Self::has_work`] returns true.
-    pub(super) fn step(&mut self, now: Instant, engine: &Engine) {
+    /// Returns the end of the wait for the firewall rule, unless the rule is installed. [`Self::step`] can do nothing before.
+    pub(super) fn waits_until(&self, firewall: &Firewall) -> Option<Instant> {
+        self.pass.as_ref().filter(|pass| !firewall.is_applied(pass.rule)).map(|pass| pass.rule_timeout)
+    }
+
+    /// Performs one step of the pending resets. Returns false if it has to wait for the firewall.
+    pub(super) fn step(&mut self, now: Instant, engine: &Engine, firewall: &mut Firewall) -> bool {
+        if self.waits_until(firewall).is_some_and(|until| now < until) {
+            return false;
+        }
         self.delay += now.since(self.last_step.replace(now).unwrap_or(now));
         if self.delay >= TIME_LIMIT {
             warn!(
@@ -77,24 +97,24 @@ impl ConnectionReset {
                 TIME_LIMIT.as_millis()
             );
             self.cancel();
-        } else if let Err(error) = self.advance(engine) {
+        } else if let Err(error) = self.advance(now, engine, firewall) {
             self.record_failure(now, error);
             self.cancel();
         }
-        if self.has_work() {
-            return;
+        if !self.is_pending() {
+            self.last_step = None;
+            self.log_count();
         }
-        self.last_step = None;
-        if self.total > self.logged {
-            info!("TCP connections reset before the removal of their VIPs: {}", self.total - self.logged);
-            self.logged = self.total;
-        }
+        true
     }
 
-    /// Gives the next resets the whole time limit again. Call it when no change is queued, so that instances which leave
-    /// one after another cannot delay the first one's removal without end.
-    pub(super) fn restart_time_limit(&mut self) {
+    /// Removes the firewall rule and restarts the time limit. Call it when no change is queued: the VIPs are gone then, and
+    /// instances that leave one after another cannot delay the first one's removal without end.
+    pub(super) fn finish(&mut self, firewall: &mut Firewall) {
         self.delay = Duration::ZERO;
+        if std::mem::take(&mut self.is_dropping) {
+            firewall.stop_dropping_tcp();
+        }
     }
 
     pub(super) fn total(&self) -> u64 {
@@ -109,21 +129,36 @@ impl ConnectionReset {
         Some(problem.affecting(instances.map(|instance| &instance.name)))
     }
 
-    fn advance(&mut self, engine: &Engine) -> Result<(), TcpResetError> {
-        let Some(pass) = &mut self.pass else {
-            // An address stays if another instance shares it, or if a reload only changes its options.
-            let held: FxHashSet<_> = engine.held_addresses().map(InterfaceAddress::key).collect();
-            let mut leaving = std::mem::take(&mut self.waiting);
-            leaving.retain(|vip| !held.contains(vip));
-            if !leaving.is_empty() && !matches!(self.failure, Some((_, TcpResetError::Unsupported))) {
-                self.pass = Some(TcpReset::start(leaving)?);
-            }
-            return Ok(());
-        };
-        self.total += pass.step()?;
-        if pass.is_finished() {
+    fn advance(
+        &mut self,
+        now: Instant,
+        engine: &Engine,
+        firewall: &mut Firewall,
+    ) -> Result<(), TcpResetError> {
+        let Some(pass) = &mut self.pass else { return self.start_pass(now, engine, firewall) };
+        self.total += pass.sockets.step()?;
+        if pass.sockets.is_finished() {
             self.pass = None;
             self.failure = None;
+        }
+        Ok(())
+    }
+
+    fn start_pass(
+        &mut self,
+        now: Instant,
+        engine: &Engine,
+        firewall: &mut Firewall,
+    ) -> Result<(), TcpResetError> {
+        // An address stays if another instance shares it, or if a reload only changes its options.
+        let held: FxHashSet<_> = engine.held_addresses().map(InterfaceAddress::key).collect();
+        let mut leaving = std::mem::take(&mut self.waiting);
+        leaving.retain(|vip| !held.contains(vip));
+        if !leaving.is_empty() {
+            let sockets = TcpReset::new(&leaving)?;
+            let rule = firewall.drop_tcp_to(leaving.iter().map(|(_, address)| *address).collect());
+            self.is_dropping = true;
+            self.pass = Some(Pass { sockets, rule, rule_timeout: now + FIREWALL_TIMEOUT });
         }
         Ok(())
     }
@@ -131,6 +166,13 @@ impl ConnectionReset {
     fn cancel(&mut self) {
         self.pass = None;
         self.waiting.clear();
+    }
+
+    fn log_count(&mut self) {
+        if self.total > self.logged {
+            info!("TCP connections reset before the removal of their VIPs: {}", self.total - self.logged);
+            self.logged = self.total;
+        }
     }
 
     fn record_failure(&mut self, now: Instant, error: TcpResetError) {

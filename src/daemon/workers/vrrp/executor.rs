@@ -340,12 +340,12 @@ impl Executor {
     fn work(&mut self, budget: Duration, engine: &Engine, states: &StateWriter) -> bool {
         let until = kernel::now() + budget;
         while kernel::now() < until {
-            if self.resets.has_work() {
-                // A reset reaches the client only while the VIP and its routes exist.
-                self.resets.step(kernel::now(), engine);
-            } else if let Some(slice) = self.backlog.next() {
-                self.execute(slice, states);
-            } else if !self.addresses.has_pending_lifetimes() {
+            let has_advanced = if self.resets.is_pending() {
+                self.resets.step(kernel::now(), engine, &mut self.firewall)
+            } else {
+                self.backlog.next().map(|slice| self.execute(slice, states)).is_some()
+            };
+            if !has_advanced && !self.addresses.has_pending_lifetimes() {
                 break;
             }
             // Updates of address lifetimes alternate with the other work, so that neither starves the other.
@@ -353,11 +353,19 @@ impl Executor {
                 error!("cannot renew the lifetime of a VIP: {error}");
             }
         }
-        self.begin_firewall();
         if self.backlog.is_empty() {
-            self.resets.restart_time_limit();
+            self.resets.finish(&mut self.firewall);
         }
-        self.backlog.is_idle()
+        self.begin_firewall();
+        self.is_idle()
+    }
+
+    /// Whether no queued job can run at the moment, because there is none or it waits for firewall rules.
+    fn is_idle(&self) -> bool {
+        match self.resets.waits_until(&self.firewall) {
+            Some(until) => kernel::now() < until,
+            None => self.backlog.is_idle() && !self.resets.is_pending(),
+        }
     }
 
     /// Checks that removed VIPs are really gone, because one that stays would be on two nodes.
@@ -563,7 +571,7 @@ impl Executor {
 
     /// Whether queued address or route changes, or address lifetime updates, are ready for [`Self::run`].
     pub(super) fn has_work(&self) -> bool {
-        !self.backlog.is_idle() || self.resets.has_work() || self.addresses.has_pending_lifetimes()
+        !self.is_idle() || self.addresses.has_pending_lifetimes()
     }
 
     /// Returns the earliest deadline of any notify script, retry or timeout. [`Self::run`] must be called by then.
@@ -574,7 +582,12 @@ impl Executor {
         let verification = self.addresses.deadline().filter(|_| !self.has_work());
         let timers =
             [self.notify_scripts.deadline(), self.backlog.firewall_timeout(), self.own_interfaces.deadline()];
-        timers.into_iter().chain([verification]).chain(retries).flatten().min()
+        timers
+            .into_iter()
+            .chain([verification, self.resets.waits_until(&self.firewall)])
+            .chain(retries)
+            .flatten()
+            .min()
     }
 
     /// Whether addresses and routes that the kernel rejected may be retried. Not while a queued job could remove them.
@@ -628,7 +641,11 @@ impl Executor {
             if self.backlog.is_empty() {
                 break;
             }
-            self.firewall.progress().await?;
+            let reset_timeout = self.resets.waits_until(&self.firewall);
+            tokio::select! {
+                progress = self.firewall.progress() => progress?,
+                () = sleep_until(reset_timeout) => {}
+            }
             self.backlog.resume_ready(|rules| self.firewall.is_applied(rules));
         }
         self.verify_removals(kernel::now(), monitor);

@@ -12,6 +12,8 @@ pub(super) enum Part {
     Addresses,
     /// Keeps the kernel's own packets from leaving through a VMAC.
     Vmacs,
+    /// Drops incoming TCP packets to VIPs that are leaving.
+    Leaving,
 }
 
 /// An element of one of the nftables sets that the firewall rules match against.
@@ -31,6 +33,8 @@ pub(super) enum Entry {
     Solicitations(IfName),
     /// Stops a VMAC (macvlan) interface from sending neighbour advertisements for this address of its parent.
     ParentsAddress(Ipv6Addr, IfName),
+    /// A virtual IP whose TCP connections are being reset.
+    Leaving(IpAddr),
 }
 
 impl From<&InterfaceAddress> for Entry {
@@ -49,6 +53,7 @@ impl Entry {
     pub(super) fn family(&self) -> Family {
         match self {
             Self::V4(_) => Family::V4,
+            Self::Leaving(address) => Family::of(*address),
             Self::Reports(family, ..) => *family,
             Self::V6(_) | Self::LinkLocal(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => {
                 Family::V6
@@ -60,6 +65,7 @@ impl Entry {
         match self {
             Self::V4(_) | Self::V6(_) | Self::LinkLocal(..) => Part::Addresses,
             Self::Reports(..) | Self::Solicitations(_) | Self::ParentsAddress(..) => Part::Vmacs,
+            Self::Leaving(_) => Part::Leaving,
         }
     }
 }

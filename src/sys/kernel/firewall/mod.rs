@@ -1,10 +1,11 @@
 //! nftables rules that drop packets to virtual IPs when the MASTER must not accept them (`no_accept`,
-//! `strict_mode`), and that keep the kernel's own packets from leaving through a VMAC.
+//! `strict_mode`, `reset_connections`), and that keep the kernel's own packets from leaving through a VMAC.
 //!
 //! There is one table per address family, maintained by a dedicated thread. A leftover table is replaced in
 //! one transaction, and a flushed one is restored. Rejected changes are logged and retried.
 
 mod entry;
+mod leaving;
 mod matchers;
 mod ruleset;
 mod tables;
@@ -13,7 +14,7 @@ mod vmac;
 mod wanted;
 
 use std::collections::HashMap;
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 use std::sync::Arc;
 use std::{io, mem};
 
@@ -74,6 +75,15 @@ impl Firewall {
     /// Stops dropping packets to and from these addresses, unless another instance also blocks them.
     pub fn unblock(&mut self, id: InstanceId, addresses: Arc<[InterfaceAddress]>) -> FirewallTicket {
         self.enqueue(Change::Unblock(id, addresses))
+    }
+
+    /// Drops incoming TCP packets to these addresses too, until [`Self::stop_dropping_tcp`].
+    pub fn drop_tcp_to(&mut self, addresses: Vec<IpAddr>) -> FirewallTicket {
+        self.enqueue(Change::DropTcp(addresses))
+    }
+
+    pub fn stop_dropping_tcp(&mut self) {
+        self.enqueue(Change::StopDroppingTcp);
     }
 
     /// Keeps the kernel's own packets from leaving through a VMAC. `link_local` is the parent's address, if

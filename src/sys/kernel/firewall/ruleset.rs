@@ -4,14 +4,14 @@
 //! not pass through these tables.
 
 use std::collections::{BTreeMap, HashSet};
-use std::net::Ipv6Addr;
+use std::net::{IpAddr, Ipv6Addr};
 
 use vrrpd_model::config::FirewallTable;
 use vrrpd_model::units::Family;
 
 use super::entry::{Entry, Part};
 use super::matchers::{ADVERTISEMENT, ICMPV6_TYPE, ending, icmpv6_type};
-use super::vmac;
+use super::{leaving, vmac};
 use crate::kernel::nftables::{DataType, Expressions, Header, Hook, Member, Message, Meta, Table, Verdict};
 
 /// Set names: virtual IPs, link-local virtual IPs, and the ICMPv6 types of neighbour discovery.
@@ -50,6 +50,9 @@ pub(super) fn replace<'a>(
     if parts.contains(&Part::Addresses) {
         messages.extend(if family == Family::V4 { ipv4(table, settings) } else { ipv6(table, settings) });
     }
+    if parts.contains(&Part::Leaving) {
+        messages.extend(leaving::rules(table, settings));
+    }
     messages.extend(add(table, entries.filter(|entry| parts.contains(&entry.part()))));
     messages
 }
@@ -74,6 +77,8 @@ fn member(entry: &Entry) -> (&'static str, Member) {
     match entry {
         Entry::V4(address) => (ADDRESSES, address.octets().to_vec().into()),
         Entry::V6(address) => (ADDRESSES, address.octets().to_vec().into()),
+        Entry::Leaving(IpAddr::V4(address)) => (leaving::ADDRESSES, address.octets().to_vec().into()),
+        Entry::Leaving(IpAddr::V6(address)) => (leaving::ADDRESSES, address.octets().to_vec().into()),
         Entry::LinkLocal(address, interface) => {
             (LINK_LOCAL, [&address.octets()[..], &interface.get().to_ne_bytes()].concat().into())
         }

@@ -63,7 +63,7 @@ impl Tables {
             Some(_) | None => return self.replace(family, needed),
         }
         let is_here = |entry: &&Entry| {
-            entry.family() == family && (entry.part() == Part::Addresses || !self.cannot_duplicate)
+            entry.family() == family && (entry.part() != Part::Vmacs || !self.cannot_duplicate)
         };
         // Removals come first, because a VMAC's entry may be re-added with another parent.
         let (table, mut messages) = (self.table(family), Vec::new());

@@ -1,6 +1,7 @@
 //! The thread that applies firewall changes. An nftables transaction takes 15 ms or more, which must not
 //! delay adverts.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::{io, thread};
 
@@ -27,6 +28,8 @@ const STACK: usize = 256 * 1024;
 pub(super) enum Change {
     Block(InstanceId, Arc<[InterfaceAddress]>),
     Unblock(InstanceId, Arc<[InterfaceAddress]>),
+    DropTcp(Vec<IpAddr>),
+    StopDroppingTcp,
     /// Replaces the nftables set elements that belong to this virtual MAC (VMAC) interface.
     Vmac(IfName, Vec<Entry>),
     Reconfigure(FirewallTable),
@@ -144,6 +147,12 @@ impl Thread {
                     self.tables.wanted.unwant(&placed.into(), &owner);
                 }
             }
+            Change::DropTcp(addresses) => {
+                for address in addresses {
+                    self.tables.wanted.want(Entry::Leaving(address), &Owner::Reset);
+                }
+            }
+            Change::StopDroppingTcp => self.tables.wanted.unwant_all(&Owner::Reset),
             Change::Vmac(name, entries) => {
                 let owner = Owner::Vmac(name);
                 self.tables.wanted.unwant_all(&owner);
@@ -178,7 +187,7 @@ impl Thread {
             Ok(()) if had_failed => info!("installed the firewall rules after a retry"),
             Err(error) if !had_failed => {
                 error!(
-                    "cannot install the firewall rules, so packets to VIPs with `no_accept` are not dropped: \
+                    "cannot install the firewall rules, so `no_accept` and `reset_connections` drop no packets: \
                      {error}"
                 )
             }

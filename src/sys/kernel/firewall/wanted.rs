@@ -13,6 +13,8 @@ use super::entry::{Entry, Part};
 pub(super) enum Owner {
     Instance(InstanceId),
     Vmac(IfName),
+    /// The reset of TCP connections on VIPs that are leaving.
+    Reset,
 }
 
 /// The desired elements of the nftables sets, each with the instances or VMAC that need it, and the changes

@@ -28,6 +28,8 @@ const ID_IN_REPLY: usize = 4;
 pub(super) struct DiagMessage {
     message_type: u16,
     family: u8,
+    /// The TCP states that a dump request selects.
+    states: u32,
     id: [u8; ID_LEN],
 }
 
@@ -38,7 +40,12 @@ impl DiagMessage {
             Family::V4 => libc::AF_INET as u8,
             Family::V6 => libc::AF_INET6 as u8,
         };
-        Self { message_type: SOCK_DIAG_BY_FAMILY, family, id: [0; ID_LEN] }
+        Self { message_type: SOCK_DIAG_BY_FAMILY, family, states: OPEN_STATES, id: [0; ID_LEN] }
+    }
+
+    /// Returns a dump request that selects no socket.
+    pub(super) fn list_none() -> Self {
+        Self { states: 0, ..Self::list(Family::V4) }
     }
 
     /// Returns the request that destroys this socket. If the connection has closed meanwhile, the kernel finds the
@@ -77,7 +84,7 @@ impl NetlinkSerializable for DiagMessage {
 
     fn serialize(&self, buffer: &mut [u8]) {
         buffer[..4].copy_from_slice(&[self.family, libc::IPPROTO_TCP as u8, 0, 0]);
-        buffer[4..ID_IN_REQUEST].copy_from_slice(&OPEN_STATES.to_ne_bytes());
+        buffer[4..ID_IN_REQUEST].copy_from_slice(&self.states.to_ne_bytes());
         buffer[ID_IN_REQUEST..][..ID_LEN].copy_from_slice(&self.id);
     }
 }
@@ -88,7 +95,7 @@ impl NetlinkDeserializable for DiagMessage {
     fn deserialize(header: &NetlinkHeader, payload: &[u8]) -> Result<Self, Infallible> {
         let id = payload.get(ID_IN_REPLY..).and_then(<[u8]>::first_chunk).copied();
         let family = payload.first().copied().unwrap_or_default();
-        Ok(Self { message_type: header.message_type, family, id: id.unwrap_or([0; ID_LEN]) })
+        Ok(Self { message_type: header.message_type, family, states: 0, id: id.unwrap_or([0; ID_LEN]) })
     }
 }
 

@@ -20,7 +20,7 @@ const RESETS_PER_STEP: usize = 50;
 /// Why TCP connections cannot be reset.
 #[derive(Debug, thiserror::Error)]
 pub enum TcpResetError {
-    #[error("the kernel was built without CONFIG_INET_DIAG_DESTROY")]
+    #[error("the kernel lacks CONFIG_INET_DIAG_DESTROY or the tcp_diag module")]
     Unsupported,
     #[error("cannot list sockets: {0}")]
     List(#[from] io::Error),
@@ -32,8 +32,10 @@ pub enum TcpResetError {
 /// not affected.
 pub struct TcpReset {
     addresses: FxHashSet<LocalAddress>,
-    /// The address families whose sockets have yet to be listed. The last one is being listed.
+    /// The address families whose sockets have yet to be listed. The last one comes first.
     families: Vec<Family>,
+    /// Whether the list for that family has been requested.
+    is_listing: bool,
     list: RequestSocket<DiagMessage>,
     destroy: Requests<DiagMessage>,
     /// The listed sockets that have yet to be destroyed.
@@ -56,21 +58,24 @@ impl TcpReset {
     pub fn check_support() -> Result<(), TcpResetError> {
         // No socket has port 0.
         let request = DiagMessage::list(Family::V4).into_destroy();
-        was_destroyed(Requests::new()?.perform_one(request, 0)).map(drop)
+        was_destroyed(Requests::new()?.perform_one(request, 0))?;
+        // A kernel without `tcp_diag` replies as if the socket did not exist, and fails only when it lists sockets.
+        match RequestSocket::open()?.dump(&DiagMessage::list_none()) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(TcpResetError::Unsupported),
+            listed => Ok(listed.map(drop)?),
+        }
     }
 
-    /// Starts a pass for `addresses`, which must stay assigned until it is finished: the kernel sends no reset from an
+    /// Prepares a pass for `addresses`, which must stay assigned until it is finished: the kernel sends no reset from an
     /// address that the host does not have.
-    pub fn start(addresses: impl IntoIterator<Item = (IfIndex, IpAddr)>) -> Result<Self, TcpResetError> {
-        let local = |(interface, address)| LocalAddress::new(address, Some(interface));
-        let addresses: FxHashSet<_> = addresses.into_iter().map(local).collect();
+    pub fn new(addresses: &[(IfIndex, IpAddr)]) -> Result<Self, TcpResetError> {
+        let local = |&(interface, address)| LocalAddress::new(address, Some(interface));
+        let addresses: FxHashSet<_> = addresses.iter().map(local).collect();
         // IPv6 sockets accept IPv4 connections too.
         let mut families = vec![Family::V6];
         families.extend(addresses.iter().any(|local| local.0.is_ipv4()).then_some(Family::V4));
         let (list, destroy) = (RequestSocket::open()?, Requests::new()?);
-        let mut pass = Self { addresses, families, list, destroy, found: Vec::new() };
-        pass.request_list()?;
-        Ok(pass)
+        Ok(Self { addresses, families, is_listing: false, list, destroy, found: Vec::new() })
     }
 
     pub fn is_finished(&self) -> bool {
@@ -87,16 +92,15 @@ impl TcpReset {
         results.into_iter().map(|result| was_destroyed(result).map(u64::from)).sum()
     }
 
-    fn request_list(&mut self) -> io::Result<()> {
-        let Some(family) = self.families.last() else { return Ok(()) };
-        self.list.append(DiagMessage::list(*family), NLM_F_DUMP);
-        self.list.send()
-    }
-
     /// Reads one datagram of the list. The kernel has then prepared the next, so destroying these sockets does not make it
     /// skip others.
     fn read_list(&mut self) -> io::Result<()> {
-        let mut is_complete = false;
+        let Some(family) = self.families.last() else { return Ok(()) };
+        if !self.is_listing {
+            self.list.append(DiagMessage::list(*family), NLM_F_DUMP);
+            self.list.send()?;
+            self.is_listing = true;
+        }
         for message in self.list.receive()? {
             match message.payload {
                 NetlinkPayload::InnerMessage(socket) => {
@@ -107,13 +111,12 @@ impl TcpReset {
                 NetlinkPayload::Done(done) if done.code < 0 => {
                     return Err(io::Error::from_raw_os_error(-done.code));
                 }
-                NetlinkPayload::Done(_) => is_complete = true,
+                NetlinkPayload::Done(_) => {
+                    self.families.pop();
+                    self.is_listing = false;
+                }
                 _ => {}
             }
-        }
-        if is_complete {
-            self.families.pop();
-            self.request_list()?;
         }
         Ok(())
     }
