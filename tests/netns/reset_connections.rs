@@ -124,22 +124,20 @@ fn a_client_that_reconnects_at_once_reaches_the_next_master() {
         client.set_read_timeout(Some(LIMIT)).unwrap();
         (&client).read_exact(&mut [0]).unwrap();
     };
-    lab.bridge.inside(|| {
-        thread::scope(|scope| {
-            let count = clients.len();
-            for connection in clients {
-                scope.spawn(move || reconnect(connection));
+    let (count, bridge) = (clients.len(), &lab.bridge);
+    thread::scope(|scope| {
+        for connection in clients {
+            scope.spawn(move || bridge.inside(|| reconnect(connection)));
+        }
+        command(&master, &["switchover", "VI_1"]);
+        listeners[1].set_nonblocking(true).unwrap();
+        let mut accepted = Vec::new();
+        lab.wait(LIMIT, "all clients are connected to node 2", || {
+            while let Ok((mut server, _)) = listeners[1].accept() {
+                server.write_all(b"x").unwrap();
+                accepted.push(server);
             }
-            command(&master, &["switchover", "VI_1"]);
-            listeners[1].set_nonblocking(true).unwrap();
-            let mut accepted = Vec::new();
-            lab.wait(LIMIT, "all clients are connected to node 2", || {
-                while let Ok((mut server, _)) = listeners[1].accept() {
-                    server.write_all(b"x").unwrap();
-                    accepted.push(server);
-                }
-                accepted.len() == count
-            });
+            accepted.len() == count
         });
     });
 }
