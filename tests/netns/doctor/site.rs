@@ -126,12 +126,15 @@ impl Site {
         }
     }
 
-    /// Returns a host's sysctls and nftables rules, without the table that a daemon changes by itself.
+    /// Returns a host's sysctls and nftables rules, without those that a daemon changes by itself.
     fn rules_and_sysctls(&self, number: usize) -> (BTreeSet<String>, Vec<String>) {
         let host = self.lab.host(number);
         let rules = host.output("nft --stateless list ruleset");
         let tables = rules.split("table ").filter(|table| !table.contains("keepalived {"));
-        (host.settings(), tables.map(str::to_owned).collect())
+        let mut sysctls = host.settings();
+        // A daemon enables this one while it removes a VIP.
+        sysctls.retain(|line| !line.contains("promote_secondaries"));
+        (sysctls, tables.map(str::to_owned).collect())
     }
 }
 
