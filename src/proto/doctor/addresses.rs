@@ -9,7 +9,7 @@ use super::code::Code;
 use super::observation::{Observation, ProbeRound};
 use super::plan::VipProbe;
 use super::report::{Finding, MAX_LISTED, bounded};
-use super::shell::Shell;
+use super::shell::{Shell, interface_setting};
 use super::target::Target;
 use super::traffic::Traffic;
 use crate::packet::in_words;
@@ -100,8 +100,8 @@ impl Addresses<'_> {
                 Some(master) if !is_entitled && is_conclusive => Some(Fault::OnBackup(holder, master)),
                 _ if !others.is_empty() => Some(Fault::Duplicate(others)),
                 // A unicast master sends nothing while its peers are down, because their addresses do not resolve.
-                _ => (!is_entitled && !has_master && self.target.is_multicast())
-                    .then_some(Fault::Abandoned(holder)),
+                _ if !self.target.is_multicast() && !self.observation.is_daemon_absent => None,
+                _ => (!is_entitled && !has_master).then_some(Fault::Abandoned(holder)),
             },
             (None, None) if !others.is_empty() && !has_master => Some(Fault::Elsewhere(others)),
             _ => None,
@@ -195,7 +195,13 @@ impl Addresses<'_> {
             let prefix = format!("{vip}/{}", self.interfaces.prefix_len(holder, *vip)?);
             self.shell.command(&["ip", "address", "del", &prefix, "dev", link?.name.as_str()])
         };
-        vips.iter().take(MAX_LISTED).filter_map(removal).collect()
+        // Removing a primary address otherwise removes all others of its subnet.
+        let promotion = link
+            .filter(|_| vips.iter().any(|vip| self.interfaces.may_have_secondaries(holder, *vip)))
+            .and_then(|link| {
+                self.shell.sysctl(&[interface_setting(link.name.as_str(), "promote_secondaries=1")])
+            });
+        promotion.into_iter().chain(vips.iter().take(MAX_LISTED).filter_map(removal)).collect()
     }
 }
 

@@ -24,6 +24,8 @@ pub struct Observation {
     /// The [`Endpoint::upper`] interfaces that are up, but on which no daemon has joined the group. Such a VMAC takes the
     /// adverts from its own MAC address and delivers none, whatever the firewall does.
     pub idle_uppers: Vec<IfIndex>,
+    /// Whether no process had a raw socket for adverts when the run began.
+    pub is_daemon_absent: bool,
     pub tests: BTreeMap<Endpoint, EndpointTests>,
     /// The probe rounds of each VIP, oldest first. There are at least three, spread over the whole run.
     pub vips: BTreeMap<VipProbe, Vec<ProbeRound>>,

@@ -148,6 +148,13 @@ impl Interfaces {
         self.addresses.find(index, address).map(|found| found.prefix_len)
     }
 
+    /// Whether `address` is a primary IPv4 address of an interface that also has secondary ones.
+    pub fn may_have_secondaries(&self, index: IfIndex, address: IpAddr) -> bool {
+        address.is_ipv4()
+            && self.addresses.find(index, address).is_some_and(|found| !found.secondary)
+            && self.addresses.on(index).any(|other| other.secondary && other.address.is_ipv4())
+    }
+
     /// Whether an interface of this host has the MAC address `mac`.
     pub fn has_mac(&self, mac: MacAddr) -> bool {
         self.links.values().any(|link| link.mac == Some(mac))

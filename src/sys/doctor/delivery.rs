@@ -4,8 +4,8 @@
 //! parent.
 
 use std::collections::BTreeSet;
-use std::io;
 use std::time::Duration;
+use std::{fs, io};
 
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::doctor::{AdvertLog, Plan};
@@ -68,6 +68,21 @@ impl Delivery {
         }
         (self.delivered, has_lost)
     }
+}
+
+/// Whether no process in this network namespace has a raw socket for adverts; `false` if that cannot be determined.
+pub(super) fn is_daemon_absent() -> bool {
+    // A raw socket is listed with its IP protocol as the port of its local address.
+    let is_for_adverts = |line: &str| {
+        let port = line.split_whitespace().nth(1).and_then(|local| local.split_once(':'));
+        port.is_some_and(|(_, port)| {
+            matches!(i32::from_str_radix(port, 16), Ok(VRRP | AUTHENTICATION_HEADER))
+        })
+    };
+    let [ipv4, ipv6] =
+        ["raw", "raw6"].map(|file| fs::read_to_string(format!("/proc/thread-self/net/{file}")));
+    // The second list does not exist on a host without IPv6.
+    ipv4.is_ok_and(|ipv4| !ipv4.lines().chain(ipv6.unwrap_or_default().lines()).any(is_for_adverts))
 }
 
 fn datagram<'a>(family: Family, message: &Message, bytes: &'a [u8]) -> Option<Datagram<'a>> {

@@ -56,9 +56,11 @@ pub fn observe(
     progress: &mut dyn FnMut(Duration),
 ) -> Observation {
     let mut skips = Skips::default();
+    let is_daemon_absent = delivery::is_daemon_absent();
     let groups = Groups::join(plan, interfaces, &mut skips);
     let mut observation = Run::start(plan, interfaces, &groups, &mut skips).complete(duration, progress);
     if !plan.listens_only {
+        observation.is_daemon_absent = is_daemon_absent;
         observation.idle_uppers = groups.idle_uppers().to_vec();
         let has_joined = |interface, group| groups.has_joined((interface, group));
         match routes::failing_reverse_paths(plan, interfaces, has_joined, &observation.arrived) {

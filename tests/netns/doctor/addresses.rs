@@ -54,6 +54,18 @@ fn a_vip_on_a_backup_is_found_and_removed() {
 }
 
 #[test]
+fn a_leftover_unicast_vip_is_removed_without_the_hosts_own_address() {
+    let site = Site::new((Protocol::V3Unicast, &[]));
+    site.shell(1, "sysctl net.ipv4.conf.all.promote_secondaries=0 net.ipv4.conf.eth0.promote_secondaries=0");
+    site.shell(1, "ip -4 address flush dev eth0");
+    change_vip(&site, 1, "add");
+    site.shell(1, "ip address add 10.0.0.1/24 dev eth0");
+    site.repair(1, &site.expect(1, &[STRAY]));
+    assert!(site.lab.host(1).has_address("10.0.0.1/24"));
+    site.expect(1, &[]);
+}
+
+#[test]
 fn another_router_with_our_vrid_is_found_until_it_gets_its_own() {
     for_each(&MULTICAST, |mut site| {
         site.edit(1, "100/", "200/");
