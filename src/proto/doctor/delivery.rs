@@ -60,6 +60,18 @@ impl Delivery<'_> {
         })
     }
 
+    /// Adds the output chains to the finding about a VIP on a unicast node that seems to be a backup. It may be a master
+    /// whose adverts a rule for the peer's address blocks, which the test packet does not reveal.
+    pub(super) fn add_outgoing_hint(&self, finding: &mut Finding) {
+        let seems_backup = !self.target.is_multicast() && self.traffic.peer_master().is_some();
+        if seems_backup && self.hint().has_suspects(Direction::Out) {
+            finding
+                .notes
+                .push("if this node is MASTER too, this host blocks its adverts to the peer".to_owned());
+            self.hint().add_to(finding, Direction::Out);
+        }
+    }
+
     fn dropped(&self, (key, flow): FlowRef<'_>) -> Option<Finding> {
         let (source, arrived) = (key.source, flow.count);
         let dropped = arrived.saturating_sub(self.delivered(key));

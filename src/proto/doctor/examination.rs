@@ -8,6 +8,7 @@ use vrrpd_model::config::{Model, Transport, VrrpInstance};
 use vrrpd_model::units::{Family, IfIndex, IfName};
 
 use super::addresses::{Addresses, VipContext};
+use super::code::Code;
 use super::delivery::Delivery;
 use super::forwarding;
 use super::observation::{Check, Observation, Skipped};
@@ -158,7 +159,10 @@ impl<'a> Examination<'a> {
         let is_conclusive = is_captured && (observation.duration >= needed || !traffic.peers.is_empty());
         let addresses =
             Addresses { target, traffic, observation, interfaces, context: &evidence.vips, shell };
-        let (about_vips, is_withheld) = addresses.findings(is_conclusive);
+        let (mut about_vips, is_withheld) = addresses.findings(is_conclusive);
+        for finding in about_vips.iter_mut().filter(|finding| finding.code == Code::StrayAddress) {
+            delivery.add_outgoing_hint(finding);
+        }
         findings.extend(about_vips);
         findings.extend(evidence.members.collisions(traffic));
 

@@ -70,6 +70,11 @@ impl FirewallHint<'_> {
         finding.notes.extend(last_note);
     }
 
+    /// Whether any chain may drop adverts in `direction`.
+    pub(super) fn has_suspects(&self, direction: Direction) -> bool {
+        !self.suspects(direction).is_empty()
+    }
+
     fn suspects(&self, direction: Direction) -> Vec<Suspect> {
         let (firewall, family) = (&self.observation.firewall, self.endpoint.family);
         let is_passed =
@@ -106,11 +111,16 @@ impl FirewallHint<'_> {
         } else {
             // nft can change a table of iptables-nft too, but the operator of such a host may not have it.
             let program = self.iptables("-nft").filter(|_| is_of_iptables);
-            let command = match program {
-                Some(program) => self.iptables_command(&program, &chain.table, chain.hook),
-                None => self.nft_command(chain),
-            };
-            command.into_iter().collect()
+            match program {
+                Some(program) => {
+                    self.iptables_command(&program, &chain.table, chain.hook).into_iter().collect()
+                }
+                None => self
+                    .nft_command(chain)
+                    .into_iter()
+                    .chain(self.neighbor_discovery_command(chain))
+                    .collect(),
+            }
         };
         suspect(&what, chain.drops, commands)
     }
@@ -157,6 +167,21 @@ impl FirewallHint<'_> {
         let expr = json!([{"match": test}, {"accept": null}]);
         let rule = json!({"family": family, "table": table, "chain": name, "expr": expr});
         self.shell.command(&["nft", "-j", &json!({"nftables": [{"insert": {"rule": rule}}]}).to_string()])
+    }
+
+    /// Returns the command that accepts neighbor discovery, which IPv6 unicast adverts need. Unlike ARP, it is subject
+    /// to the chain's policy.
+    fn neighbor_discovery_command(&self, chain: &Chain) -> Option<String> {
+        let Chain { table, name, .. } = chain;
+        let is_unicast = matches!(self.endpoint.destination, Destination::Peers(_));
+        let is_needed = chain.drops && is_unicast && self.endpoint.family == Family::V6;
+        if !is_needed || !is_identifier(table) || !is_identifier(name) {
+            return None;
+        }
+        let rule = ["icmpv6", "type", "{ nd-neighbor-solicit, nd-neighbor-advert }", "accept"];
+        self.shell.command(
+            &[&["nft", "insert", "rule", family_name(chain.family), table, name][..], &rule].concat(),
+        )
     }
 
     fn firewalld_command(&self) -> Option<String> {

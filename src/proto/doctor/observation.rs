@@ -41,7 +41,7 @@ pub struct Observation {
 /// What became of the test packets for one [`Endpoint`]. They are for VRID 0 and never leave the host.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct EndpointTests {
-    /// The packet from this host's own address to the group. A unicast endpoint uses the default group.
+    /// The packet from this host's own address to the group. A unicast endpoint uses the all-hosts group.
     pub own: Option<TestResult>,
     /// For a unicast endpoint, the same packet with each peer's source address.
     pub peers: Vec<PeerTest>,

@@ -292,6 +292,14 @@ fn a_stray_address_is_removed_in_the_examined_namespace() {
 }
 
 #[test]
+fn a_unicast_node_with_the_vip_may_be_a_master_whose_adverts_are_blocked() {
+    let host = Host::new().unicast().holding(ETH0).peer_advertises(Some(ETH0));
+    assert_eq!(host.finding().commands.len(), 1);
+    let finding = host.chain(TableFamily::Inet, "filter", "output", Hook::Output, false).finding();
+    assert_eq!(finding.commands[1], "nft insert rule inet filter output meta l4proto vrrp accept");
+}
+
+#[test]
 fn rp_filter_is_turned_off_for_all_and_for_the_interface() {
     let mut host = Host::new().peer_advertises(None);
     host.instance.interface = Some(name("eth0.7"));

@@ -48,10 +48,7 @@ impl<'a> Groups<'a> {
                 Destination::Peers(peers) => {
                     let routed = || peers.iter().find_map(|peer| output_interface(*peer, endpoint.upper));
                     let interface = endpoint.interface.or_else(routed);
-                    (
-                        Check::TestPacket,
-                        interface.map(|interface| (interface, default_group(endpoint.family))),
-                    )
+                    (Check::TestPacket, interface.map(|interface| (interface, all_hosts(endpoint.family))))
                 }
             };
             let Some(membership) = membership else {
@@ -143,11 +140,12 @@ fn join(socket: &Socket, (interface, group): Membership) -> io::Result<()> {
     }
 }
 
-/// Returns the multicast group of VRRP (RFC 9568 §5.1.1.2, §5.1.2.2).
-fn default_group(family: Family) -> IpAddr {
+/// Returns the group for the test packets of a unicast instance. Every interface is a member already, and a rule that
+/// accepts only VRRP's own group must not make the test pass.
+fn all_hosts(family: Family) -> IpAddr {
     match family {
-        Family::V4 => Ipv4Addr::new(224, 0, 0, 18).into(),
-        Family::V6 => Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12).into(),
+        Family::V4 => Ipv4Addr::new(224, 0, 0, 1).into(),
+        Family::V6 => Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 1).into(),
     }
 }
 
@@ -190,8 +188,8 @@ mod tests {
 
     #[test]
     fn the_kernels_lists_of_memberships_are_parsed() {
-        let on = |index, family| (IfIndex::new(index).unwrap(), default_group(family));
-        let group = u32::from_ne_bytes([224, 0, 0, 18]);
+        let on = |index, family| (IfIndex::new(index).unwrap(), all_hosts(family));
+        let group = u32::from_ne_bytes([224, 0, 0, 1]);
         let igmp = format!(
             "Idx\tDevice    : Count Querier\tGroup    Users Timer\tReporter\n\
              2\teth0      :     0      V3\n\
@@ -199,7 +197,7 @@ mod tests {
              \t\t\t\t{group:08X}     2 0:00000000\t\t0\n"
         );
         assert_eq!(parse_igmp(&igmp), [on(13, Family::V4)]);
-        let igmp6 = "3    vrrp.51         ff020000000000000000000000000012     1 00000004 0";
+        let igmp6 = "3    vrrp.51         ff020000000000000000000000000001     1 00000004 0";
         assert_eq!(parse_igmp6(igmp6), Some(on(3, Family::V6)));
     }
 }

@@ -150,3 +150,16 @@ fn disabled_ipv6_is_suggested_as_the_cause_of_dropped_adverts() {
     let _master = site.start(1, "MASTER");
     site.lab.wait(LIMIT, "the sysctl is named", || site.doctor(2).json.to_string().contains("disable_ipv6"));
 }
+
+#[test]
+fn a_unicast_firewall_that_accepts_only_the_group_is_repaired_with_neighbor_discovery() {
+    for_each(&[(V3Unicast, &[]), (V3Ipv6Unicast, &[])], |site| {
+        let chain = "type filter hook input priority 0; policy drop; ip daddr 224.0.0.18 accept; ip6 daddr ff02::12 accept;";
+        site.shell(2, &format!("nft 'add table inet filter; add chain inet filter input {{ {chain} }}'"));
+        site.repair(2, &site.expect(2, &[WOULD_BE_DROPPED]));
+        let _master = site.start(1, "MASTER");
+        site.lab.wait(LIMIT, "adverts arrive", || {
+            site.expect(2, &[]).json["instances"][0]["master"]["is_self"] == false
+        });
+    });
+}
