@@ -7,7 +7,7 @@ use vrrpd_model::units::IfIndex;
 use super::adverts::FlowKey;
 use super::code::Code;
 use super::firewall::{Direction, FirewallHint};
-use super::observation::{Observation, PeerTest, ReversePath, TestResult};
+use super::observation::{Hook, Observation, PeerTest, ReversePath, TestResult};
 use super::plan::Destination;
 use super::report::{Finding, bounded};
 use super::shell::{Shell, interface_setting};
@@ -134,7 +134,11 @@ impl Delivery<'_> {
     fn dropped_test(&self) -> Option<Finding> {
         let tests = self.observation.tests.get(&self.target.endpoint)?;
         let (is_dropped, limit) = if tests.peers.is_empty() {
-            (tests.own == Some(TestResult::Dropped), "only the peer's address")
+            // Without an ingress chain, the packet on the parent can only have failed a rule that adverts do not meet.
+            let has_ingress =
+                self.observation.firewall.chains.iter().any(|chain| chain.hook == Hook::Ingress);
+            let results = [tests.own, tests.on_parent.filter(|_| has_ingress)];
+            (results.contains(&Some(TestResult::Dropped)), "only the peer's address")
         } else {
             let is_dropped = tests.peers.iter().any(|test| test.result == TestResult::Dropped);
             (is_dropped, "only packets from the peer's address to this host's")

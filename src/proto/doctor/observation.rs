@@ -43,6 +43,9 @@ pub struct Observation {
 pub struct EndpointTests {
     /// The packet from this host's own address to the group. A unicast endpoint uses the all-hosts group.
     pub own: Option<TestResult>,
+    /// If that packet was looped back on a VMAC or ipvlan, one to the all-hosts group on its parent. It passes the
+    /// parent's ingress chains as adverts do, but the input chains with another interface and destination.
+    pub on_parent: Option<TestResult>,
     /// For a unicast endpoint, the same packet with each peer's source address.
     pub peers: Vec<PeerTest>,
 }

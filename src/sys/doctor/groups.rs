@@ -1,7 +1,7 @@
 //! Joins the multicast groups of a plan, on the interfaces where a daemon receives them.
 //!
 //! A VMAC is joined only if it is a member already, which sends no report. A report from the virtual MAC address would
-//! make the switch forward the master's traffic to this host. Its parent is then not joined, because leaving the group
+//! make the switch forward the master's traffic to this host. Its parent does not join the group then, because leaving it
 //! afterwards could make a switch with fast leave cut off the VMAC.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,6 +26,7 @@ pub(super) struct Groups<'a> {
     sockets: BTreeMap<Family, Vec<Socket>>,
     joined: BTreeSet<Membership>,
     of_endpoint: BTreeMap<&'a Endpoint, Membership>,
+    of_parent: BTreeMap<&'a Endpoint, Membership>,
     idle_uppers: Vec<IfIndex>,
 }
 
@@ -55,6 +56,12 @@ impl<'a> Groups<'a> {
                 skips.add(check, None, "there is no route to a unicast peer");
                 continue;
             };
+            if let Some(parent) = endpoint.interface.filter(|parent| *parent != membership.0) {
+                let on_parent = (parent, all_hosts(endpoint.family));
+                if groups.add(on_parent).is_ok() {
+                    groups.of_parent.insert(endpoint, on_parent);
+                }
+            }
             match groups.add(membership) {
                 Ok(()) => drop(groups.of_endpoint.insert(endpoint, membership)),
                 // A packet socket captures IPv6 on a host without it too.
@@ -70,6 +77,11 @@ impl<'a> Groups<'a> {
     /// Returns the membership through which the endpoint's test packets are looped back, if it has been joined.
     pub(super) fn of_endpoint(&self, endpoint: &Endpoint) -> Option<Membership> {
         self.of_endpoint.get(endpoint).copied()
+    }
+
+    /// Returns the membership for a test packet on the parent, if the endpoint's own is on a VMAC or ipvlan.
+    pub(super) fn of_parent(&self, endpoint: &Endpoint) -> Option<Membership> {
+        self.of_parent.get(endpoint).copied()
     }
 
     pub(super) fn has_joined(&self, membership: Membership) -> bool {
@@ -140,8 +152,8 @@ fn join(socket: &Socket, (interface, group): Membership) -> io::Result<()> {
     }
 }
 
-/// Returns the group for the test packets of a unicast instance. Every interface is a member already, and a rule that
-/// accepts only VRRP's own group must not make the test pass.
+/// Returns the group for the test packets of a unicast instance or a parent interface. Joining it sends no report, and
+/// a rule that accepts only VRRP's own group does not make a unicast test pass.
 fn all_hosts(family: Family) -> IpAddr {
     match family {
         Family::V4 => Ipv4Addr::new(224, 0, 0, 1).into(),

@@ -37,6 +37,7 @@ impl<'a> TestPackets<'a> {
             if endpoint.source.is_none() {
                 skips.add(Check::TestPacket, endpoint.interface, "there is no source address for adverts");
             }
+            tests.extend(parent_packet(groups, endpoint).map(|packet| (packet, None)));
             let sources = endpoint.source.iter().chain(peers(endpoint));
             tests.extend(sources.filter_map(|source| Some((packet(groups, endpoint, *source)?, None))));
         }
@@ -107,7 +108,7 @@ impl<'a> TestPackets<'a> {
         let mut results = BTreeMap::new();
         for endpoint in &self.plan.endpoints {
             let peers = peers(endpoint).iter().filter_map(|&peer| {
-                let result = self.result(endpoint, peer)?;
+                let result = self.result(packet(self.groups, endpoint, peer)?)?;
                 let is_tracked_as_reply = if result == TestResult::Dropped {
                     tracked
                         .get_or_insert_with(conntrack::advert_destinations)
@@ -118,14 +119,14 @@ impl<'a> TestPackets<'a> {
                 };
                 Some(PeerTest { peer, result, is_tracked_as_reply })
             });
-            let own = endpoint.source.and_then(|source| self.result(endpoint, source));
-            results.insert(endpoint.clone(), EndpointTests { own, peers: peers.collect() });
+            let own = endpoint.source.and_then(|source| self.result(packet(self.groups, endpoint, source)?));
+            let on_parent = parent_packet(self.groups, endpoint).and_then(|packet| self.result(packet));
+            results.insert(endpoint.clone(), EndpointTests { own, on_parent, peers: peers.collect() });
         }
         results
     }
 
-    fn result(&self, endpoint: &Endpoint, source: IpAddr) -> Option<TestResult> {
-        let wanted = packet(self.groups, endpoint, source)?;
+    fn result(&self, wanted: LoopedPacket) -> Option<TestResult> {
         let index = self.tests.binary_search_by_key(&wanted, |(packet, _)| *packet).ok()?;
         self.tests[index].1
     }
@@ -135,6 +136,11 @@ impl<'a> TestPackets<'a> {
 fn packet(groups: &Groups<'_>, endpoint: &Endpoint, source: IpAddr) -> Option<LoopedPacket> {
     let (interface, group) = groups.of_endpoint(endpoint)?;
     Some(LoopedPacket { interface, source, group, sealed: endpoint.sealed })
+}
+
+fn parent_packet(groups: &Groups<'_>, endpoint: &Endpoint) -> Option<LoopedPacket> {
+    let (interface, group) = groups.of_parent(endpoint)?;
+    Some(LoopedPacket { interface, source: endpoint.source?, group, sealed: endpoint.sealed })
 }
 
 fn peers(endpoint: &Endpoint) -> &[IpAddr] {

@@ -163,3 +163,14 @@ fn a_unicast_firewall_that_accepts_only_the_group_is_repaired_with_neighbor_disc
         });
     });
 }
+
+#[test]
+fn an_ingress_rule_on_the_parent_of_a_masters_vmac_is_found() {
+    for_each(&[MULTICAST[1], MULTICAST[3]], |site| {
+        let chain = "type filter hook ingress device eth0 priority 0; meta l4proto vrrp drop;";
+        site.shell(1, &format!("nft 'add table netdev block; add chain netdev block adverts {{ {chain} }}'"));
+        let _master = site.start(1, "MASTER");
+        site.repair(1, &site.expect(1, &[WOULD_BE_DROPPED]));
+        site.expect(1, &[]);
+    });
+}
