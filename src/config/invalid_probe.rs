@@ -10,6 +10,12 @@ pub enum InvalidProbe {
     /// A quote is not closed.
     #[error("a quote is not closed; write a literal `\"` as `\\x22` and a literal `'` as `\\'`")]
     OpenQuote,
+    /// An argument has quotes that do not enclose all of it, and that would be removed from its value.
+    #[error(
+        "quotes inside an argument would be removed; put the whole argument in the other kind of quotes, as in \
+         `'\"status\":\"up\"'`, or write a backslash before each inner quote"
+    )]
+    InnerQuotes,
     /// A `{` outside double quotes has opened a block.
     #[error("`{{` opens a block; put the value in double quotes, or define the `${{NAME}}` that it uses")]
     Brace,

@@ -7,7 +7,7 @@ use crate::invalid_probe::InvalidProbe;
 use crate::keyword::line::{Line, Rejected};
 use crate::keyword::script::{Lexed, located_words};
 use crate::problem_kind::ProblemKind;
-use crate::text::{Position, Word};
+use crate::text::{Position, Word, is_blank};
 
 /// The arguments that have not been parsed yet.
 ///
@@ -29,6 +29,12 @@ impl Arguments {
         let (Lexed::Words(words), 0) = (located_words(text), text.matches('"').count() % 2) else {
             return Err(invalid(text, InvalidProbe::OpenQuote));
         };
+        let ends = words.iter().skip(1).map(|(at, _)| *at).chain([text.len()]);
+        for ((at, word), end) in words.iter().zip(ends) {
+            if has_inner_quotes(text.get(*at..end).unwrap_or_default().trim_end_matches(is_blank), word) {
+                return Err(rejected(text.position.plus(*at), InvalidProbe::InnerQuotes, None));
+            }
+        }
         let locate =
             |(at, word): (usize, String)| Word { text: word.into(), position: text.position.plus(at) };
         let words: Vec<Word> = words.into_iter().map(locate).collect();
@@ -67,13 +73,34 @@ impl Arguments {
     }
 }
 
+/// Whether splitting has removed other quotes from `written` than one pair around it. `contains "status":"up"` would
+/// search for `status:up`, and fail on every node.
+fn has_inner_quotes(written: &str, word: &str) -> bool {
+    const QUOTES: [char; 2] = ['"', '\''];
+    let unquoted = QUOTES.into_iter().find_map(|quote| written.strip_prefix(quote)?.strip_suffix(quote));
+    unquoted.unwrap_or(written).matches(QUOTES).count() > word.matches(QUOTES).count()
+}
+
+/// Whether `word` has the form `[SCHEME://]USER:PASSWORD@HOST`.
+fn has_password(word: &str) -> bool {
+    let rest = word.split_once("://").map_or(word, |(_, rest)| rest);
+    rest.rsplit_once('@').is_some_and(|(before, _)| before.contains(':'))
+}
+
 /// Creates the error for an invalid argument.
 pub(super) fn invalid(word: &Word, error: InvalidProbe) -> Rejected {
-    rejected(word.position, error, None)
+    mistyped(word, error, None::<String>)
 }
 
 /// Creates the error for an invalid argument, with a "did you mean" suggestion if there is one.
 pub(super) fn mistyped(word: &Word, error: InvalidProbe, suggestion: Option<impl Into<String>>) -> Rejected {
+    use InvalidProbe::{Address, HostName, HostNameInUrl, Port, UnknownKind};
+    // These errors quote the destination, and are logged.
+    if matches!(error, UnknownKind(_) | Address(_) | HostName(_) | HostNameInUrl(_) | Port(_))
+        && has_password(word)
+    {
+        return rejected(word.position, InvalidProbe::Credentials, None);
+    }
     rejected(word.position, error, suggestion.map(Into::into))
 }
 

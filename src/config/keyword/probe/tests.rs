@@ -86,6 +86,8 @@ fn quotes_protect_special_characters() {
         (r#"'"status": "up"'"#, r#""status": "up""#),
         (r#""\"status\":\"up\"""#, r#""status":"up""#),
         (r#""{\x22ok""#, r#"{"ok"#),
+        (r#""{\"status\":\"up\"}""#, r#"{"status":"up"}"#),
+        ("\"it's up\"", "it's up"),
         ("status", "status"),
     ] {
         let line = format!("http://127.0.0.1/ contains {written}");
@@ -174,6 +176,9 @@ const MISTAKES: &[(&str, &str, Option<&str>)] = &[
     ("http://127.0.0.1/ contains all good", "unknown option `good`", None),
     ("http://127.0.0.1/ contains \"\"", "`contains` needs a value", None),
     ("http://127.0.0.1/ contains it's", "a quote is not closed", None),
+    (r#"http://127.0.0.1/ contains "status":"up""#, "quotes inside an argument", None),
+    (r#"http://127.0.0.1/ contains "{"status":"up"}""#, "quotes inside an argument", None),
+    (r#"http://127.0.0.1/ contains state="up" status 200"#, "quotes inside an argument", None),
     ("http://127.0.0.1/ status", "`status` needs a value", None),
     ("http://127.0.0.1/ status 600", "from 100 to 599", None),
     ("http://127.0.0.1/ status 299-200", "from 100 to 599", None),
@@ -223,10 +228,18 @@ fn an_error_points_to_its_argument() {
 
 #[test]
 fn a_password_in_a_url_is_rejected_and_not_shown() {
-    let (reading, printed) = on_fake_host(&file("probe http://admin:s3cret@127.0.0.1/"));
-    assert!(printed.contains("cannot contain a user or password"), "{printed}");
-    assert!(!format!("{:?}", reading.problems).contains("s3cret"), "{:?}", reading.problems);
-    assert_fatal(reading, &printed);
+    for arguments in [
+        "http://admin:s3cret@127.0.0.1/",
+        "http://admin:s3cret/1@127.0.0.1/",
+        "htp://admin:s3cret@127.0.0.1/",
+        "redis://:s3cret@127.0.0.1:6379",
+        "tcp admin:s3cret@127.0.0.1:80",
+    ] {
+        let (reading, printed) = on_fake_host(&file(&format!("probe {arguments}")));
+        assert!(printed.contains("cannot contain a user or password"), "{printed}");
+        assert!(!format!("{:?}", reading.problems).contains("s3cret"), "{:?}", reading.problems);
+        assert_fatal(reading, &printed);
+    }
 }
 
 #[test]
