@@ -15,7 +15,6 @@ use crate::cli::run_command;
 use crate::control_process::control_processes;
 use crate::metrics::get;
 use crate::node::{Node, Program};
-use crate::released::released_binary;
 
 const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
 
@@ -190,18 +189,24 @@ fn a_node_with_several_addresses_is_one_node() {
     site.lab.wait(LIMIT, "the other address is enough", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
 }
 
-#[test]
-fn the_released_version_is_an_unknown_node_until_it_is_upgraded() {
-    if Program::is_keepalived_under_test() {
-        return;
+/// Tests that need the released version, which `tests/run.sh` runs separately.
+mod released {
+    use super::*;
+    use crate::released::released_binary;
+
+    #[test]
+    fn the_released_version_is_an_unknown_node_until_it_is_upgraded() {
+        if Program::is_keepalived_under_test() {
+            return;
+        }
+        let site = Site::new(2);
+        let master = site.start(1, &site.configuration(1, "", ""));
+        let without_nodes = site.configuration(2, "", "").replace("@vrrpd nodes", "#");
+        let released = site.lab.host(2).start_copy_of(&released_binary(), &without_nodes, &[]);
+        wait_for_line(&site, &master, "10.1.0.2", "older vrrpd");
+        released.stop(LIMIT);
+        // A node answers even if it has no `nodes` line itself.
+        released.restart();
+        wait_for_line(&site, &master, "lb2", "BACKUP");
     }
-    let site = Site::new(2);
-    let master = site.start(1, &site.configuration(1, "", ""));
-    let without_nodes = site.configuration(2, "", "").replace("@vrrpd nodes", "#");
-    let released = site.lab.host(2).start_copy_of(&released_binary(), &without_nodes, &[]);
-    wait_for_line(&site, &master, "10.1.0.2", "older vrrpd");
-    released.stop(LIMIT);
-    // A node answers even if it has no `nodes` line itself.
-    released.restart();
-    wait_for_line(&site, &master, "lb2", "BACKUP");
 }

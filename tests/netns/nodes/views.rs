@@ -10,7 +10,6 @@ use super::site::{LIMIT, Site, VIP};
 use crate::cli::run_command;
 use crate::metrics::get;
 use crate::node::Node;
-use crate::released::released_binary;
 
 /// Waits until the text that `view` returns has all of `parts`, and returns that text.
 #[track_caller]
@@ -140,14 +139,20 @@ fn text_from_a_peer_is_bounded_and_escaped_in_every_view() {
     assert!(!metrics.contains("img"), "{metrics}");
 }
 
-#[test]
-fn a_daemon_that_cannot_show_the_nodes_is_explained() {
-    let site = Site::new(2);
-    let without_line = |number| site.configuration(number, "", "").replace("@vrrpd nodes", "# nodes");
-    let current = site.start(1, &without_line(1));
-    wait_for_output(&current, 3, &["no `nodes` line"]);
-    assert!(!fetch(&current, 1, "/metrics").contains("vrrpd_node_"));
-    assert!(!fetch(&current, 1, "/").contains("<h2>Nodes"));
-    let released = site.lab.host(2).start_copy_of(&released_binary(), &without_line(2), &[]);
-    wait_for_output(&released, 3, &["too old", "vrrpd upgrade"]);
+/// Tests that need the released version, which `tests/run.sh` runs separately.
+mod released {
+    use super::*;
+    use crate::released::released_binary;
+
+    #[test]
+    fn a_daemon_that_cannot_show_the_nodes_is_explained() {
+        let site = Site::new(2);
+        let without_line = |number| site.configuration(number, "", "").replace("@vrrpd nodes", "# nodes");
+        let current = site.start(1, &without_line(1));
+        wait_for_output(&current, 3, &["no `nodes` line"]);
+        assert!(!fetch(&current, 1, "/metrics").contains("vrrpd_node_"));
+        assert!(!fetch(&current, 1, "/").contains("<h2>Nodes"));
+        let released = site.lab.host(2).start_copy_of(&released_binary(), &without_line(2), &[]);
+        wait_for_output(&released, 3, &["too old", "vrrpd upgrade"]);
+    }
 }

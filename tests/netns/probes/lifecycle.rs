@@ -16,10 +16,10 @@ use socket2::SockRef;
 
 use crate::capture::Capture;
 use crate::cli::run_command;
+use crate::guest;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
-use crate::released::released_binary;
 
 const LIMIT: Duration = Duration::from_secs(30);
 /// Longer than a result stays valid with the settings of [`check`].
@@ -202,21 +202,27 @@ fn crashes_a_reload_and_an_upgrade_keep_the_states_of_checks() {
     wait_for_state(&lab, &node, 0, "failing");
 }
 
-#[test]
-fn the_released_version_runs_the_script_and_upgrades_in_both_directions_keep_the_vip() {
-    let (released, current) = (released_binary(), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
-    let lab = Lab::new(1);
-    let server = Server::start(&lab);
-    let text = configuration(&check("port", OPEN, "script /usr/bin/true\n"), "port");
-    let node = lab.host(1).start_copy_of(&released, &text, &[]);
-    wait_for_master(&lab, &node);
-    upgrade_to(&node, current);
-    server.wait_for_probes(&lab, 2);
-    upgrade_to(&node, &released);
-    assert_eq!(node.checker(), None);
-    upgrade_to(&node, current);
-    server.wait_for_probes(&lab, 2);
-    assert_undisturbed(&node);
+/// Tests that need the released version, which `tests/run.sh` runs separately.
+mod released {
+    use super::*;
+    use crate::released::released_binary;
+
+    #[test]
+    fn the_released_version_runs_the_script_and_upgrades_in_both_directions_keep_the_vip() {
+        let (released, current) = (released_binary(), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
+        let lab = Lab::new(1);
+        let server = Server::start(&lab);
+        let text = configuration(&check("port", OPEN, "script /usr/bin/true\n"), "port");
+        let node = lab.host(1).start_copy_of(&released, &text, &[]);
+        wait_for_master(&lab, &node);
+        upgrade_to(&node, current);
+        server.wait_for_probes(&lab, 2);
+        upgrade_to(&node, &released);
+        assert_eq!(node.checker(), None);
+        upgrade_to(&node, current);
+        server.wait_for_probes(&lab, 2);
+        assert_undisturbed(&node);
+    }
 }
 
 #[test]
@@ -266,9 +272,33 @@ fn dead_servers_cannot_take_all_file_descriptors_from_a_check_that_passes() {
     assert_eq!(node.count_log("VRRP_Script(port) failed"), failures);
 }
 
-/// Tests that run alone, because they measure the time between adverts.
+/// Tests that run alone, because they measure the time between adverts or need a guest.
 mod exclusive {
     use super::*;
+
+    #[test]
+    fn probes_continue_while_reloads_add_and_remove_virtual_servers() {
+        if !guest::is_inside() {
+            return guest::run_test("probes_continue_while_reloads_add_and_remove_virtual_servers", &[]);
+        }
+        let lab = Lab::new(1);
+        let server = Server::start(&lab);
+        // The guest's one CPU is slow.
+        let plain = configuration(&check("port", OPEN, "").replace("timeout 2", "timeout 20"), "port");
+        let node = lab.host(1).start(Program::Subject, &plain);
+        wait_for_master(&lab, &node);
+        let is_balancing = || lab.host(1).output("ipvsadm -Ln").contains("10.0.0.200:80");
+        for servers in [VIRTUAL_SERVER, "", VIRTUAL_SERVER] {
+            reload(&node, &format!("{plain}{servers}"));
+            lab.wait(LIMIT, "IPVS matches the configuration", || is_balancing() != servers.is_empty());
+            server.wait_for_probes(&lab, 3);
+        }
+        assert_eq!(node.count_log("Starting Healthcheck"), 1);
+        assert_undisturbed(&node);
+        drop(server);
+        wait_for_state(&lab, &node, 0, "failing");
+        assert!(node.stop(LIMIT).success() && !is_balancing());
+    }
 
     #[test]
     fn a_thousand_probes_a_second_delay_no_advert() {
