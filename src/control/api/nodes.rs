@@ -20,6 +20,9 @@ pub struct ClusterStatus {
     pub instances: Vec<ClusterInstance>,
     /// The findings, most severe first.
     pub findings: Vec<ClusterFinding>,
+    /// The number of findings, and of instances that only other nodes have, that are left out to limit the size of the reply.
+    #[serde(default)]
+    pub omitted: usize,
 }
 
 /// One node of the cluster.

@@ -7,7 +7,6 @@ use super::exposition::Exposition;
 use super::series::{InstanceView, addresses};
 use super::{exporters, health, nodes, services, virtual_servers, vrrpd};
 use crate::api::Health;
-use crate::nodes::overview;
 use crate::state::StateCache;
 
 /// Renders the Prometheus metrics under each selected naming scheme: vrrpd's own, or that of a keepalived
@@ -21,7 +20,7 @@ pub(crate) fn render(cache: &StateCache, names: &[MetricNames]) -> String {
         left_out += health::write(&mut out, &cache.health());
         health::write_bfd_sessions(&mut out, &cache.bfd_sessions());
         services::write(&mut out, cache, &instances);
-        if let Some(cluster) = overview(&cache.node_views()) {
+        if let Some(cluster) = cache.cluster() {
             nodes::write(&mut out, &cluster);
         }
         let servers = cache.virtual_servers.to_api(None, cache.clock());

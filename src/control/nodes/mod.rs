@@ -8,6 +8,7 @@ mod drift;
 mod finding;
 mod handover;
 mod overview;
+mod overview_cache;
 mod report;
 mod router;
 #[cfg(test)]
@@ -17,7 +18,7 @@ mod view;
 pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
 pub use handover::{HandoverAnswer, HandoverQuery, Progress};
-pub(crate) use overview::overview;
+pub(crate) use overview_cache::OverviewCache;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub use view::{Contact, NodeView};

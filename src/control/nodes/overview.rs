@@ -10,12 +10,22 @@ use crate::api::{
     ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode,
 };
 
-/// Assesses the nodes and describes the result. Returns `None` if the configuration has no `nodes` line.
-pub(crate) fn overview(views: &[NodeView]) -> Option<ClusterStatus> {
-    if views.is_empty() {
-        return None;
-    }
-    let Assessment { routers, findings } = Assessment::of(views);
+/// Limit on the virtual routers that only other nodes have. Their replies could otherwise add hundreds of thousands.
+pub(super) const MAX_FOREIGN_ROUTERS: usize = 1000;
+/// Limit on the findings of one kind, in addition to one for each instance of this node.
+const MAX_EXTRA_FINDINGS: usize = 1000;
+
+/// Assesses the nodes and describes the result.
+pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
+    let Assessment { mut routers, findings: all_findings } = Assessment::of(views);
+    let total = routers.len() + all_findings.len();
+    let own =
+        routers.iter().filter(|router| router.members().any(|(node, _)| views[node].is_local())).count();
+    routers.truncate(own + MAX_FOREIGN_ROUTERS);
+    let kinds = all_findings.chunk_by(|one, next| one.kind == next.kind);
+    let findings: Vec<ClusterFinding> =
+        kinds.flat_map(|kind| kind.iter().take(own + MAX_EXTRA_FINDINGS)).map(finding).collect();
+    let omitted = total - routers.len() - findings.len();
     let instances = instances(&routers, views);
     let nodes = views.iter().enumerate().map(|(index, view)| {
         let states = routers.iter().zip(&instances).filter_map(|(router, instance)| {
@@ -31,9 +41,8 @@ pub(crate) fn overview(views: &[NodeView]) -> Option<ClusterStatus> {
         node(view, states.collect())
     });
     let nodes = nodes.collect();
-    let findings: Vec<ClusterFinding> = findings.into_iter().map(finding).collect();
     let verdict = findings.iter().map(|finding| finding.severity).max().unwrap_or_default();
-    Some(ClusterStatus { schema: SCHEMA, verdict, nodes, instances, findings })
+    ClusterStatus { schema: SCHEMA, verdict, nodes, instances, findings, omitted }
 }
 
 /// Names the virtual routers. If a name is taken, as after a change of the VRID on one node, that of the node is appended.
@@ -69,11 +78,11 @@ fn node(view: &NodeView, instances: Vec<NodeInstance>) -> ClusterNode {
     }
 }
 
-fn finding(Finding { kind, subject, text, .. }: Finding) -> ClusterFinding {
+fn finding(Finding { kind, subject, text, .. }: &Finding) -> ClusterFinding {
     ClusterFinding {
         kind: kind.as_str().to_owned(),
         severity: kind.severity().into(),
-        subject,
-        message: text,
+        subject: subject.clone(),
+        message: text.clone(),
     }
 }

@@ -191,6 +191,60 @@ fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
 }
 
 #[test]
+fn the_overview_is_built_again_only_after_a_poll_or_a_change_on_this_node() {
+    type Edit = fn(&mut Contact);
+    let cache = OverviewCache::default();
+    let mut views = cluster("master, backup");
+    let mut last = cache.get(&views).unwrap();
+    let changes: [(Edit, bool); 3] = [
+        (|contact| edit_local(contact, |report| report.at = time(NOW + 5)), true),
+        (|contact| edit_local(contact, |report| report.instances[0].priority = 1), false),
+        (
+            |contact| {
+                if let Contact::Seen { at, .. } = contact {
+                    *at = time(NOW + 5);
+                }
+            },
+            false,
+        ),
+    ];
+    for (step, (change, is_reused)) in changes.into_iter().enumerate() {
+        for view in &mut views {
+            change(&mut view.contact);
+        }
+        let next = cache.get(&views).unwrap();
+        assert_eq!(Arc::ptr_eq(&last, &next), is_reused, "step {step}");
+        last = next;
+    }
+    assert_eq!(cache.get(&[]), None);
+}
+
+fn edit_local(contact: &mut Contact, edit: fn(&mut NodeReport)) {
+    if let Contact::Local(report) = contact {
+        edit(Arc::make_mut(report));
+    }
+}
+
+#[test]
+fn a_peer_cannot_make_the_overview_arbitrarily_large() {
+    let instance = |number: u32| {
+        let vip = std::net::Ipv4Addr::from(0x0a00_0000 + number).to_string();
+        block((&format!("i{number}"), 7, &vip), "").replace("eth0", &format!("eth{number}"))
+    };
+    let many: String = (0..1100).map(instance).collect();
+    let views = views([Some(report(0, &block(WEB, ""), "master")), Some(report(1, &many, "master"))]);
+    let status = overview::overview(&views);
+    assert_eq!(status.instances.len(), 1 + overview::MAX_FOREIGN_ROUTERS);
+    assert_eq!(status.instances[0].name, "web");
+    let Assessment { routers, findings } = Assessment::of(&views);
+    assert!(status.findings.len() < findings.len());
+    assert_eq!(
+        status.instances.len() + status.findings.len() + status.omitted,
+        routers.len() + findings.len()
+    );
+}
+
+#[test]
 fn a_report_of_this_or_a_later_version_is_read_and_escaped() {
     let json = r#"{"schema":1,"node":"lb\u001b2","version":"9","at":"2030-01-01T00:00:00Z","later":[1],
         "instances":[{"name":"web","state":"backup","since":"2030-01-01T00:00:00Z","priority":100,"later":1}],

@@ -19,7 +19,6 @@ use super::limits::Peer;
 use super::routes::{self, Route};
 use super::service::ControlService;
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
-use crate::nodes::overview;
 use crate::state::StateCache;
 use crate::{metrics, web};
 
@@ -191,13 +190,13 @@ async fn nodes_response(service: &ControlService) -> Response {
     if service.cache().nodes.is_enabled() && !service.refresh_report().await {
         return http::json(503, &ErrorBody::vrrp_unresponsive());
     }
-    let Some(cluster) = overview(&service.cache().node_views()) else {
+    let Some(cluster) = service.cache().cluster() else {
         let message = "the running configuration has no `nodes` line; on every node, add `@vrrpd metrics ADDRESS:9165` with \
                        its own address and `@vrrpd nodes ADDRESS:9165 ADDRESS:9165 ...` with all of them to `global_defs`, \
                        then run `vrrpd reload`";
         return http::error_response(404, "no_nodes", message);
     };
-    http::json(200, &cluster)
+    http::json(200, &*cluster)
 }
 
 async fn json_response<T: serde::Serialize>(

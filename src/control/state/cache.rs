@@ -24,6 +24,7 @@ use crate::api::{
     Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, FenceStatus, Instance, Master, NoLease,
     PendingService, Selector, Takeover, Timestamp, WallClock, Weight,
 };
+use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
 
 pub(crate) const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
@@ -50,6 +51,7 @@ pub struct StateCache {
     earlier_runs: EarlierRuns,
     pub virtual_servers: ServerCache,
     pub nodes: PolledNodes,
+    pub(super) overview: OverviewCache,
     pub node_alerts: RaisedAlerts,
     bfd_sessions: Vec<SessionStatus>,
     /// Interfaces of this host, for SNMP.

@@ -2,6 +2,7 @@
 
 use std::cmp::Reverse;
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use vrrpd_model::text::nearest;
 
@@ -11,8 +12,8 @@ use super::history::MAX_CHANGES;
 use super::monitors;
 use super::node_report::node_report;
 use crate::api::{
-    Change, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation, Problem, Reload,
-    SCHEMA, Selector, ServerExplanation, Unavailable,
+    Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
+    Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable,
 };
 use crate::nodes::{NodeReport, NodeView};
 
@@ -102,6 +103,11 @@ impl StateCache {
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
     pub fn node_views(&self) -> Vec<NodeView> {
         if self.nodes.is_enabled() { self.nodes.views(self.node_report()) } else { Vec::new() }
+    }
+
+    /// Returns the reply of `/v1/nodes`, or `None` without `nodes`.
+    pub(crate) fn cluster(&self) -> Option<Arc<ClusterStatus>> {
+        self.overview.get(&self.node_views())
     }
 
     /// Returns the node's verdict and all its problems.

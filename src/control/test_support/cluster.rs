@@ -65,6 +65,7 @@ pub(crate) fn pair() -> ClusterStatus {
             ClusterInstance { name: "db".to_owned(), standbys: 1 },
         ],
         findings: vec![warning("no_standby", "web has no standby: lb2 is in FAULT (check haproxy)")],
+        omitted: 0,
     }
 }
 

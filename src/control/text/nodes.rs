@@ -135,7 +135,18 @@ fn findings(cluster: &ClusterStatus, style: Style) -> String {
     if let more @ 1.. = cluster.findings.len() - listed.len() {
         text += &style.wrap("", &format!("... and {more} more. `vrrpd nodes | less` lists all findings."));
     }
+    if let Some(note) = omission(cluster) {
+        text += &style.wrap("", &note);
+    }
     text
+}
+
+/// Describes what the daemon has left out of its reply, if anything.
+pub(crate) fn omission(cluster: &ClusterStatus) -> Option<String> {
+    let count = cluster.omitted;
+    (count > 0).then(|| {
+        format!("{count} findings and instances of other nodes exceed the size limit and are omitted.")
+    })
 }
 
 /// Formats the IP address of `node`, with the port if another node has the same IP address.

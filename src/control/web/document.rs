@@ -11,7 +11,6 @@ use super::html::Html;
 use super::table::TIME_FORMAT;
 use super::{health, instances, monitors, nodes, servers};
 use crate::api::{Timestamp, Verdict};
-use crate::nodes::overview;
 use crate::state::StateCache;
 
 const STYLE: &str = include_str!("page.css");
@@ -46,7 +45,7 @@ pub(crate) fn document(cache: &StateCache, is_responding: bool, now: DateTime<Ut
     health::verdict(&mut out, name, &health, node.as_ref().map_or(&[], |node| &node.instances));
     health::problems(&mut out, &health, now);
     if let Some(node) = &node {
-        if let Some(cluster) = overview(&cache.node_views()) {
+        if let Some(cluster) = cache.cluster() {
             nodes::write(&mut out, &cluster, now);
         }
         instances::instances(&mut out, cache, &node.instances, now);

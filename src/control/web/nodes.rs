@@ -8,7 +8,7 @@ use super::html::Html;
 use super::table::{badge, class, name_cell, table, value_cell};
 use crate::api::{ClusterNode, ClusterStatus};
 use crate::text::Tone;
-use crate::text::nodes::{States, label, last_seen};
+use crate::text::nodes::{States, label, last_seen, omission};
 
 /// Limit on the instances that get a column each. With more, each instance gets a row in a second table.
 const MAX_INSTANCE_COLUMNS: usize = 5;
@@ -43,6 +43,9 @@ pub(super) fn write(out: &mut Html, cluster: &ClusterStatus, now: DateTime<Utc>)
                 state_cell(out, label, states.describe(name));
             }
         });
+    }
+    if let Some(note) = omission(cluster) {
+        out.element("<p>", note, "</p>\n");
     }
     out.markup("</section>\n");
 }

@@ -1,0 +1,56 @@
+//! Keeps the last reply of `/v1/nodes`, so that frequent requests do not repeat the assessment of large reports.
+
+use std::cell::RefCell;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::overview::overview;
+use super::view::{Contact, NodeView};
+use crate::api::{ClusterStatus, Timestamp};
+
+/// The last overview of the cluster, and the inputs from which it was built.
+#[derive(Debug, Default)]
+pub(crate) struct OverviewCache(RefCell<Option<(Vec<Input>, Arc<ClusterStatus>)>>);
+
+/// What identifies the state of one node.
+#[derive(Debug, PartialEq, Eq)]
+enum Input {
+    /// Another node's reply, by its time of arrival.
+    Reply(SocketAddr, Timestamp),
+    /// An unknown node, or this node without the times in its report, which differ slightly for each request.
+    View(NodeView),
+}
+
+impl OverviewCache {
+    /// Returns the overview of `views`, which is built again only after a poll or a change on this node. Returns `None`
+    /// if there are no views, as without a `nodes` line.
+    pub(crate) fn get(&self, views: &[NodeView]) -> Option<Arc<ClusterStatus>> {
+        let inputs: Vec<Input> = views.iter().map(Input::of).collect();
+        let last = self.0.take().filter(|(last_inputs, _)| *last_inputs == inputs);
+        if views.is_empty() {
+            return None;
+        }
+        let status = last.map_or_else(|| Arc::new(overview(views)), |(_, status)| status);
+        self.0.replace(Some((inputs, Arc::clone(&status))));
+        Some(status)
+    }
+}
+
+impl Input {
+    fn of(view: &NodeView) -> Self {
+        let mut view = view.clone();
+        match &mut view.contact {
+            Contact::Seen { at, .. } => return Self::Reply(view.address, *at),
+            Contact::Local(report) => {
+                let (report, epoch) = (Arc::make_mut(report), Timestamp::from_unix(Duration::ZERO));
+                report.at = epoch;
+                for instance in &mut report.instances {
+                    instance.since = epoch;
+                }
+            }
+            Contact::Unknown { .. } => {}
+        }
+        Self::View(view)
+    }
+}
