@@ -57,6 +57,8 @@ enum Stage {
         began: Instant,
         /// When a node was last seen working on the takeover.
         last_activity: Instant,
+        /// The last known progress of each takeover.
+        progress: Vec<Progress>,
     },
 }
 
@@ -81,11 +83,12 @@ impl PeerChecks {
 
     /// Holds the reply to a command back if it has moved VIPs. Otherwise returns the outcome.
     pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Outcome> {
-        if !self.is_enabled || handed_over(&reply).is_empty() {
+        let progress = vec![Progress::Unknown; handed_over(&reply).len()];
+        if !self.is_enabled || progress.is_empty() {
             return Some(outcome_of(&reply));
         }
         let now = Instant::now();
-        self.add(id, Stage::After { reply, began: now, last_activity: now }, now);
+        self.add(id, Stage::After { reply, began: now, last_activity: now, progress }, now);
         None
     }
 
@@ -144,19 +147,30 @@ impl PeerChecks {
                 ..command
             }),
             (Stage::Before(command), _) => Step::Execute(command),
-            (Stage::After { reply, began, mut last_activity }, Some(HandoverAnswer::Progress(progress))) => {
-                if progress.iter().any(|one| matches!(one, Progress::Waiting(_))) {
+            (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
+                let reported =
+                    if let Some(HandoverAnswer::Progress(all)) = answer { all } else { Vec::new() };
+                if reported.iter().any(|one| matches!(one, Progress::Waiting(_))) {
                     last_activity = now;
+                }
+                // A lost poll must not turn a takeover that is known to be incomplete into a success.
+                for (last, new) in
+                    progress.iter_mut().zip(reported).filter(|(_, new)| *new != Progress::Unknown)
+                {
+                    *last = new;
                 }
                 let is_settled =
                     progress.iter().all(|one| matches!(one, Progress::Complete(_) | Progress::Unknown));
                 if !is_settled && now - last_activity < STUCK_TIMEOUT && now - began < TAKEOVER_TIMEOUT {
-                    self.add(id, Stage::After { reply, began, last_activity }, now + RETRY_INTERVAL);
+                    self.add(
+                        id,
+                        Stage::After { reply, began, last_activity, progress },
+                        now + RETRY_INTERVAL,
+                    );
                     return None;
                 }
                 Step::Conclude(id, confirmed_outcome_of(&reply, &progress))
             }
-            (Stage::After { reply, .. }, _) => Step::Conclude(id, outcome_of(&reply)),
         })
     }
 }
@@ -244,5 +258,24 @@ mod tests {
             );
             assert_eq!(now - began, limit);
         }
+    }
+
+    #[test]
+    fn an_incomplete_takeover_fails_even_if_the_later_polls_are_lost() {
+        let (mut checks, mut now) = (enabled(), Instant::now());
+        let moved = TargetOutcome::HandedOver(None, Duration::ZERO, Failback::SwitchoverBack);
+        assert_eq!(checks.after(1, OperatorReply::Ended(vec![("web".into(), moved)])), None);
+        let mut first = Some(Progress::Stuck("the reason".to_owned()));
+        let last = loop {
+            match next(&mut checks, &mut now) {
+                Step::Ask(id, _) => checks
+                    .record(id, HandoverAnswer::Progress(vec![first.take().unwrap_or(Progress::Unknown)])),
+                step => break step,
+            }
+        };
+        assert!(
+            matches!(&last, Step::Conclude(1, Outcome::Failed(text)) if text.contains("the reason")),
+            "{last:?}"
+        );
     }
 }
