@@ -49,11 +49,21 @@ impl<'a> Assessment<'a> {
         for (position, router) in table.routers.iter().enumerate() {
             findings.extend(cluster.assess(router, held_elsewhere.contains(&position)));
         }
-        for found in comparison.inconsistencies() {
-            let (node, other) = (known[found.node].0, found.other.map(|other| known[other].0));
-            let position = table.position(node, &found.name).filter(|_| found.block == Block::Instance);
-            let router = position.map(|position| &table.routers[position]);
-            findings.extend(drift::finding(&cluster, found, (node, other), router));
+        let located = comparison.inconsistencies().iter().map(|found| {
+            let nodes = (known[found.node].0, found.other.map(|other| known[other].0));
+            (found, nodes, table.position(nodes.0, &found.name).filter(|_| found.block == Block::Instance))
+        });
+        let behind_nat: HashSet<usize> = located
+            .clone()
+            .filter_map(|(found, nodes, position)| {
+                position.filter(|position| drift::shows_nat(found, nodes, &table.routers[*position]))
+            })
+            .collect();
+        for (found, nodes, position) in located {
+            if !(found.may_be_nat && position.is_some_and(|position| behind_nat.contains(&position))) {
+                let router = position.map(|position| &table.routers[position]);
+                findings.extend(drift::finding(&cluster, found, nodes, router));
+            }
         }
         findings.sort_by_key(|finding| finding.kind);
         Self { routers: table.routers, findings }

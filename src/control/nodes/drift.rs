@@ -2,6 +2,7 @@
 
 use vrrpd_model::cluster::{Block, Effect, Inconsistency};
 use vrrpd_model::text::visible_within;
+use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
 use super::finding::{Finding, FindingKind};
@@ -44,4 +45,20 @@ pub(super) fn finding(
         alerts,
         text,
     })
+}
+
+/// Whether `found` predicts that a backup receives no adverts from the master, although it evidently does. The
+/// configured unicast addresses of `router` are then not those in the packets.
+pub(super) fn shows_nat(
+    found: &Inconsistency,
+    (node, other): (usize, Option<usize>),
+    router: &VirtualRouter<'_>,
+) -> bool {
+    let is = |node: Option<usize>, state| {
+        node.and_then(|node| router.instances[node]).is_some_and(|one| one.is(state))
+    };
+    let follows = |master, backup| is(master, State::Master) && is(backup, State::Backup);
+    // A missing peer affects only the adverts of `node`, and a shared source address those of both nodes.
+    found.may_be_nat
+        && (follows(Some(node), other) || found.keyword == "unicast_src_ip" && follows(other, Some(node)))
 }

@@ -12,6 +12,8 @@ use crate::state::state_name;
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;
+/// Limit on the failures of one instance. Comparing them with those of another takes quadratic time.
+const MAX_FAILURES: usize = 64;
 
 /// What a node tells the other nodes about itself. It has no password, password digest or command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -90,6 +92,9 @@ impl NodeReport {
 
     /// Bounds and escapes all text.
     pub(crate) fn escaped(mut self) -> Self {
+        for instance in &mut self.instances {
+            instance.failing.truncate(MAX_FAILURES);
+        }
         let own = [&mut self.node, &mut self.version, &mut self.daemon_id].into_iter();
         let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
         let checks = self.checks.iter_mut().flat_map(|check| [&mut check.name, &mut check.state]);

@@ -6,8 +6,6 @@ use super::report::InstanceReport;
 
 /// Limit on the failures that a sentence names for one node.
 const MAX_FAILURES_SHOWN: usize = 3;
-/// Limit on the failures of one instance that are compared with those of another, which takes quadratic time.
-const MAX_FAILURES_COMPARED: usize = 256;
 
 /// The instances of all nodes that have the same VRID and VIPs.
 #[derive(Clone, Debug)]
@@ -60,7 +58,7 @@ impl<'a> Obstacle<'a> {
             return Some(Self::Abstains(instance));
         }
         let shared = master.map_or(&[][..], |master| &master.failing);
-        let failing = instance.failing.iter().take(MAX_FAILURES_COMPARED);
+        let failing = instance.failing.iter();
         let own: Vec<&str> = failing.filter(|one| !shared.contains(one)).map(String::as_str).collect();
         (!own.is_empty()).then_some(Self::Failing(own))
     }

@@ -316,3 +316,13 @@ fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
         assert!(found.contains(expected), "{found}");
     }
 }
+
+#[test]
+fn unicast_addresses_are_not_drift_if_the_adverts_evidently_pass_through_nat() {
+    let unicast =
+        |own, peer| block(WEB, &format!("unicast_src_ip 10.0.0.{own}\nunicast_peer {{\n10.0.0.{peer}\n}}"));
+    for (masters_peer, count) in [(12, 0), (2, 1)] {
+        let reports = [report(1, &unicast(1, masters_peer), "master"), report(2, &unicast(2, 11), "backup")];
+        assert_eq!(findings(&views(reports.map(Some))).len(), count, "{masters_peer}");
+    }
+}

@@ -6,7 +6,7 @@ use super::groups::{self, SplitGroups};
 use super::inconsistency::{Effect, Inconsistency};
 use super::routers::{self, ContestedVip, NodeInstance, Router};
 use super::settings::Node;
-use super::split_brain::{self, Side};
+use super::split_brain::{self, Mismatch, Side};
 use super::{election, leases, node_wide, tolerated};
 
 /// The virtual routers of a cluster, and the inconsistencies between its nodes.
@@ -109,7 +109,11 @@ struct Conflicts<'n, 's> {
 
 impl<'s> Conflicts<'_, 's> {
     /// Adds an inconsistency for the first instance of `pair`.
-    fn add(&mut self, pair: [NodeInstance<'s>; 2], code: &'static str, keyword: &'static str, text: String) {
+    fn add(
+        &mut self,
+        pair: [NodeInstance<'s>; 2],
+        Mismatch { code, keyword, text, may_be_nat, .. }: Mismatch,
+    ) {
         let [member, (other, counterpart)] = pair;
         let effect = if leases::share_strict_lease(member.1, counterpart) {
             Effect::SplitBrainWithoutLease
@@ -117,8 +121,11 @@ impl<'s> Conflicts<'_, 's> {
             self.split_brains.extend(pair.map(|(node, one)| (node, one.name.as_str())));
             Effect::SplitBrain
         };
-        self.found
-            .push(Inconsistency { effect, ..Inconsistency::of_instance(member, other, code, keyword, text) });
+        self.found.push(Inconsistency {
+            effect,
+            may_be_nat,
+            ..Inconsistency::of_instance(member, other, code, keyword, text)
+        });
     }
 
     /// Checks that every node of a virtual router accepts the adverts of every other.
@@ -135,7 +142,7 @@ impl<'s> Conflicts<'_, 's> {
                 for mismatch in split_brain::compare(side(first), side(second)) {
                     let pair = if mismatch.is_on_first { [first, second] } else { [second, first] };
                     if reported.insert((pair[0].0, mismatch.code)) {
-                        self.add(pair, mismatch.code, mismatch.keyword, mismatch.text);
+                        self.add(pair, mismatch);
                     }
                 }
             }
@@ -154,6 +161,6 @@ impl<'s> Conflicts<'_, 's> {
             describe(first),
             describe(second)
         );
-        self.add([second, first], "vrid-differs", "virtual_router_id", text);
+        self.add([second, first], Mismatch::new("vrid-differs", "virtual_router_id", text));
     }
 }

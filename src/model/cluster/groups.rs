@@ -19,7 +19,18 @@ fn inconsistency(
     text: String,
 ) -> Inconsistency {
     let (block, name, effect) = (Block::SyncGroup, name.to_owned(), Effect::Difference);
-    Inconsistency { node, other, code, block, name, keyword: "group", effect, text, summary: None }
+    Inconsistency {
+        node,
+        other,
+        code,
+        block,
+        name,
+        keyword: "group",
+        effect,
+        may_be_nat: false,
+        text,
+        summary: None,
+    }
 }
 
 /// Checks that all nodes have the same sync groups.

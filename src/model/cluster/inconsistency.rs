@@ -22,9 +22,11 @@ pub struct Inconsistency {
     pub keyword: &'static str,
     /// The consequence for the cluster.
     pub effect: Effect,
+    /// Whether NAT or a secondary address may explain it, which the configurations do not show.
+    pub may_be_nat: bool,
     /// Describes the inconsistency and its remedy. It never contains a secret.
     pub text: String,
-    /// A description for a reader who is not looking at the files, if `text` is not suitable.
+    /// A shorter description for `vrrpd nodes`, which otherwise shows `text`.
     pub summary: Option<String>,
 }
 
@@ -85,6 +87,7 @@ impl Inconsistency {
             name: instance.name.clone(),
             keyword,
             effect: Effect::Difference,
+            may_be_nat: false,
             text,
             summary: None,
         }

@@ -24,6 +24,7 @@ pub(super) fn check_partners(
                 name: settings.instances.first().map(|one| one.name.clone()).unwrap_or_default(),
                 keyword: "virtual_ipaddress",
                 effect: Effect::NoPartner,
+                may_be_nat: false,
                 text: format!(
                     "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
                 ),
@@ -64,6 +65,7 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
                 name: name.clone(),
                 keyword: "real_server",
                 effect: Effect::Difference,
+                may_be_nat: false,
                 text: format!("virtual server {name} {text}"),
                 summary: Some(summary),
             });
@@ -91,6 +93,7 @@ pub(super) fn compare_node_lists(nodes: &[Node<'_>], found: &mut Vec<Inconsisten
                 name: String::new(),
                 keyword: "nodes",
                 effect: Effect::Difference,
+                may_be_nat: false,
                 text: format!(
                     "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
                 ),

@@ -65,9 +65,10 @@ impl<'s> Router<'s> {
 
     /// Whether both virtual routers have VIPs that are not link-local, and none of those in common.
     fn is_distinct_from(&self, other: &Self) -> bool {
+        let (fewer, more) = if self.vips.len() < other.vips.len() { (self, other) } else { (other, self) };
         self.has_distinctive_vip
             && other.has_distinctive_vip
-            && self.vips.keys().all(|vip| is_link_local(*vip) || !other.vips.contains_key(vip))
+            && fewer.vips.keys().all(|vip| is_link_local(*vip) || !more.vips.contains_key(vip))
     }
 
     /// Rates how well an instance with the same VRID matches this virtual router. Returns `None` if it belongs to another.
@@ -128,6 +129,10 @@ fn add_node<'s>(routers: &mut Vec<Router<'s>>, node: usize, instances: &[&'s Ins
             }
             let first = positions.iter().copied().take(MAX_CANDIDATES);
             candidates.extend(first.filter(|position| !routers[*position].has_node(node)));
+            // Rating a candidate takes time linear in the instance's VIPs.
+            if candidates.len() > 2 * MAX_CANDIDATES {
+                break;
+            }
         }
         let rate = |position: usize| Some((routers[position].affinity(instance)?, Reverse(position)));
         let best = candidates.into_iter().filter_map(rate).max();
@@ -155,10 +160,15 @@ pub(super) fn contested_vips<'s>(groups: &[Vec<Router<'s>>]) -> Vec<ContestedVip
     let mut listed: HashMap<Key<'s>, Vec<(&Router<'s>, NodeInstance<'s>)>> = HashMap::new();
     let mut contested = Vec::new();
     for router in groups.iter().flatten() {
-        let mut found = None;
+        let (mut found, mut link_locals) = (None, 0);
         for (&vip, members) in &router.vips {
             let Some(&member) = members.first() else { continue };
             let key = if is_link_local(vip) {
+                // Each of them may cost a comparison of all VIPs.
+                link_locals += 1;
+                if link_locals > MAX_CANDIDATES {
+                    continue;
+                }
                 Key::VipOnInterface(Some(vip), member.1.interface.as_ref())
             } else {
                 Key::Vip(Some(vip))

@@ -26,11 +26,13 @@ pub(super) struct Mismatch {
     pub(super) text: String,
     /// Whether the error is in the first node's configuration. Otherwise it is reported for the second node.
     pub(super) is_on_first: bool,
+    /// Whether NAT or a secondary address may explain the difference.
+    pub(super) may_be_nat: bool,
 }
 
 impl Mismatch {
-    fn new(code: &'static str, keyword: &'static str, text: String) -> Self {
-        Self { code, keyword, text, is_on_first: false }
+    pub(super) fn new(code: &'static str, keyword: &'static str, text: String) -> Self {
+        Self { code, keyword, text, is_on_first: false, may_be_nat: false }
     }
 }
 
@@ -131,7 +133,7 @@ fn same_source(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
                 "{a} and {b} both have `unicast_src_ip {address}`; use each node's own address, or \
                  `--allow peers-one-sided` if the nodes are behind NAT"
             );
-            Some(Mismatch::new("peers-one-sided", "unicast_src_ip", text))
+            Some(Mismatch { may_be_nat: true, ..Mismatch::new("peers-one-sided", "unicast_src_ip", text) })
         }
         // Multicast adverts may arrive despite their source address, but it cannot break a tie.
         _ => (first.instance.priority == second.instance.priority).then(|| {
@@ -265,7 +267,8 @@ fn missing_peer(sender: Side<'_>, sent: &UnicastPeers, receiver: Side<'_>) -> Op
         }
         _ => return None,
     };
-    Some(Mismatch::new("peers-one-sided", "unicast_peer", text))
+    let may_be_nat = receiver.instance.source.is_some();
+    Some(Mismatch { may_be_nat, ..Mismatch::new("peers-one-sided", "unicast_peer", text) })
 }
 
 /// Compares the sender's TTL with the receiver's range. A TTL above `max_ttl` may still be accepted after routing.

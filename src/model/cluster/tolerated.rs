@@ -11,7 +11,9 @@ use crate::text::seconds;
 use crate::units::Version;
 
 /// Limit on the VIPs that identify a virtual router in a message, which is repeated for each of its rivals.
-const MAX_LISTED_VIPS: usize = 255;
+const MAX_LISTED_VIPS: usize = 64;
+/// Limit on the rivals that are reported for one VRID. It bounds the memory that another node's report can cost.
+const MAX_RIVALS: usize = 16;
 
 /// Reports distinct multicast virtual routers among `routers`, which all have the same VRID.
 pub(super) fn shared_vrid(nodes: &[Node<'_>], routers: &[Router<'_>], found: &mut Vec<Inconsistency>) {
@@ -20,7 +22,7 @@ pub(super) fn shared_vrid(nodes: &[Node<'_>], routers: &[Router<'_>], found: &mu
     let Some(earliest) = multicast_routers.next() else { return };
     let Some(&(first, one)) = earliest.members().first() else { return };
     let rivals = multicast_routers.filter(|router| !router.shares_node_with(earliest));
-    for &rival @ (node, other) in rivals.filter_map(|router| router.members().first()) {
+    for &rival @ (node, other) in rivals.filter_map(|router| router.members().first()).take(MAX_RIVALS) {
         let text = format!(
             "VRID {} is used for {} on {} and for {} on {}, so on one LAN only one of them is MASTER; use separate \
              VRIDs, or the same VIPs",

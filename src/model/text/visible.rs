@@ -34,7 +34,9 @@ pub fn visible(text: &str) -> Cow<'_, str> {
 /// Returns `text` escaped as by [`visible`], and shortened to at most `limit` bytes followed by "...".
 #[must_use]
 pub fn visible_within(text: &str, limit: usize) -> String {
-    let start_of = |text: &str, limit: usize| (0..=limit).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0);
+    let start_of = |text: &str, limit: usize| {
+        (0..=limit.min(text.len())).rfind(|at| text.is_char_boundary(*at)).unwrap_or(0)
+    };
     let head = &text[..start_of(text, limit)];
     let mut shown = visible(head).into_owned();
     if head.len() < text.len() || shown.len() > limit {
