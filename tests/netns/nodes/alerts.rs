@@ -97,14 +97,14 @@ fn no_standby_is_raised_and_cleared_once_in_every_channel() {
     master.wait_for_alerts(&site, "no_standby", &[begin]);
     // The master may have had no standby in its last polls before the other nodes started.
     assert!(master.node.uptime() >= Duration::from_secs(29));
-    assert_eq!(master.views_with("no_standby"), 3);
+    site.lab.wait(LIMIT, "every view shows the alert", || master.views_with("no_standby") == 3);
     let (status, output) = run_command(&master.node, &["status", "--check"]);
     assert!(status == Some(1) && output.contains("haproxy"), "{output}");
 
     site.set_check(2, true);
     let end = "END no_standby 10.1.0.2";
     master.wait_for_alerts(&site, "no_standby", &[begin, end]);
-    assert_eq!(master.views_with("no_standby"), 0);
+    site.lab.wait(LIMIT, "no view shows the alert", || master.views_with("no_standby") == 0);
     let calls = [begin, end].map(|alert| format!("ALERT web MASTER 150 CONFLICT {alert}\n")).concat();
     site.lab.wait(LIMIT, "the script has run twice", || {
         fs::read_to_string(site.file("calls", 1)).unwrap_or_default() == calls
@@ -130,7 +130,9 @@ fn a_split_brain_with_vmac_is_raised_once_on_both_nodes_and_outlives_their_proce
         [2, 1].map(|peer| ["BEGIN", "END"].map(|event| format!("{event} split_brain 10.1.0.{peer}")));
     for (watched, [begin, _]) in nodes.iter_mut().zip(&alerts) {
         watched.wait_for_alerts(&site, "split_brain", &[begin]);
-        assert_eq!(run_command(&watched.node, &["status", "--check"]).0, Some(2));
+        site.lab.wait(LIMIT, "the status is critical", || {
+            run_command(&watched.node, &["status", "--check"]).0 == Some(2)
+        });
     }
 
     let [first, second] = &nodes;
@@ -144,7 +146,7 @@ fn a_split_brain_with_vmac_is_raised_once_on_both_nodes_and_outlives_their_proce
     nft_on_both(&site, "delete table inet block");
     for (watched, [begin, end]) in nodes.iter_mut().zip(&alerts) {
         watched.wait_for_alerts(&site, "split_brain", &[begin, end]);
-        assert_eq!(watched.views_with("split_brain"), 0);
+        site.lab.wait(LIMIT, "no view shows the alert", || watched.views_with("split_brain") == 0);
     }
 }
 

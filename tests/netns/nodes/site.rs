@@ -37,7 +37,7 @@ impl Site {
             "global_defs {{\nrouter_id lb{number}\nvrrp_version 3\nscript_user root\n\
              @vrrpd metrics 10.1.0.{number}:9165\n@vrrpd nodes {}\n{global}\n}}\n\
              vrrp_script haproxy {{\nscript \"/usr/bin/test ! -e {}\"\ninterval 1\ntimeout 30\n}}\n\
-             vrrp_instance web {{\ninterface eth0\nvirtual_router_id 51\npriority {}\nadvert_int 0.5\n\
+             vrrp_instance web {{\ninterface eth0\nvirtual_router_id 51\npriority {}\nadvert_int 1\n\
              track_script {{\nhaproxy\n}}\nvirtual_ipaddress {{\n{VIP}\n}}\n{instance}\n}}\n",
             nodes.join(" "),
             self.file("failed", number).display(),

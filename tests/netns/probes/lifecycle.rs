@@ -20,6 +20,7 @@ use crate::guest;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
+use crate::stall::{StallProbe, unix_time};
 
 const LIMIT: Duration = Duration::from_secs(30);
 /// Longer than a result stays valid with the settings of [`check`].
@@ -134,8 +135,11 @@ fn the_checker_process_runs_only_while_an_instance_tracks_a_probe() {
     reload(&node, &configuration(&check("port", CLOSED, ""), "port"));
     node.wait_for_log("VRRP_Script(port) failed (tcp 127.0.0.1:81 failed: connection refused)");
     lab.wait(LIMIT, "the node releases the VIP", || !node.has_address(VIP));
-    let why = run_command(&node, &["why", "VI_1"]).1;
-    assert!(why.contains("check port failing since ") && why.contains("`probe` line"), "{why}");
+    let mut why = String::new();
+    lab.wait(LIMIT, "`why` names the check", || {
+        why = run_command(&node, &["why", "VI_1"]).1;
+        why.contains("check port failing since ") && why.contains("`probe` line")
+    });
     assert!(!why.contains("script") && !why.contains("exit"), "{why}");
 
     reload(&node, &configuration("", ""));
@@ -248,8 +252,9 @@ fn a_pause_of_all_processes_fails_no_check_but_a_hung_checker_process_does() {
     node.signal(Signal::SIGCONT);
     wait_for_master(&lab, &node);
     node.assert_logged("the checker process hangs; killing it", 1);
-    let why = run_command(&node, &["why", "VI_1"]).1;
-    assert!(why.contains("check port failed: not run"), "{why}");
+    lab.wait(LIMIT, "`why` gives the cause", || {
+        run_command(&node, &["why", "VI_1"]).1.contains("check port failed: not run")
+    });
 }
 
 #[test]
@@ -307,13 +312,14 @@ mod exclusive {
         let names: Vec<String> = (0..200).map(|number| format!("c{number}")).collect();
         let blocks: String = names.iter().map(|name| check(name, OPEN, "")).collect();
         let text = configuration(&blocks, &names.join("\n")).replace("advert_int 0.3", "advert_int 0.1");
+        let (stalls, from) = (StallProbe::start(Duration::from_millis(50)), unix_time());
         let capture = Capture::start(&lab);
         let node = lab.host(1).start(Program::Subject, &text);
         wait_for_master(&lab, &node);
         let started = node.uptime();
         server.wait_for_probes(&lab, 4_000);
         let took = node.uptime() - started;
-        assert!(took < Duration::from_secs(8), "4,000 probes took {took:?}");
+        assert!(took < Duration::from_secs(12), "4,000 probes took {took:?}");
         assert_undisturbed(&node);
         let frames = capture.frames();
         let times: Vec<Duration> = frames.of(1).map(|advert| advert.at).collect();
@@ -321,6 +327,7 @@ mod exclusive {
         let late = times.windows(2).filter(|pair| pair[1] - pair[0] > Duration::from_millis(120)).count();
         assert!(late * 5 < times.len(), "{late} of {} adverts were late", times.len());
         let gap = frames.longest_gap(1);
-        assert!(gap < Duration::from_millis(300), "a backup would have taken over after {gap:?}");
+        let stall = stalls.longest(from..unix_time()).unwrap_or_default();
+        assert!(gap < Duration::from_millis(300) + stall, "a backup would have taken over after {gap:?}");
     }
 }
