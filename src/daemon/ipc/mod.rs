@@ -12,4 +12,5 @@ mod public_message;
 pub(super) mod split_model;
 pub(super) mod state_file;
 pub(super) mod state_records;
+mod subscriber;
 pub(super) mod vrrp;

@@ -3,18 +3,17 @@
 //! The supervisor holds both ends of the socket pair, so it outlives a crash of either process. The VRRP process sends
 //! only one kind of datagram, a request for the latest result of every check.
 
-use std::future::pending;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::net::UnixDatagram as StdUnixDatagram;
+use std::os::unix::net::UnixDatagram;
 
 use rustc_hash::FxHashSet;
-use tokio::net::UnixDatagram;
-use tracing::warn;
 use vrrpd_model::config::{Model, VrrpScript};
 use vrrpd_model::units::stable_hash;
 use vrrpd_proto::track::{ProbeKey, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
+
+use super::subscriber::Subscriber;
 
 /// Maximum number of results in one datagram, which the VRRP process handles without sending an advert in between.
 pub(crate) const MAX_RESULTS_PER_MESSAGE: usize = 32;
@@ -41,38 +40,21 @@ pub(crate) fn key_of(script: &VrrpScript) -> ProbeKey {
 }
 
 /// The VRRP process's end of the socket.
-pub(crate) struct ResultListener(Option<UnixDatagram>);
+pub(crate) struct ResultListener(Subscriber<ProbeResult>);
 
 impl ResultListener {
     /// Wraps `socket` and requests the results that a previous VRRP process has consumed. Must be called within the
     /// tokio runtime.
     pub(crate) fn new(socket: OwnedFd) -> io::Result<Self> {
-        let socket = StdUnixDatagram::from(socket);
+        let socket = UnixDatagram::from(socket);
         socket.set_nonblocking(true)?;
-        // If the socket is full, an earlier request is still pending.
-        drop(socket.send(&[0]));
-        Ok(Self(Some(UnixDatagram::from_std(socket)?)))
+        let capacity = MAX_RESULTS_PER_MESSAGE * BYTES_PER_RESULT;
+        Subscriber::new(socket, capacity, "probe results from the checker process").map(Self)
     }
 
     /// Waits for the next batch of results. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Vec<ProbeResult> {
-        loop {
-            let Some(socket) = &self.0 else { return pending().await };
-            let read = async {
-                socket.readable().await?;
-                let mut bytes = Vec::with_capacity(MAX_RESULTS_PER_MESSAGE * BYTES_PER_RESULT);
-                socket.try_recv_buf(&mut bytes)?;
-                postcard::from_bytes(&bytes).map_err(io::Error::other)
-            };
-            match read.await {
-                Ok(results) => return results,
-                Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-                Err(error) => {
-                    warn!("cannot receive probe results from the checker process any more: {error}");
-                    self.0 = None;
-                }
-            }
-        }
+        self.0.next().await
     }
 }
 
