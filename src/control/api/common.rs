@@ -7,6 +7,17 @@ use chrono::{DateTime, Local, SecondsFormat, Utc};
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::CommandInfo;
+use vrrpd_proto::vrrp::State;
+
+/// Returns the name of a VRRP state in JSON and in metric labels.
+pub(crate) fn state_name(state: State) -> &'static str {
+    match state {
+        State::Init => "init",
+        State::Backup => "backup",
+        State::Master => "master",
+        State::Fault => "fault",
+    }
+}
 
 /// A wall-clock time, serialized as RFC 3339 in UTC with millisecond precision.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

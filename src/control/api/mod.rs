@@ -15,8 +15,8 @@ mod wait;
 
 pub use bfd::BfdSession;
 pub use command::{ControlCommand, InvalidCommand, MAX_COMMAND_SECONDS, RealServerAction, RealServerCommand};
-pub(crate) use common::WallClock;
 pub use common::{AdminStatus, BfdProblem, Change, Timestamp};
+pub(crate) use common::{WallClock, state_name};
 pub(crate) use health::HealthEvent;
 pub use health::{Health, Object, Problem, Verdict};
 pub use monitors::{Check, Monitors, TrackFile, TrackProcess};

@@ -9,8 +9,8 @@ use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
 
 use super::exposition::{Exposition, Family};
 use super::series::{InstanceView, Vip};
-use crate::api::Timestamp;
-use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name, state_name};
+use crate::api::{Timestamp, state_name};
+use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name};
 
 pub(super) const UP_HELP: &str =
     "Whether the daemon and its VRRP process respond. If not, no state is exported.";

@@ -7,8 +7,7 @@ use vrrpd_model::text::visible_within;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
 
-use crate::api::{Timestamp, service_state_name};
-use crate::state::state_name;
+use crate::api::{Timestamp, service_state_name, state_name};
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;

@@ -13,7 +13,8 @@ use super::resolve::{address, master_reason};
 use super::server_traps::{self, state_change_trap};
 use super::trap::{Notification, router_id};
 use super::value::{VRRP_V2, VRRP_V3, Value, keepalived_oid};
-use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_name, state_number};
+use crate::api::state_name;
+use crate::state::{InstanceDescription, InstanceTransition, StateCache, state_number};
 
 /// Traps for state changes older than this are dropped, because they would raise stale alerts.
 const MAX_TRAP_AGE: TimeDelta = TimeDelta::seconds(60);

@@ -22,7 +22,7 @@ use super::servers::ServerCache;
 use super::updates::{DaemonStatus, GlobalStatus, InstanceTransition, Status, StatusBatch};
 use crate::api::{
     Address, AdminStatus, BfdProblem, BfdSession, Change, Conflict, FenceStatus, Instance, Master, NoLease,
-    PendingService, Selector, Takeover, Timestamp, WallClock, Weight,
+    PendingService, Selector, Takeover, Timestamp, WallClock, Weight, state_name,
 };
 use crate::nodes::OverviewCache;
 use crate::snmp::{Links, Objects, Oid};
@@ -437,16 +437,6 @@ impl StateCache {
 
     pub(crate) fn clock(&self) -> WallClock {
         self.clock
-    }
-}
-
-/// Returns the name of a VRRP state in JSON and in metric labels.
-pub(crate) fn state_name(state: State) -> &'static str {
-    match state {
-        State::Init => "init",
-        State::Backup => "backup",
-        State::Master => "master",
-        State::Fault => "fault",
     }
 }
 

@@ -15,7 +15,7 @@ mod server_history;
 mod servers;
 mod updates;
 
-pub(crate) use cache::{STATES, StateCache, family_name, state_name, state_number};
+pub(crate) use cache::{STATES, StateCache, family_name, state_number};
 pub use description::Description;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;

@@ -7,9 +7,9 @@ use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
 use vrrpd_proto::vrrp::{AdminState, Conflict, State};
 
-use super::cache::{StateCache, state_name};
+use super::cache::StateCache;
 use super::monitors;
-use crate::api::{SCHEMA, Timestamp, service_state_name};
+use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
 /// Returns this node's report. The cached status and health problems must be up to date.
@@ -66,7 +66,7 @@ pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
     report.escaped()
 }
 
-/// Names what is failing, if the problem makes this node a worse master. The cause is left out, because it can quote the
+/// Names what is failing, if the problem would impair this node as MASTER. The cause is left out, because it can quote the
 /// output of a script.
 fn failure(problem: &Problem) -> Option<String> {
     let kind = match problem.code() {

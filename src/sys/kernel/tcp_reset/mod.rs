@@ -28,7 +28,7 @@ pub enum TcpResetError {
     Destroy(#[source] NetlinkError),
 }
 
-/// One pass over the host's TCP sockets, which resets the connections on some local addresses. Listening sockets are
+/// One scan of the host's TCP sockets, which resets the connections on some local addresses. Listening sockets are
 /// not affected.
 pub struct TcpReset {
     addresses: FxHashSet<LocalAddress>,
