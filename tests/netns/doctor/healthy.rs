@@ -20,31 +20,6 @@ const LIMIT: Duration = Duration::from_secs(30);
 const CLEAN: &str = "\n0 errors, 0 warnings\n";
 
 #[test]
-fn healthy_pairs_next_to_keepalived_have_no_findings() {
-    use Protocol::{V2Ah, V2Pass, V3, V3Ipv6, V3Ipv6Unicast, V3Unicast};
-    use SubjectIs::{Backup, Master};
-    let cases: [(Protocol, SubjectIs, &[&str]); 8] = [
-        (V2Pass, Master, &[]),
-        (V2Ah, Backup, &[]),
-        (V3, Master, &["use_vmac", "no_accept"]),
-        (V3, Backup, &["use_vmac", "virtual_ipaddress_excluded {\n10.1.0.100/24 dev eth1\n}"]),
-        (V3Ipv6, Master, &[]),
-        (V3Ipv6, Backup, &["use_vmac"]),
-        (V3Unicast, Backup, &[]),
-        (V3Ipv6Unicast, Master, &[]),
-    ];
-    in_parallel(cases, |(protocol, subject, lines)| {
-        let lab = Lab::new(2).with_second_link();
-        let nodes = start_pair(&lab, protocol, subject, lines);
-        in_parallel(nodes.iter().map(|node| (node.host(), configuration_of(node))), |(host, file)| {
-            let (status, output) = doctor(host.namespace(), &["-f", &file]);
-            let is_clean = output.ends_with(&format!(" is MASTER{CLEAN}")) && !output.contains("secret");
-            assert!(status == Some(0) && is_clean, "{protocol:?} {subject:?} {lines:?}:\n{output}");
-        });
-    });
-}
-
-#[test]
 fn a_rule_for_the_peer_alone_and_a_failover_during_the_run_cause_no_finding() {
     let lab = Lab::new(2);
     let [master, backup] = start_pair(&lab, Protocol::V3, SubjectIs::Backup, &[]);
@@ -142,10 +117,17 @@ fn what_cannot_be_checked_has_status_3_and_is_named() {
 /// Starts node 1 as MASTER and node 2 as BACKUP, both with the extra instance lines.
 fn start_pair(lab: &Lab, protocol: Protocol, subject: SubjectIs, lines: &[&str]) -> [Node; 2] {
     let [first, second] = subject.programs();
-    let master = lab.host(1).start(first, &protocol.configuration(1, HIGH, lines));
+    // With this interval, a machine that stalls for a second causes no failover.
+    let configuration = |number, priority| {
+        protocol.configuration(number, priority, lines).replace("advert_int 0.3", "advert_int 1")
+    };
+    let master = lab.host(1).start(first, &configuration(1, HIGH));
     lab.wait(LIMIT, "node 1 is MASTER", || master.has_address(protocol.vip()));
-    let backup = lab.host(2).start(second, &protocol.configuration(2, LOW, lines));
+    let backup = lab.host(2).start(second, &configuration(2, LOW));
     lab.wait(LIMIT, "node 2 is BACKUP", || backup.count_log("Entering BACKUP STATE") > 0);
+    if lines.contains(&"use_vmac") {
+        lab.wait(LIMIT, "the VMAC is up", || lab.host(2).ip_output("link show up").contains("vrrp.51"));
+    }
     [master, backup]
 }
 
@@ -170,4 +152,34 @@ fn run(namespace: &Namespace, wrapper: &[&str], arguments: &[&str]) -> (Option<i
     let words = [wrapper, &[env!("CARGO_BIN_EXE_vrrpd"), "doctor"], arguments].concat();
     let output = namespace.inside(|| Command::new(words[0]).args(&words[1..]).output()).unwrap();
     (output.status.code(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+}
+
+/// Tests that run alone, because they start 16 daemons and 16 runs at once.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn healthy_pairs_next_to_keepalived_have_no_findings() {
+        use Protocol::{V2Ah, V2Pass, V3, V3Ipv6, V3Ipv6Unicast, V3Unicast};
+        use SubjectIs::{Backup, Master};
+        let cases: [(Protocol, SubjectIs, &[&str]); 8] = [
+            (V2Pass, Master, &[]),
+            (V2Ah, Backup, &[]),
+            (V3, Master, &["use_vmac", "no_accept"]),
+            (V3, Backup, &["use_vmac", "virtual_ipaddress_excluded {\n10.1.0.100/24 dev eth1\n}"]),
+            (V3Ipv6, Master, &[]),
+            (V3Ipv6, Backup, &["use_vmac"]),
+            (V3Unicast, Backup, &[]),
+            (V3Ipv6Unicast, Master, &[]),
+        ];
+        in_parallel(cases, |(protocol, subject, lines)| {
+            let lab = Lab::new(2).with_second_link();
+            let nodes = start_pair(&lab, protocol, subject, lines);
+            in_parallel(nodes.iter().map(|node| (node.host(), configuration_of(node))), |(host, file)| {
+                let (status, output) = doctor(host.namespace(), &["-f", &file]);
+                let is_clean = output.ends_with(&format!(" is MASTER{CLEAN}")) && !output.contains("secret");
+                assert!(status == Some(0) && is_clean, "{protocol:?} {subject:?} {lines:?}:\n{output}");
+            });
+        });
+    }
 }

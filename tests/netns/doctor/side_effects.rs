@@ -62,8 +62,11 @@ fn the_vmac_of_a_killed_daemon_is_neither_used_nor_mistaken_for_a_firewall() {
     for_each(&[MULTICAST[1], MULTICAST[3]], |mut site| {
         site.edit(2, "advert_int 0.3", "advert_int 0.3\ndown_timer_adverts 100");
         let _master = site.start(1, "MASTER");
-        site.start(2, "BACKUP").kill();
-        assert!(site.lab.host(2).ip_output("link show up").contains("vrrp.51"));
+        let has_vmac = || site.lab.host(2).ip_output("link show up").contains("vrrp.51");
+        let backup = site.start(2, "BACKUP");
+        site.lab.wait(LIMIT, "the VMAC is up", has_vmac);
+        backup.kill();
+        assert!(has_vmac());
         site.expect(2, &[]);
     });
 }
@@ -77,20 +80,29 @@ fn a_link_that_reflects_frames_causes_no_duplicate() {
     });
 }
 
-#[test]
-fn adverts_that_overflow_a_socket_are_not_reported_as_dropped() {
-    let site = Site::new((V3, &[]));
-    let (tap, wire) = (Tap::new(&site.lab), Wire::new(&site.lab.bridge, "port2"));
-    let doctor = site.spawn_doctor(2, "8s");
-    let pid = Pid::from_raw(doctor.id().cast_signed());
-    site.lab.wait(LIMIT, "the run has begun", || !tap.filter(is_probe).is_empty());
-    kill(pid, Signal::SIGSTOP).unwrap();
-    let (foreign, own) = (foreign_advert(2, 52, [10, 0, 0, 200]), losing_advert(2));
-    for _ in 0..25_000 {
-        wire.send(&foreign);
-        wire.send(&own);
+/// Tests that run alone, because their flood occupies a CPU and must end before the run does.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn adverts_that_overflow_a_socket_are_not_reported_as_dropped() {
+        let site = Site::new((V3, &[]));
+        let (tap, wire) = (Tap::new(&site.lab), Wire::new(&site.lab.bridge, "port2"));
+        let doctor = site.spawn_doctor(2, "8s");
+        let pid = Pid::from_raw(doctor.id().cast_signed());
+        site.lab.wait(LIMIT, "the run has begun", || !tap.filter(is_probe).is_empty());
+        kill(pid, Signal::SIGSTOP).unwrap();
+        let (foreign, own) = (foreign_advert(2, 52, [10, 0, 0, 200]), losing_advert(2));
+        for _ in 0..25_000 {
+            wire.send(&foreign);
+            wire.send(&own);
+        }
+        kill(pid, Signal::SIGCONT).unwrap();
+        let report = Report::of(doctor);
+        assert!(
+            report.status == Some(3) && report.codes().is_empty() && report.has_skipped(),
+            "{}",
+            report.json
+        );
     }
-    kill(pid, Signal::SIGCONT).unwrap();
-    let report = Report::of(doctor);
-    assert!(report.status == Some(3) && report.codes().is_empty() && report.has_skipped(), "{}", report.json);
 }

@@ -27,14 +27,16 @@ pub(super) const MULTICAST: [Variant; 4] = [
     (Protocol::V3Ipv6, &["use_vmac"]),
 ];
 
-/// Runs `test` for all variants at once, each on a network of its own.
+/// Runs `test` for all variants, each on a network of its own. Only two run at a time, to limit the load.
 pub(super) fn for_each(variants: &[Variant], test: impl Fn(Site) + Sync) {
-    thread::scope(|scope| {
-        for variant in variants {
-            let named = thread::Builder::new().name(format!("{variant:?}"));
-            named.spawn_scoped(scope, || test(Site::new(*variant))).unwrap();
-        }
-    });
+    for pair in variants.chunks(2) {
+        thread::scope(|scope| {
+            for variant in pair {
+                let named = thread::Builder::new().name(format!("{variant:?}"));
+                named.spawn_scoped(scope, || test(Site::new(*variant))).unwrap();
+            }
+        });
+    }
 }
 
 /// Hosts 1 and 2, and their configurations. Host 1 has the higher priority.
