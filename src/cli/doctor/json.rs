@@ -38,7 +38,7 @@ fn line(value: &Value) -> String {
 fn finding(finding: &Finding, instance: Option<&str>) -> Value {
     json!({
         "code": finding.code.as_str(),
-        "severity": finding.code.severity().as_str(),
+        "severity": finding.severity.as_str(),
         "instance": instance,
         "message": finding.message,
         "notes": finding.notes,
@@ -54,6 +54,7 @@ fn instance(instance: &InstanceReport) -> Value {
         "family": if instance.family == Family::V4 { "ipv4" } else { "ipv6" },
         "transport": if instance.is_multicast { "multicast" } else { "unicast" },
         "checked": instance.is_checked,
+        "notes": instance.notes,
         "master": instance.master.map(|(address, is_self)| json!({"address": address, "is_self": is_self})),
     })
 }

@@ -17,6 +17,7 @@ fn parse(line: &str) -> Result<Invocation, Outcome> {
 fn report(codes: &[Code]) -> Report {
     let finding = |code: &Code| Finding {
         code: *code,
+        severity: code.severity(),
         message: "message".to_owned(),
         notes: vec!["note".to_owned()],
         commands: vec!["command".to_owned()],
@@ -30,6 +31,7 @@ fn report(codes: &[Code]) -> Report {
         is_checked: true,
         master: None,
         findings: codes.iter().map(finding).collect(),
+        notes: Vec::new(),
     };
     Report { instances: vec![instance], ..Report::default() }
 }
@@ -53,6 +55,16 @@ fn the_text_lists_findings_then_other_routers_then_the_totals() {
         "web (eth0, VRID 51, multicast)\n  error[adverts-dropped]: message\n    note\n    try: command\n\
          Other routers on eth0: VRID 52 from 192.0.2.9 (VRRPv3, priority 100, 192.0.2.200)\n1 error, 0 warnings\n"
     );
+}
+
+#[test]
+fn an_unverified_instance_has_its_note_instead_of_ok_and_status_0() {
+    let mut report = report(&[]);
+    report.instances[0].is_checked = false;
+    report.instances[0].notes.push("no advert".to_owned());
+    let text = text::render(&report, None, Terminal::default());
+    assert!(text.contains("\n  note: no advert\n") && !text.contains("ok:"), "{text}");
+    assert_eq!(status(&report).code(), 0);
 }
 
 #[test]

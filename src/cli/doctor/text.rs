@@ -60,11 +60,12 @@ fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> 
         };
         lines.push(format!("  {}: {adverts}", terminal.paint(&GOOD, "ok")));
     }
+    lines.extend(instance.notes.iter().map(|note| format!("  note: {}", visible(note))));
     lines
 }
 
 fn finding_lines(finding: &Finding, terminal: Terminal) -> Vec<String> {
-    let severity = finding.code.severity();
+    let severity = finding.severity;
     let style = if severity == Severity::Error { ERROR } else { WARNING };
     let label = terminal.paint(&style, &format!("{}[{}]", severity.as_str(), finding.code.as_str()));
     let mut lines = vec![format!("  {label}: {}", visible(&finding.message))];

@@ -85,6 +85,12 @@ impl Addresses<'_> {
         (bounded(faults.iter().map(|(fault, vips)| self.describe(fault, vips))), faults.len() < count)
     }
 
+    /// Whether this node had one of the instance's VIPs at the end of the run.
+    pub(super) fn holds_vip(&self) -> bool {
+        let holder = |vip: &VipProbe| self.holder(*vip, self.observation.vips.get(vip)?.last()?);
+        self.target.vips.iter().any(|vip| holder(vip).is_some())
+    }
+
     /// Considers only what the last two probe rounds have in common, because a failover is over sooner than that.
     fn fault(&self, vip: VipProbe, is_conclusive: bool) -> Option<Fault> {
         let [earlier, last] = self.observation.vips.get(&vip)?.last_chunk()?;

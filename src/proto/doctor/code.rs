@@ -112,7 +112,9 @@ impl Code {
                 name: "cannot-send",
                 title: "this host blocks outgoing adverts",
                 explanation: "The firewall rejected a multicast test packet for VRID 0, which never leaves the host. While this \
-                              node is MASTER, its peers receive nothing and become MASTER too.",
+                              node is MASTER, its peers receive nothing and become MASTER too. A rule that accepts only a \
+                              unicast peer's address rejects the test packet too, so on a unicast node without the VIP this \
+                              is a warning, unless an output chain drops everything.",
                 remedy: "Accept outgoing IP protocol 112 (51 with `auth_type AH`) in this host's firewall.",
             },
             Self::DuplicateAddress => Definition {

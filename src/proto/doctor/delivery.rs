@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::IfIndex;
 
 use super::adverts::FlowKey;
-use super::code::Code;
+use super::code::{Code, Severity};
 use super::firewall::{Direction, FirewallHint};
 use super::observation::{Hook, Observation, PeerTest, ReversePath, TestResult};
 use super::plan::Destination;
@@ -47,14 +47,18 @@ impl Delivery<'_> {
     }
 
     /// Returns the finding about outgoing adverts, if any.
-    pub(super) fn outgoing(&self) -> Option<Finding> {
+    pub(super) fn outgoing(&self, holds_vip: bool) -> Option<Finding> {
         self.traffic.is_send_blocked.then(|| {
             let mut finding = Finding::new(Code::CannotSend, "this host blocks outgoing adverts".to_owned());
             self.hint().add_to(&mut finding, Direction::Out);
-            if !self.target.is_multicast() {
-                let limit =
-                    "a rule that accepts only adverts to the peer's address blocks the test packet too";
-                finding.notes.push(limit.to_owned());
+            // The test packet of a unicast instance has another destination than its adverts.
+            if !self.target.is_multicast() && !self.hint().blocks_all_output() {
+                finding.message += ", unless a rule accepts only packets to the peer's address";
+                if !holds_vip {
+                    finding.severity = Severity::Warning;
+                    let limit = "this node does not hold the VIP, so only a multicast test packet was tried";
+                    finding.notes.push(limit.to_owned());
+                }
             }
             finding
         })

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::time::Duration;
 
-use vrrpd_model::config::{Model, Transport, VrrpInstance};
+use vrrpd_model::config::{Model, OwnInterface, OwnKind, Transport, VrrpInstance};
 use vrrpd_model::units::{Family, IfIndex, IfName};
 
 use super::addresses::{Addresses, VipContext};
@@ -27,6 +27,9 @@ const MAX_DURATION: Duration = Duration::from_secs(10);
 /// The default multicast groups of VRRP (RFC 9568 §5.1.1.2, §5.1.2.2).
 const GROUPS: [IpAddr; 2] =
     [IpAddr::V4(Ipv4Addr::new(224, 0, 0, 18)), IpAddr::V6(Ipv6Addr::new(0xff02, 0, 0, 0, 0, 0, 0, 0x12))];
+/// The note for a unicast node that holds the VIP while no advert is seen.
+const SILENT_HOLDER: &str = "this node holds the VIP, but no advert was seen, not even its own; unless all peers are \
+                             switched off, check that the daemon runs and that ARP or neighbor discovery resolves them";
 
 /// A configuration, resolved against the interfaces of this host.
 pub struct Examination<'a> {
@@ -151,14 +154,15 @@ impl<'a> Examination<'a> {
             own_table: &self.model.global.firewall.name,
             shell,
         };
+        let addresses =
+            Addresses { target, traffic, observation, interfaces, context: &evidence.vips, shell };
+        let holds_vip = addresses.holds_vip();
         let mut findings = if is_captured { delivery.incoming() } else { Vec::new() };
-        findings.extend(delivery.outgoing());
+        findings.extend(delivery.outgoing(holds_vip));
 
         // The margin allows for a master whose advert is late.
         let needed = target.settings.advert_interval.duration() * 3 / 2;
         let is_conclusive = is_captured && (observation.duration >= needed || !traffic.peers.is_empty());
-        let addresses =
-            Addresses { target, traffic, observation, interfaces, context: &evidence.vips, shell };
         let (mut about_vips, is_withheld) = addresses.findings(is_conclusive);
         for finding in about_vips.iter_mut().filter(|finding| finding.code == Code::StrayAddress) {
             delivery.add_outgoing_hint(finding);
@@ -175,8 +179,18 @@ impl<'a> Examination<'a> {
             let vips = in_words(target.unusable_vips.iter().map(|(address, _)| *address));
             skipped.push(unchecked(format!("{vips} of instance {name}"), reason));
         }
-        let is_checked = is_captured && failed.is_empty() && skipped.len() == skipped_before;
-        InstanceReport { is_checked, master: traffic.master(), findings, ..empty_report(target.settings) }
+        // This is no finding or skipped check, because a healthy master whose peers are switched off looks the same.
+        let is_silent = is_captured && holds_vip && !target.is_multicast() && traffic.master().is_none();
+        let mut notes = Vec::from_iter(is_silent.then(|| SILENT_HOLDER.to_owned()));
+        notes.extend(target.missing_upper().map(untested_upper));
+        let is_checked = is_captured && failed.is_empty() && skipped.len() == skipped_before && !is_silent;
+        InstanceReport {
+            is_checked,
+            master: traffic.master(),
+            findings,
+            notes,
+            ..empty_report(target.settings)
+        }
     }
 
     fn diagnose_forwarding(&self, observation: &Observation, shell: Shell<'_>, report: &mut Report) {
@@ -235,6 +249,14 @@ fn concerns(skipped: &Skipped, target: &Target<'_>) -> bool {
     subject_of(skipped.check).is_some() && skipped.interface.is_none_or(is_used)
 }
 
+fn untested_upper(own: &OwnInterface) -> String {
+    let kind = if matches!(own.kind, OwnKind::Vmac(_)) { "VMAC" } else { "ipvlan" };
+    format!(
+        "{kind} {} does not exist or is down, so only {} was tested; run `vrrpd doctor` again while the daemon runs",
+        own.name, own.parent
+    )
+}
+
 fn has_lost_adverts(observation: &Observation) -> bool {
     [&observation.arrived, &observation.sent, &observation.delivered].iter().any(|log| log.is_incomplete())
 }
@@ -253,5 +275,6 @@ fn empty_report(settings: &VrrpInstance) -> InstanceReport {
         is_checked: false,
         master: None,
         findings: Vec::new(),
+        notes: Vec::new(),
     }
 }

@@ -1,6 +1,7 @@
 //! Names the firewall chains that may drop adverts, and the commands that make them accept adverts.
 //!
 //! Rules are not interpreted. A chain with policy drop is the likely cause; if there is none, every chain with rules is.
+//! The other chains of a likely chain's hook are named too, because an advert must pass all of them.
 
 use serde_json::json;
 use vrrpd_model::config::FirewallTable;
@@ -39,6 +40,7 @@ pub(super) struct FirewallHint<'a> {
 struct Suspect {
     /// Whether the chain rejects what no rule accepts.
     is_likely: bool,
+    hook: Hook,
     note: String,
     commands: Vec<String>,
 }
@@ -48,8 +50,10 @@ impl FirewallHint<'_> {
     pub(super) fn add_to(&self, finding: &mut Finding, direction: Direction) {
         let (likely, possible): (Vec<_>, Vec<_>) =
             self.suspects(direction).into_iter().partition(|suspect| suspect.is_likely);
-        let has_others = !likely.is_empty() && !possible.is_empty();
-        let suspects = if likely.is_empty() { possible } else { likely };
+        let is_named = |other: &Suspect| likely.is_empty() || likely.iter().any(|one| one.hook == other.hook);
+        let (named, others): (Vec<_>, Vec<_>) = possible.into_iter().partition(is_named);
+        let has_others = !others.is_empty();
+        let suspects: Vec<_> = likely.into_iter().chain(named).collect();
         let unlisted = self.observation.skipped.iter().find(|skipped| skipped.check == Check::Firewall);
         let last_note = match (suspects.len(), unlisted) {
             (count, _) if count > MAX_LISTED => {
@@ -60,7 +64,7 @@ impl FirewallHint<'_> {
                 Some("no firewall chain has rules; check tc and XDP programs and IPsec policies".to_owned())
             }
             (_, None) => {
-                has_others.then(|| "a rule in a chain with policy accept may drop adverts too".to_owned())
+                has_others.then(|| "a rule in a chain of another hook may drop adverts too".to_owned())
             }
         };
         for Suspect { note, commands, .. } in suspects.into_iter().take(MAX_LISTED) {
@@ -73,6 +77,16 @@ impl FirewallHint<'_> {
     /// Whether any chain may drop adverts in `direction`.
     pub(super) fn has_suspects(&self, direction: Direction) -> bool {
         !self.suspects(direction).is_empty()
+    }
+
+    /// Whether an output chain has policy drop and no rules, so that it blocks adverts to any destination.
+    pub(super) fn blocks_all_output(&self) -> bool {
+        let (firewall, family) = (&self.observation.firewall, self.endpoint.family);
+        let chains = firewall.chains.iter().filter(|chain| covers(chain.family, family));
+        let legacy = firewall.legacy_chains.iter().filter(|chain| chain.family == family);
+        (chains.map(|chain| (chain.hook, chain.drops, chain.has_rules)))
+            .chain(legacy.map(|chain| (chain.hook, chain.drops, chain.has_rules)))
+            .any(|(hook, drops, has_rules)| hook == Hook::Output && drops && !has_rules)
     }
 
     fn suspects(&self, direction: Direction) -> Vec<Suspect> {
@@ -101,7 +115,8 @@ impl FirewallHint<'_> {
             let note = "firewalld is active; repeat the command with --permanent to keep the rule".to_owned();
             let is_likely = chain.drops || chain.hook == Hook::Input;
             let note = if chain.drops { format!("{what} has policy drop; {note}") } else { note };
-            return Suspect { is_likely, note, commands: self.firewalld_command().into_iter().collect() };
+            let commands = self.firewalld_command().into_iter().collect();
+            return Suspect { is_likely, hook: chain.hook, note, commands };
         }
         let is_of_iptables = matches!(chain.family, TableFamily::Ip | TableFamily::Ip6)
             && IPTABLES_TABLES.contains(&&*chain.table)
@@ -122,7 +137,7 @@ impl FirewallHint<'_> {
                     .collect(),
             }
         };
-        suspect(&what, chain.drops, commands)
+        suspect(&what, chain.hook, chain.drops, commands)
     }
 
     fn legacy_suspect(&self, chain: LegacyChain, direction: Direction) -> Suspect {
@@ -133,7 +148,12 @@ impl FirewallHint<'_> {
             let program = self.iptables("-legacy").unwrap_or_else(|| plain.to_owned());
             self.iptables_command(&program, "filter", chain.hook).into_iter().collect()
         };
-        suspect(&format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook)), chain.drops, commands)
+        suspect(
+            &format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook)),
+            chain.hook,
+            chain.drops,
+            commands,
+        )
     }
 
     /// Whether ufw has set the policy of an iptables chain. Its chains also remain after `ufw disable`.
@@ -210,9 +230,9 @@ impl FirewallHint<'_> {
     }
 }
 
-fn suspect(what: &str, drops: bool, commands: Vec<String>) -> Suspect {
+fn suspect(what: &str, hook: Hook, drops: bool, commands: Vec<String>) -> Suspect {
     let state = if drops { "has policy drop" } else { "has rules that may drop adverts" };
-    Suspect { is_likely: drops, note: format!("{what} {state}"), commands }
+    Suspect { is_likely: drops, hook, note: format!("{what} {state}"), commands }
 }
 
 fn add_new(list: &mut Vec<String>, items: impl IntoIterator<Item = String>) {

@@ -29,7 +29,7 @@ impl Report {
     pub fn count(&self, severity: Severity) -> usize {
         let of_instances = self.instances.iter().flat_map(|instance| &instance.findings);
         let all = of_instances.chain(self.servers.iter().map(|server| &server.finding));
-        all.filter(|finding| finding.code.severity() == severity).count()
+        all.filter(|finding| finding.severity == severity).count()
     }
 }
 
@@ -41,11 +41,13 @@ pub struct InstanceReport {
     pub vrid: Vrid,
     pub family: Family,
     pub is_multicast: bool,
-    /// Whether every check was made.
+    /// Whether every check was made, and a unicast node that holds the VIP saw an advert.
     pub is_checked: bool,
     /// The source address of the last advert for this virtual router, and whether this node sent it.
     pub master: Option<(IpAddr, bool)>,
     pub findings: Vec<Finding>,
+    /// What the run could not verify in the host's present state. Notes do not affect the exit status.
+    pub notes: Vec<String>,
 }
 
 /// A finding that concerns virtual servers.
@@ -60,6 +62,8 @@ pub struct ServerFinding {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding {
     pub code: Code,
+    /// The code's severity, or a warning if the evidence is inconclusive.
+    pub severity: Severity,
     pub message: String,
     /// Likely causes and limits of the method, one line each.
     pub notes: Vec<String>,
@@ -69,7 +73,7 @@ pub struct Finding {
 
 impl Finding {
     pub(super) fn new(code: Code, message: String) -> Self {
-        Self { code, message, notes: Vec::new(), commands: Vec::new() }
+        Self { code, severity: code.severity(), message, notes: Vec::new(), commands: Vec::new() }
     }
 }
 

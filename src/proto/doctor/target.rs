@@ -59,6 +59,12 @@ impl<'a> Target<'a> {
         matches!(self.endpoint.destination, Destination::Group(_))
     }
 
+    /// Returns the VMAC or ipvlan on which adverts will arrive, if no daemon has set it up yet.
+    pub(super) fn missing_upper(&self) -> Option<&OwnInterface> {
+        let is_missing = !self.settings.xmit_base && self.endpoint.upper.is_none();
+        self.settings.own_interface.as_deref().filter(|_| is_missing)
+    }
+
     /// Returns the interface on which the daemon receives adverts; `None` for any.
     pub(super) fn receiving_interface(&self) -> Option<IfIndex> {
         self.endpoint.interface.map(|parent| self.endpoint.upper.unwrap_or(parent))

@@ -206,7 +206,6 @@ fn healthy_hosts_have_no_findings() {
     for (case, host) in [
         ("no daemon", Host::new()),
         ("lone master", Host::new().master(ETH0)),
-        ("lone unicast master, whose adverts never leave", Host::new().unicast().holding(ETH0)),
         ("backup", backup()),
         ("backup with a VMAC", Host::new().with_vmac().peer_advertises(Some(VMAC)).answered_by(VIRTUAL_MAC)),
         ("master with a VMAC", Host::new().with_vmac().master(VMAC)),
@@ -331,6 +330,69 @@ fn the_hint_names_the_chains_with_policy_drop_or_else_those_with_rules() {
     assert_eq!(finding.message, "this host drops adverts from 192.0.2.2 (3 of 3)");
     assert_eq!(finding.notes[0], "chain `input` of table `inet filter` has policy drop");
     assert_eq!(finding.commands, ["nft insert rule inet filter input meta l4proto vrrp accept"]);
+}
+
+#[test]
+fn a_chain_with_policy_drop_does_not_hide_the_others_of_its_hook() {
+    let host = Host::new()
+        .peer_advertises(None)
+        .chain(TableFamily::Ip, "keepalived", "in", Hook::Input, false)
+        .chain(TableFamily::Inet, "filter", "input", Hook::Input, true);
+    assert_eq!(host.finding().notes, ["chain `input` of table `inet filter` has policy drop"]);
+    let finding = host.chain(TableFamily::Ip, "extra", "in", Hook::Input, false).finding();
+    assert_eq!(finding.notes[1..], ["chain `in` of table `ip extra` has rules that may drop adverts"]);
+    assert_eq!(
+        finding.commands,
+        [
+            "nft insert rule inet filter input meta l4proto vrrp accept",
+            "nft insert rule ip extra in meta l4proto vrrp accept"
+        ]
+    );
+}
+
+#[test]
+fn a_blocked_test_packet_is_only_a_warning_on_a_unicast_backup() {
+    let blocked = |host: Host| {
+        host.test_result(TestResult::SendBlocked).chain(TableFamily::Inet, "f", "out", Hook::Output, true)
+    };
+    let backup = || blocked(Host::new().unicast().peer_advertises(Some(ETH0)));
+    let mut without_rules = backup();
+    without_rules.observation.firewall.chains[0].has_rules = false;
+    for (case, host, severity, is_qualified) in [
+        ("unicast backup", backup(), Severity::Warning, true),
+        ("chain without rules", without_rules, Severity::Error, false),
+        ("unicast master", blocked(Host::new().unicast().holding(ETH0)), Severity::Error, true),
+        ("multicast backup", blocked(Host::new().peer_advertises(Some(ETH0))), Severity::Error, false),
+    ] {
+        assert_eq!((host.codes(), host.report().count(severity)), (vec!["cannot-send"], 1), "{case}");
+        assert_eq!(host.finding().message.contains("unless a rule accepts"), is_qualified, "{case}");
+    }
+}
+
+#[test]
+fn a_unicast_node_with_the_vip_and_no_adverts_is_neither_faulty_nor_verified() {
+    let mut host = Host::new().unicast().holding(ETH0);
+    let Report { instances, unchecked, .. } = host.report();
+    let web = &instances[0];
+    assert!(web.findings.is_empty() && unchecked.is_empty(), "{web:?} {unchecked:?}");
+    assert!(
+        !web.is_checked && web.master.is_none() && web.notes[0].contains("no advert was seen"),
+        "{web:?}"
+    );
+
+    record(&mut host.observation.sent, ETH0, [OWN, PEER], 51, VIP);
+    let web = &host.report().instances[0];
+    assert!(web.is_checked && web.notes.is_empty(), "{web:?}");
+}
+
+#[test]
+fn a_vmac_that_does_not_exist_yet_is_noted() {
+    let mut host = Host::new().with_vmac();
+    assert!(host.report().instances[0].notes.is_empty());
+    host.interfaces = Host::new().interfaces;
+    let Report { instances, unchecked, .. } = host.report();
+    assert!(instances[0].findings.is_empty() && unchecked.is_empty());
+    assert!(instances[0].notes[0].starts_with("VMAC vrrp.51 does not exist"), "{instances:?}");
 }
 
 #[test]
