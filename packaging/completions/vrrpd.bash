@@ -41,7 +41,7 @@ _vrrpd() {
         done
         ;;
     *)
-        ((COMP_CWORD > 1)) || mapfile -t COMPREPLY < <(compgen -W 'status why watch wait metrics switchover maintenance reload upgrade announce fenced service server check fmt simulate explain completions version help' -- "$typed")
+        ((COMP_CWORD > 1)) || mapfile -t COMPREPLY < <(compgen -W 'status why nodes watch wait metrics switchover maintenance reload upgrade announce fenced service server doctor check fmt simulate explain completions version help' -- "$typed")
         ;;
     esac
     return 0

@@ -21,7 +21,7 @@ function __vrrpd_complete
         case words
             string join -- \n $reply[2..]
         case '*'
-            test (count $words) -eq 1; and printf '%s\n' status why watch wait metrics switchover maintenance reload upgrade announce fenced service server check fmt simulate explain completions version help
+            test (count $words) -eq 1; and printf '%s\n' status why nodes watch wait metrics switchover maintenance reload upgrade announce fenced service server doctor check fmt simulate explain completions version help
     end
 end
 

@@ -86,7 +86,7 @@ fn describe_subcommand(roff: &mut Roff, subcommand: &mut Command) {
 }
 
 const SUBCOMMANDS: &[&str] = &[
-    "Any local user may run status, why, watch, wait and metrics, which query the running daemon. The subcommands that change its \
+    "Any local user may run status, why, nodes, watch, wait and metrics, which query the running daemon. The subcommands that change its \
      state need root or membership of control_group. doctor, check, fmt, simulate and explain need no daemon.",
     "Unless stated otherwise, the exit status is 0 on success, 1 on failure, 2 for a usage error, 3 if the daemon does not \
      respond, and 4 if permission is denied. A failure to write the output is a nonzero status.",
