@@ -1,10 +1,9 @@
 //! Renders the report of `vrrpd doctor` as one line of JSON. Fields may be added, but existing ones must not change.
 
 use serde_json::{Value, json};
+use vrrpd_control::api::json_line;
 use vrrpd_model::units::Family;
 use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
-
-use crate::cli::message::escaped_json;
 
 pub(super) fn render(report: &Report) -> String {
     let of_instances = report
@@ -15,7 +14,7 @@ pub(super) fn render(report: &Report) -> String {
         of_instances.chain(report.servers.iter().map(|one| finding(&one.finding, None))).collect();
     let skipped: Value =
         report.unchecked.iter().map(|one| json!({"check": one.what, "reason": one.reason})).collect();
-    line(&json!({
+    json_line(&json!({
         "errors": report.count(Severity::Error),
         "warnings": report.count(Severity::Warning),
         "findings": findings,
@@ -28,11 +27,7 @@ pub(super) fn render(report: &Report) -> String {
 
 /// Renders the reason why nothing could be checked.
 pub(super) fn render_error(message: &str) -> String {
-    line(&json!({"error": message.trim_end()}))
-}
-
-fn line(value: &Value) -> String {
-    escaped_json(&value.to_string()) + "\n"
+    json_line(&json!({"error": message.trim_end()}))
 }
 
 fn finding(finding: &Finding, instance: Option<&str>) -> Value {

@@ -1,10 +1,8 @@
 //! The `json` format: one object on each line. Fields may be added, but existing ones must not change.
 
-use std::borrow::Cow;
-
 use serde::Serialize;
 use vrrpd_config::Problem;
-use vrrpd_model::text::visible;
+use vrrpd_control::api::json_line;
 
 #[derive(Serialize)]
 struct Message<'p> {
@@ -44,25 +42,7 @@ pub(super) fn render(problem: &Problem) -> String {
             message: related.label,
         }),
     };
-    // Strings and numbers always serialize.
-    let text = serde_json::to_string(&message).unwrap_or_default();
-    escaped(&text) + "\n"
-}
-
-/// Replaces characters that a terminal would interpret with `\uXXXX` escapes. Such characters occur only
-/// inside JSON strings, so the decoded value is unchanged.
-pub(in crate::cli) fn escaped(text: &str) -> String {
-    let mut units = [0; 2];
-    let mut shown = String::with_capacity(text.len());
-    for character in text.chars() {
-        if matches!(visible(character.encode_utf8(&mut [0; 4])), Cow::Borrowed(_)) {
-            shown.push(character);
-        } else {
-            let escapes = character.encode_utf16(&mut units).iter().map(|unit| format!("\\u{unit:04x}"));
-            shown.extend(escapes);
-        }
-    }
-    shown
+    json_line(&message)
 }
 
 #[cfg(test)]

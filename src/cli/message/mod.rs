@@ -12,8 +12,6 @@ use clap::ValueEnum;
 use vrrpd_config::{Problem, Severity};
 use vrrpd_model::text::visible_path;
 
-pub(super) use self::json::escaped as escaped_json;
-
 /// The output format for configuration problems, selected with `--message-format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 #[value(rename_all = "lower")]
