@@ -95,10 +95,10 @@ fn what_cannot_be_checked_has_status_3_and_is_named() {
         file
     });
     let [valid, interface, namespace, empty] = files.each_ref().map(|file| file.path().to_str().unwrap());
-    let nobody = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"].as_slice();
+    let unprivileged = ["setpriv", "--reuid=65534", "--regid=65534", "--clear-groups"].as_slice();
     for (wrapper, arguments, cause) in [
-        (nobody, ["-f", valid], "requires CAP_NET_RAW"),
-        (nobody, ["--interface", "eth0"], "requires CAP_NET_RAW"),
+        (unprivileged, ["-f", valid], "requires CAP_NET_RAW"),
+        (unprivileged, ["--interface", "eth0"], "requires CAP_NET_RAW"),
         (&[], ["-f", interface], "could not check instance VI_1: interface eth9 does not exist"),
         (&[], ["--interface", "eth9"], "interface eth9 does not exist"),
         (&[], ["-f", namespace], "cannot enter network namespace vrrpd-missing"),
