@@ -24,7 +24,7 @@ pub static READING: &[Lint] = &[
         title: "a keyword has an invalid value",
         why: "The setting is ignored, unless the message names a value that is used instead.",
         example: "vrrp_instance web {\n    interface eth0\n    virtual_router_id 51\n    priority 300\n    virtual_ipaddress { 10.0.0.100/24 }\n}",
-        remedy: "Use one of the values that the message lists. `docs/keywords.md` has the syntax of every keyword.",
+        remedy: "Use one of the values that the message lists. `vrrpd.conf(5)` has the syntax of every keyword.",
     },
     Lint {
         code: "cut-value",
@@ -143,7 +143,7 @@ pub static READING: &[Lint] = &[
         title: "a keyword is accepted but not implemented",
         why: "The keyword is ignored. The rest of the configuration takes effect.",
         example: "global_defs { ... }                           # the message names the keyword",
-        remedy: "Remove the keyword. `docs/keywords.md` lists the status of every keyword.",
+        remedy: "Remove the keyword. `vrrpd --list-keywords json` lists the status of every keyword.",
     },
     Lint {
         code: "no-interface",
@@ -182,7 +182,7 @@ pub static READING: &[Lint] = &[
         title: "a keyword is not supported and cannot be ignored safely",
         why: "Ignoring the keyword would change elections, packets or traffic, so the daemon does not start.",
         example: "global_defs { ... }                           # the message names the keyword",
-        remedy: "Remove the keyword. `docs/keywords.md` lists the status of every keyword.",
+        remedy: "Remove the keyword. `vrrpd --list-keywords json` lists the status of every keyword.",
     },
     Lint {
         code: "nul-byte",
@@ -359,7 +359,7 @@ pub static READING: &[Lint] = &[
         title: "a keyword has an unknown option",
         why: "The option has no effect, and some keywords are ignored entirely.",
         example: "vrrp_instance web {\n    interface eth0\n    virtual_router_id 51\n    virtual_ipaddress { 10.0.0.100/24 labl web }\n}",
-        remedy: "Correct the spelling. `docs/keywords.md` lists the options.",
+        remedy: "Correct the spelling. `vrrpd.conf(5)` lists the options.",
     },
     Lint {
         code: "unknown-user",

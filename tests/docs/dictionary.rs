@@ -69,6 +69,6 @@ fn the_dictionary_of_the_fuzz_targets_has_every_keyword() {
     let words: BTreeSet<String> = keywords().into_iter().map(|row| format!("{} ", row.name)).collect();
     let words = words.iter().map(String::as_str).chain(OTHERS.iter().copied());
     let lines: Vec<String> = words.map(|word| format!("\"{word}\"\n")).collect();
-    let made = format!("# Made by UPDATE=1 cargo test --release --test keywords\n{}", lines.concat());
+    let made = format!("# Made by UPDATE=1 cargo test --release --test docs\n{}", lines.concat());
     assert_up_to_date("tests/fuzz/keywords.dict", &made);
 }

@@ -42,7 +42,7 @@ that has no section here is checked only for balanced braces and quotes.
 - **no effect yet**: vrrpd logs a warning and ignores the keyword, which does not affect elections, packets or traffic.
 - **refused**: vrrpd does not start, because ignoring the keyword would be unsafe. `-t` and `vrrpd check` report it too.
 
-This page is generated from `src/config/keyword/` by `UPDATE=1 cargo test --release --test keywords`.
+This page is generated from `src/config/keyword/` by `UPDATE=1 cargo test --release --test docs`.
 
 ";
 

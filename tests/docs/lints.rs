@@ -14,7 +14,7 @@ accepts. They are warnings, which change the exit status only with `--deny CODE`
 `--allow CODE` suppresses a lint, and so does the comment `# vrrpd: allow CODE` on the same line or the line above.
 `vrrpd explain CODE` prints an entry of this page, and `vrrpd explain` lists the codes.
 
-This page is generated from `src/config/lint/` by `UPDATE=1 cargo test --release --test keywords`.
+This page is generated from `src/config/lint/` by `UPDATE=1 cargo test --release --test docs`.
 ";
 
 const READ: &str = "

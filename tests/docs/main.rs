@@ -268,12 +268,12 @@ fn every_block_has_a_table_or_is_listed_as_one_without() {
 
 #[test]
 fn the_lint_documentation_is_up_to_date() {
-    assert_up_to_date("docs/lints.md", &lints::page());
+    assert_up_to_date("docs/reference/lints.md", &lints::page());
 }
 
 #[test]
 fn the_keyword_documentation_is_up_to_date() {
-    assert_up_to_date("docs/keywords.md", &page::page(&keywords()));
+    assert_up_to_date("docs/reference/keywords.md", &page::page(&keywords()));
 }
 
 /// Asserts that the generated `file` contains `text`. With `UPDATE=1` in the environment, writes the file
@@ -284,5 +284,5 @@ fn assert_up_to_date(file: &str, text: &str) {
         fs::write(&path, text).unwrap();
     }
     let written = fs::read_to_string(&path).unwrap_or_default();
-    assert!(written == text, "{file} is stale: UPDATE=1 cargo test --release --test keywords");
+    assert!(written == text, "{file} is stale: UPDATE=1 cargo test --release --test docs");
 }
