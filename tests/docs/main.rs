@@ -7,6 +7,7 @@ mod completions;
 mod dictionary;
 mod lints;
 mod manual;
+mod markdown;
 mod page;
 
 use std::collections::{BTreeMap, BTreeSet};

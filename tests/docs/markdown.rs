@@ -1,0 +1,48 @@
+//! Formats generated Markdown.
+
+/// The width at which prose wraps.
+pub(crate) const WIDTH: usize = 120;
+
+/// Fills `paragraph` to [`WIDTH`] columns. The result has no final newline.
+pub(crate) fn wrap(paragraph: &str) -> String {
+    wrap_with_prefix("", paragraph)
+}
+
+/// Fills `text` as one item of a list.
+pub(crate) fn item(text: &str) -> String {
+    wrap_with_prefix("- ", text)
+}
+
+fn wrap_with_prefix(prefix: &str, text: &str) -> String {
+    let mut lines = Vec::new();
+    let mut line = prefix.to_owned();
+    for word in unbreakable_runs(text) {
+        if line.len() > prefix.len() {
+            if line.chars().count() + 1 + word.chars().count() > WIDTH {
+                lines.push(std::mem::replace(&mut line, " ".repeat(prefix.len())));
+            } else {
+                line.push(' ');
+            }
+        }
+        line += &word;
+    }
+    lines.push(line);
+    lines.join("\n")
+}
+
+/// Splits `text` at spaces, except inside a code span, which a search should find in one line, and before a word that
+/// would start a list, quotation or heading at the beginning of a line.
+fn unbreakable_runs(text: &str) -> Vec<String> {
+    let mut runs: Vec<String> = Vec::new();
+    for word in text.split_whitespace() {
+        let is_list_number =
+            word.strip_suffix(['.', ')']).is_some_and(|number| number.parse::<u32>().is_ok());
+        let is_markup =
+            is_list_number || word.starts_with(['#', '>', '<']) || ["-", "+", "*"].contains(&word);
+        match runs.last_mut() {
+            Some(run) if is_markup || run.matches('`').count() % 2 == 1 => *run += &format!(" {word}"),
+            _ => runs.push(word.to_owned()),
+        }
+    }
+    runs
+}
