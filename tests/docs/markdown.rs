@@ -46,3 +46,27 @@ fn unbreakable_runs(text: &str) -> Vec<String> {
     }
     runs
 }
+
+/// Fills each paragraph and list item of `text`. A list item starts with `- ` at the beginning of a line.
+pub(crate) fn fill(text: &str) -> String {
+    let mut blocks = Vec::new();
+    for block in text.trim().split("\n\n") {
+        let block = format!("\n{block}");
+        let mut pieces = block.split("\n- ");
+        blocks.extend(pieces.next().map(wrap));
+        blocks.push(pieces.map(item).collect::<Vec<_>>().join("\n"));
+    }
+    blocks.retain(|block| !block.is_empty());
+    blocks.join("\n\n")
+}
+
+/// Returns `code` as a fenced block. The result has no final newline.
+pub(crate) fn fenced(language: &str, code: &str) -> String {
+    format!("```{language}\n{}\n```", code.trim_end())
+}
+
+/// Returns the fragment with which a link refers to `heading`.
+pub(crate) fn anchor(heading: &str) -> String {
+    let kept = heading.chars().filter(|c| c.is_alphanumeric() || " -_".contains(*c));
+    kept.collect::<String>().replace(' ', "-").to_lowercase()
+}

@@ -1,0 +1,22 @@
+//! Generates `docs/reference/keywords.md` from the parser's keyword tables and the TOML files in this directory, and
+//! verifies what those files state against the configuration reader.
+
+mod entry;
+mod keepalived;
+mod page;
+mod scaffold;
+mod section;
+mod verify;
+
+pub(crate) use self::page::page;
+
+#[test]
+fn the_keyword_reference_is_up_to_date() {
+    crate::assert_up_to_date("docs/reference/keywords.md", &page());
+}
+
+/// Fails with all of `failures`, one on each line.
+#[track_caller]
+fn assert_none(failures: &[String]) {
+    assert!(failures.is_empty(), "\n{}\n", failures.join("\n"));
+}
