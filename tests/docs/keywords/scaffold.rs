@@ -3,7 +3,6 @@
 use std::io::Write;
 
 use vrrpd::config::{Reading, Request, read};
-use vrrpd_config::Class;
 
 /// The minimal form of a block.
 struct Block {
@@ -62,7 +61,7 @@ fn minimal(name: &str) -> Block {
         "vrrp_takeover" => Block { before: SERVICE, ..with_instance("web", &["services {\napp\n}", LEASE]) },
         "lease" => block("", &["etcd https://192.0.2.11:2379", "on_store_loss release"]),
         "fence" => Block {
-            siblings: "fence lb2 {\nagent fence_ipmilan\n}",
+            siblings: "fence lb2 {\nagent fence_ipmilan\nparams {\nip 192.0.2.202\n}\n}",
             ..block("lb1", &["agent fence_ipmilan"])
         },
         "virtual_server" => {
@@ -149,7 +148,7 @@ fn every_block_has_a_scaffold_without_problems() {
     let mut failures = Vec::new();
     for path in paths {
         let problems = check(&enclose(path, "", "")).problems;
-        let unexpected = problems.iter().filter(|problem| problem.class() != Some(Class::Deprecated));
+        let unexpected = problems.iter().filter(|problem| !problem.text.contains("is deprecated"));
         failures.extend(unexpected.map(|problem| format!("{path}: {}", problem.text)));
     }
     super::assert_none(&failures);
