@@ -12,11 +12,15 @@ const KEEPALIVED: &str = include_str!("../keywords.tsv");
 /// `vrrp_track_file` is an old name of `track_file` and shares its table.
 const WITHOUT_TABLE: &str = "vrrp_track_file";
 
+/// Returns the rows as (block, keyword). A block that starts with `@` is the grammar of a line, such as a route.
+pub(super) fn rows() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let rows = KEEPALIVED.lines().filter(|line| !line.starts_with('#')).skip(1);
+    rows.map(|row| row.split('\t')).map(|mut cells| (cells.next().unwrap(), cells.next().unwrap()))
+}
+
 /// Returns keepalived's keywords as (block, keyword).
 pub(super) fn known() -> BTreeSet<(&'static str, &'static str)> {
-    let rows = KEEPALIVED.lines().filter(|line| !line.starts_with('#')).skip(1);
-    let cells = rows.filter(|row| !row.starts_with('@')).map(|row| row.split('\t'));
-    cells.map(|mut cells| (cells.next().unwrap(), cells.next().unwrap())).collect()
+    rows().filter(|(block, _)| !block.starts_with('@')).collect()
 }
 
 #[test]

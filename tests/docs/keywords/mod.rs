@@ -3,6 +3,7 @@
 
 mod entry;
 mod keepalived;
+mod lines;
 mod page;
 mod scaffold;
 mod section;

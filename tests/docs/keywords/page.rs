@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use vrrpd::config::{Listed, keywords};
 
 use super::entry::{self, Entry};
-use super::{keepalived, section};
+use super::{keepalived, lines, section};
 use crate::markdown::{anchor, fenced, fill, item, wrap};
 
 /// Returns the text of `docs/reference/keywords.md`.
@@ -15,6 +15,7 @@ pub(crate) fn page() -> String {
     for heading in section::all() {
         parts.extend(reference.section(heading));
     }
+    parts.extend(lines::load().iter().map(lines::Line::section));
     parts.join("\n\n") + "\n"
 }
 
@@ -23,7 +24,9 @@ fn index() -> String {
         let links: Vec<String> = headings.iter().map(|heading| link(heading, heading)).collect();
         item(&format!("**{topic}:** {}", links.join(", ")))
     });
-    topics.collect::<Vec<_>>().join("\n")
+    let lines: Vec<String> = lines::load().iter().map(|line| link(&line.heading, &line.heading)).collect();
+    let lines = item(&format!("**Addresses, routes and rules:** {}", lines.join(", ")));
+    topics.chain([lines]).collect::<Vec<_>>().join("\n")
 }
 
 fn link(text: &str, heading: &str) -> String {
