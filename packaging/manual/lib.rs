@@ -1,1 +1,9 @@
-//! x
+//! Converts vrrpd's Markdown documentation to HTML and to manual pages. `tests/docs` tests this crate.
+
+pub mod html;
+mod install;
+pub mod man;
+mod page;
+
+pub use install::install;
+pub use page::{Link, Page, plain_text};

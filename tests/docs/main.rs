@@ -8,6 +8,8 @@ mod dictionary;
 mod keywords;
 mod lints;
 mod markdown;
+mod page;
+mod pages;
 
 use std::fs;
 use std::path::Path;
