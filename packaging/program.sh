@@ -24,6 +24,11 @@ export SOURCE_DATE_EPOCH
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
+# Writes the documentation, as Markdown and HTML, and the examples into the new directory $1.
+write_manual() {
+    cargo run --quiet --locked -p vrrpd-manual "$1"
+}
+
 # Prints keepalived.service: the same service under that name, for `systemctl ... keepalived`. Like Debian's unit, it is
 # skipped on a node without a configuration, because it is enabled by default.
 unit_for_keepalived() {

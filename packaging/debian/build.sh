@@ -8,7 +8,8 @@ needs=("dh (package debhelper)" "dpkg-deb (package dpkg)" "make (package make)")
 
 tree=$work/tree
 mkdir "$tree"
-cp -r packaging/debian packaging/completions docs examples README.md keepalived.conf.example "$tree/"
+cp -r packaging/debian packaging/completions docs/man "$tree/"
+write_manual "$tree/manual"
 mv "$tree/completions/vrrpd.bash" "$tree/completions/vrrpd"
 install -m 755 "$program" "$tree/vrrpd"
 install -m 755 packaging/upgrade-service "$tree/upgrade-service"

@@ -7,6 +7,7 @@ needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)" "objc
 . packaging/program.sh
 
 packaging/notices.sh > "$work/notices.txt"
+write_manual "$work/manual"
 unit_for_keepalived > "$work/keepalived.service"
 rpmbuild -bb --quiet packaging/rpm/vrrpd.spec \
     --define "_topdir $work" \
@@ -20,5 +21,6 @@ rpmbuild -bb --quiet packaging/rpm/vrrpd.spec \
     --define "program $program" \
     --define "unit_for_keepalived $work/keepalived.service" \
     --define "notices $work/notices.txt" \
+    --define "manual $work/manual" \
     --define "sources $PWD"
 ls "$out"/*.rpm

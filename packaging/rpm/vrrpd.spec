@@ -50,17 +50,17 @@ put 755 packaging/upgrade-service /usr/lib/vrrpd/upgrade-service
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
 put 644 %{unit_for_keepalived} %{_unitdir}/keepalived.service
 put 644 packaging/debian/vrrpd.default /etc/sysconfig/vrrpd
-put 644 docs/man/vrrpd.8 %{_mandir}/man8/vrrpd.8
-put 644 docs/man/vrrpd.conf.5 %{_mandir}/man5/vrrpd.conf.5
+for page in docs/man/*; do
+    put 644 $page %{_mandir}/man${page##*.}/${page##*/}
+done
 put 644 packaging/completions/vrrpd.bash /usr/share/bash-completion/completions/vrrpd
 put 644 packaging/completions/_vrrpd /usr/share/zsh/site-functions/_vrrpd
 put 644 packaging/completions/vrrpd.fish /usr/share/fish/vendor_completions.d/vrrpd.fish
 put 644 packaging/debian/vrrpd-bus.conf /usr/share/dbus-1/system.d/vrrpd-bus.conf
-for page in README.md LICENSE docs/operating.md docs/differences.md docs/keywords.md %{notices} \
-    docs/takeover.md docs/recipes.md keepalived.conf.example examples/*.conf examples/notify.sh examples/conntrackd-commit \
-    examples/monitoring/prometheus-rules.yml examples/monitoring/grafana-dashboard.json; do
-    put 644 $page /usr/share/doc/vrrpd/${page##*/}
-done
+put 644 LICENSE /usr/share/doc/vrrpd/LICENSE
+put 644 %{notices} /usr/share/doc/vrrpd/notices.txt
+cp -r %{manual}/. %{buildroot}/usr/share/doc/vrrpd
+chmod -R u=rwX,go=rX %{buildroot}/usr/share/doc/vrrpd
 mkdir -p %{buildroot}/etc/keepalived
 gzip -9n %{buildroot}%{_mandir}/man*/*
 ln -s vrrpd %{buildroot}/usr/sbin/keepalived
@@ -77,6 +77,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 %{_unitdir}/vrrpd.service
 %{_mandir}/man8/vrrpd.8.gz
 %{_mandir}/man5/vrrpd.conf.5.gz
+%{_mandir}/man7/vrrpd-*.7.gz
 /usr/share/bash-completion/completions/vrrpd
 /usr/share/zsh/site-functions/_vrrpd
 /usr/share/fish/vendor_completions.d/vrrpd.fish

@@ -51,6 +51,17 @@ has_separate_symbols() {
         has "$(readelf -SW "$work/root/usr/lib/debug/.build-id/$id.debug")" '\.symtab '
 }
 
+# Checks that every page is installed as Markdown and HTML, and that every manual page is.
+has_whole_manual() {
+    local page share=$work/root/usr/share
+    for page in README.md docs/*.md docs/*/*.md; do
+        cmp "$page" "$share/doc/vrrpd/$page" && ls "$share/doc/vrrpd/${page%.md}.html" || return 1
+    done
+    for page in docs/man/*; do
+        zcmp "$page" "$share/man/man${page##*.}/${page##*/}.gz" || return 1
+    done
+}
+
 # Unpacks a fresh Debian with keepalived's dependencies, and caches keepalived's package.
 debian() {
     if [ ! -e "$cache/debian.tar" ]; then
@@ -80,7 +91,7 @@ test_deb() {
     files > "$work/before"
     check "the .deb can be installed" inside dpkg -i "${debs[0]}"
     check "it runs" has "$(inside vrrpd -v 2>&1)" "^vrrpd v$version"
-    check "its manual is there" has "$(ls "$work/root/usr/share/doc/vrrpd")" '^README'
+    check "the whole manual is installed" has_whole_manual
     check "the licence notices are installed" notices "$work/root/usr/share/doc/vrrpd/notices.txt.gz"
     check "it does not start by itself" is "$(inside systemctl is-enabled vrrpd 2>&1)" disabled
     check "its symbols can be installed" inside dpkg -i "${debs[0]/vrrpd_/vrrpd-dbgsym_}"
@@ -142,6 +153,7 @@ test_rpm() {
     # The libraries come from Debian, so rpm cannot know of them.
     check "the .rpms can be installed" packaged -i "$OUT"/*.rpm
     check "they hold what they should" packaged -V vrrpd vrrpd-keepalived
+    check "the whole manual is installed" has_whole_manual
     check "the binary is stripped and has separate symbols" has_separate_symbols
     check "an upgrade of vrrpd alone starts keepalived.service again" \
         is "$(restarts keepalived packaged -U --replacepkgs "$OUT"/vrrpd-"$version"-*.rpm)" 1
