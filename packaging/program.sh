@@ -26,7 +26,7 @@ trap 'rm -rf "$work"' EXIT
 
 # Writes the documentation, as Markdown and HTML, and the examples into the new directory $1.
 write_manual() {
-    cargo run --quiet --locked -p vrrpd-manual "$1"
+    cargo run --quiet --locked -p vrrpd-manual --example html "$1"
 }
 
 # Prints keepalived.service: the same service under that name, for `systemctl ... keepalived`. Like Debian's unit, it is

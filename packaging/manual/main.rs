@@ -7,7 +7,9 @@ use std::process::ExitCode;
 fn main() -> ExitCode {
     let arguments: Vec<_> = std::env::args_os().skip(1).collect();
     let [destination] = arguments.as_slice() else {
-        eprintln!("usage: cargo run -p vrrpd-manual NEW_DIRECTORY    (in the root of the repository)");
+        eprintln!(
+            "usage: cargo run -p vrrpd-manual --example html NEW_DIRECTORY    (in the root of the repository)"
+        );
         return ExitCode::from(2);
     };
     let destination = Path::new(destination);
