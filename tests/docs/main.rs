@@ -6,9 +6,9 @@ mod commands;
 mod completions;
 mod dictionary;
 mod keywords;
+mod limits;
 mod lints;
 mod markdown;
-mod page;
 mod pages;
 
 use std::fs;
