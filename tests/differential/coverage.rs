@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::corpus::File;
 
 /// keepalived 2.4.3's keywords.
-const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
+const KEYWORDS: &str = include_str!("../docs/keywords.tsv");
 
 /// Maps each kind of free-form configuration line in `keywords.tsv`, such as a route, to the blocks that may contain
 /// it. A kind that is not listed here may appear in any block.

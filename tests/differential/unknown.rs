@@ -33,7 +33,7 @@ const BRACES: &[&str] =
     &["missing-brace", "unexpected-brace", "surplus-brace", "unclosed-block", "unclosed-quote"];
 
 /// keepalived 2.4.3's keywords.
-const KEYWORDS: &str = include_str!("../keywords/keywords.tsv");
+const KEYWORDS: &str = include_str!("../docs/keywords.tsv");
 
 /// Placeholder line number for any line in an included file. It sorts after every line of the main file.
 const OTHER_FILE: usize = usize::MAX;

@@ -2,7 +2,7 @@
 
 use super::{Probe, file, valid};
 
-const KEYWORDS: &str = include_str!("../../keywords/keywords.tsv");
+const KEYWORDS: &str = include_str!("../../docs/keywords.tsv");
 
 /// A row of `keywords.tsv`.
 #[derive(Clone, Copy, Debug)]
