@@ -108,7 +108,7 @@ fn every_test_that_the_documentation_names_exists() {
         is_snake_case && name.matches('_').count() >= 4
     };
     let mut missing = Vec::new();
-    for page in ["requirements", "differences", "architecture", "decisions"] {
+    for page in ["requirements", "architecture", "decisions"] {
         let text = read(&format!("docs/{page}.md"));
         let names = quoted(&text).filter(is_test).filter(|name| !code.contains(name));
         missing.extend(names.map(|name| format!("docs/{page}.md: {name}")));

@@ -5,6 +5,7 @@
 mod commands;
 mod completions;
 mod dictionary;
+mod differences;
 mod keywords;
 mod limits;
 mod lints;
