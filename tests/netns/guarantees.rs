@@ -1,5 +1,5 @@
-//! Measures the guarantees in docs/takeover.md: for each failure, how long a leased VIP is on both nodes and
-//! on neither. A third host probes by ARP every 5 ms.
+//! Measures the guarantees in docs/reference/leases.md: for each failure, how long a leased VIP is on both
+//! nodes and on neither. A third host probes by ARP every 5 ms.
 //!
 //! `cargo test --test netns guarantees` prints the table. `FAULT=power` runs only the rows whose names
 //! contain that word.
@@ -18,31 +18,35 @@ use crate::cluster::{BUSY, Cluster, Disruption, configuration};
 use crate::conformance::panic_message;
 use crate::frozen_vm::a_frozen_machine;
 
-/// The name of a row in docs/takeover.md, and the function that injects the failure and measures its effect.
+/// The name of a row in the documented table, and the function that injects the failure and measures its effect.
 type Fault = (&'static str, fn() -> Disruption);
 
 const FAULTS: &[Fault] = &[
-    ("The master loses its power", power_failure),
-    ("The master is cut off from its peer and from the store", isolated_master),
-    ("The same, for who reaches the other node alone", cut_off_from_clients),
-    ("All processes of the master are killed", || all_processes_fail(|cluster| cluster.nodes[0].kill())),
-    ("All processes of the master hang", || {
+    ("The master loses power", power_failure),
+    ("The master is cut off from its peer and etcd", isolated_master),
+    ("The same, for clients that reach only the backup", cut_off_from_clients),
+    ("All vrrpd processes on the master are killed", || {
+        all_processes_fail(|cluster| cluster.nodes[0].kill())
+    }),
+    ("All vrrpd processes on the master hang", || {
         all_processes_fail(|cluster| cluster.signal_all(Signal::SIGSTOP))
     }),
-    ("The worker is killed", worker),
-    ("The nodes do not hear each other and reach the store", || drop_adverts(&[0, 1])),
-    ("The backup does not hear the master", || drop_adverts(&[1])),
-    ("The etcd loses its leader", || etcd_member_fails(true)),
-    ("The etcd loses another member", || etcd_member_fails(false)),
-    ("The etcd loses its leader, and the master its power with it", power_and_leader),
-    ("The store comes back after 10 s", etcd_returns),
-    ("The store is away for 10 s, with `keep`", || etcd_outage("keep")),
-    ("The store is away for 10 s, with `vrrp`", || etcd_outage("vrrp")),
-    ("The master stops", || planned_handover(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))),
+    ("The VRRP process on the master is killed", worker),
+    ("Advertisements are lost in both directions", || drop_adverts(&[0, 1])),
+    ("Advertisements to the backup are lost", || drop_adverts(&[1])),
+    ("The etcd leader fails", || etcd_member_fails(true)),
+    ("Another etcd member fails", || etcd_member_fails(false)),
+    ("The etcd leader and the master fail together", power_and_leader),
+    ("etcd returns after 10 s (outage counted from its return)", etcd_returns),
+    ("etcd is down for 10 s, with `keep`", || etcd_outage("keep")),
+    ("etcd is down for 10 s, with `vrrp`", || etcd_outage("vrrp")),
+    ("vrrpd is stopped on the master", || {
+        planned_handover(|cluster| cluster.nodes[0].signal(Signal::SIGTERM))
+    }),
     ("`vrrpd switchover`", || planned_handover(|cluster| command(cluster, &["switchover", "web"]))),
     ("`vrrpd maintenance`", || planned_handover(|cluster| command(cluster, &["maintenance", "on", "web"]))),
-    ("A higher-priority node returns, without `nopreempt`", preemption),
-    ("The master is a virtual machine that stands still for 12 s", a_frozen_machine),
+    ("A higher-priority node returns and preempts", preemption),
+    ("The master is a virtual machine that is paused for 12 s", a_frozen_machine),
 ];
 
 /// Number of failure scenarios that run concurrently. They mostly wait.
@@ -76,7 +80,8 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
     let mut done = done.into_inner().unwrap();
     assert!(!done.is_empty(), "no row has this in its name");
     done.sort_by_key(|(nth, ..)| *nth);
-    let (mut table, mut broken) = (format!("\n{:<62}{:>18}{:>18}\n", "s; promised", "on two", "on none"), 0);
+    let (mut table, mut broken) =
+        (format!("\n{:<62}{:>18}{:>18}\n", "Seconds: measured; limit", "Split brain", "Outage"), 0);
     for (_, name, promised, result) in done {
         // A guarantee of no split brain gets no allowance for a busy machine.
         let two = promised.split_brain + if promised.split_brain.is_zero() { Duration::ZERO } else { BUSY };
@@ -94,14 +99,13 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
     }
     // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table.as_bytes()).unwrap();
-    assert_eq!(broken, 0, "promises are broken:\n{table}");
+    assert_eq!(broken, 0, "documented limits are exceeded:\n{table}");
 }
 
-/// Parses the table in docs/takeover.md: each failure with its maximum split brain and outage times.
+/// Parses the table in docs/reference/leases.md: each failure with its maximum split brain and outage times.
 fn documented_limits() -> Vec<(&'static str, Disruption)> {
-    let page = include_str!("../../docs/takeover.md");
-    let (_, table) =
-        page.split_once("| What happens | On two nodes | On none |").expect("the page has the table");
+    let page = include_str!("../../docs/reference/leases.md");
+    let (_, table) = page.split_once("| Failure | Split brain | Outage |").expect("the page has the table");
     let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
     let time =
         |cell: &str| Duration::from_secs_f64(cell.trim().trim_end_matches(" s").parse().expect("seconds"));

@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs in a guest with systemd as process 1, using the settings from docs/takeover.md that reboot a machine whose daemon
-# fails. $1 selects the failure. The expected outcome is that the guest ends, so the host evaluates the console.
+# Runs in a guest with systemd as process 1, using the settings from docs/guides/split-brain.md that reboot a machine
+# whose daemon fails. $1 selects the failure. The guest is expected to end, so the host evaluates the console.
 exec > /dev/ttyS0 2>&1
 ip link add lan0 type veth peer name lan1
 ip link set lan0 up

@@ -320,7 +320,7 @@ test_guest() {
     grep -aq '^RC=0' "$work/console" || tail -n 100 "$work/console"
 }
 
-# Tests the settings from docs/takeover.md that reboot a machine whose daemon fails.
+# Tests the settings from docs/guides/split-brain.md that reboot a machine whose daemon fails.
 test_last_resort() {
     machine
     local event output

@@ -1,86 +1,23 @@
-//! The recipes of `docs/recipes.md`, run from the text of that page.
+//! The recipes of `docs/guides/gateways.md`, with a real BIRD and conntrackd.
 
 use std::fs;
 use std::io::{Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::process::Command;
-use std::time::Duration;
 
 use tempfile::TempDir;
 
-use super::Auxiliary;
-use super::cloud_mock::CloudMock;
-use crate::known_differences::fails_in_keepalived;
+use super::{Auxiliary, LIMIT, VIP, recipe, start_pair};
 use crate::lab::Lab;
 use crate::namespace::{Namespace, write_sysctl};
-use crate::node::{Node, Program};
+use crate::node::Program;
 use crate::real_agents::start_isolated;
 use crate::script::executable;
 
-const VIP: &str = "10.0.0.100/24";
-/// Time limit for an election, a BGP hold time or a few retries on a busy machine.
-const LIMIT: Duration = Duration::from_secs(45);
-
-/// Returns code block `index` under `heading` in `docs/recipes.md`, adapted to node 1 or 2 as that page
-/// describes.
-fn recipe(heading: &str, index: usize, node: usize) -> String {
-    let page = include_str!("../../../docs/recipes.md");
-    let section = page.split("\n## ").find(|section| section.starts_with(heading)).unwrap();
-    let block = section.split("```\n").nth(2 * index + 1).unwrap();
-    if node == 1 {
-        return block.to_owned();
-    }
-    let swapped = block.split_inclusive([' ', '\n', ';']).map(|word| {
-        let (word, separator) = word.split_at(word.len() - 1);
-        let word = match word {
-            "10.0.0.1" => "10.0.0.2",
-            "10.0.0.2" => "10.0.0.1",
-            "10.2.0.1" => "10.2.0.2",
-            "10.2.0.2" => "10.2.0.1",
-            other => other,
-        };
-        [word, separator]
-    });
-    swapped.flatten().collect::<String>().replace("priority 150", "priority 100")
-}
-
-/// Starts node 1, waits until it holds `vip`, and then starts node 2.
-fn start_pair(lab: &Lab, vip: &str, start: impl Fn(usize) -> Node) -> [Node; 2] {
-    let first = start(1);
-    lab.wait(LIMIT, "node 1 holds the VIP", || first.has_address(vip));
-    let second = start(2);
-    lab.wait(LIMIT, "node 2 is BACKUP", || second.count_log("Entering BACKUP STATE") > 0);
-    [first, second]
-}
-
-#[test]
-fn a_floating_ip_stays_during_an_api_outage_and_follows_a_failover() {
-    let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-cloud-").unwrap());
-    let cloud = CloudMock::start(&lab);
-    let client = cloud.write_client(directory.path());
-    let variables = cloud.proxy_variables();
-    let [first, second] = start_pair(&lab, VIP, |node| {
-        let configuration = recipe("A cloud", 0, node).replace("/usr/bin/aws", client.to_str().unwrap());
-        start_isolated(&lab, node, &variables.each_ref().map(String::as_str), &configuration)
-    });
-    lab.wait(LIMIT, "the floating IP is assigned to node 1", || cloud.is_assigned_to(1));
-
-    // Without `on_fail retry`, the first failed start would cost the VIP.
-    cloud.set_outage(true);
-    lab.wait(LIMIT, "node 1 retries the assignment", || {
-        assert!(first.has_address(VIP) && !second.has_address(VIP), "the outage moved the VIP");
-        cloud.failed_assignments() >= 2
-    });
-
-    first.kill();
-    let failed_before = cloud.failed_assignments();
-    lab.wait(LIMIT, "node 2 takes over during the outage", || second.has_address(VIP));
-    lab.wait(LIMIT, "node 2 tries to assign the floating IP", || cloud.failed_assignments() > failed_before);
-    cloud.set_outage(false);
-    lab.wait(LIMIT, "the floating IP is assigned to node 2", || cloud.is_assigned_to(2));
-    assert_eq!(second.host().count_removals(VIP), 0);
-}
+const PAGE: &str = include_str!("../../../docs/guides/gateways.md");
+const BGP: &str = "Announcing the VIP by BGP";
+const FIREWALL: &str = "Failing over a stateful firewall";
 
 /// Configuration of the upstream BGP router, which installs the routes of both nodes in its kernel.
 const ROUTER: &str = "router id 10.0.0.254;
@@ -101,17 +38,16 @@ fn start_bird(lab: &Lab, namespace: &Namespace, directory: &Path, configuration:
 
 #[test]
 fn a_bgp_neighbor_routes_the_vip_to_the_master() {
-    const HEADING: &str = "Announcing the VIP";
     let (lab, directory) = (Lab::new(2), TempDir::with_prefix("vrrpd-bird-").unwrap());
     let _birds = [1, 2].map(|node| {
-        start_bird(&lab, lab.host(node).namespace(), directory.path(), &recipe(HEADING, 1, node))
+        start_bird(&lab, lab.host(node).namespace(), directory.path(), &recipe(PAGE, BGP, "bird", node))
     });
     let _router = start_bird(&lab, &lab.bridge, directory.path(), ROUTER);
-    let [first, _second] = start_pair(&lab, "192.0.2.100/32", |node| {
-        lab.host(node).start(Program::Subject, &recipe(HEADING, 0, node))
+    let [first, _second] = start_pair(&lab, "203.0.113.100/32", |node| {
+        lab.host(node).start(Program::Subject, &recipe(PAGE, BGP, "conf", node))
     });
     let wait_for_route_to = |node: usize| {
-        let route = format!("192.0.2.100 via 10.0.0.{node} ");
+        let route = format!("203.0.113.100 via 10.0.0.{node} ");
         lab.wait(LIMIT, &route, || {
             let routes = lab.bridge.ip_output("route show protocol bird");
             routes.starts_with(&route) && routes.lines().count() == 1
@@ -133,8 +69,8 @@ fn start_firewall(lab: &Lab, node: usize, directory: &Path) -> Auxiliary {
     host.ip("link set eth2 up");
     fs::create_dir(directory).unwrap();
     let (rules, configuration) = (directory.join("nftables.conf"), directory.join("conntrackd.conf"));
-    fs::write(&rules, recipe("A stateful", 2, node)).unwrap();
-    let text = recipe("A stateful", 1, node).replace("/run", directory.to_str().unwrap());
+    fs::write(&rules, recipe(PAGE, FIREWALL, "nft", node)).unwrap();
+    let text = recipe(PAGE, FIREWALL, "text", node).replace("/run", directory.to_str().unwrap());
     fs::write(&configuration, text).unwrap();
     host.namespace().inside(|| {
         write_sysctl("net/ipv4/ip_forward", "1");
@@ -168,7 +104,7 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     let _conntrackd = [1, 2].map(|node| start_firewall(&lab, node, &files(node)));
     let agent = executable(directory.path(), "agent", include_str!("../../../examples/conntrackd-commit"));
     let [first, second] = start_pair(&lab, VIP, |node| {
-        let configuration = recipe("A stateful", 0, node)
+        let configuration = recipe(PAGE, FIREWALL, "conf", node)
             .replace("/usr/local/sbin/conntrackd-commit", agent.to_str().unwrap())
             .replace("/etc/conntrackd", files(node).to_str().unwrap());
         start_isolated(&lab, node, &[], &configuration)
@@ -203,24 +139,4 @@ fn a_tcp_connection_survives_the_failover_of_a_strict_firewall() {
     backup.output("conntrack -F");
     client.write_all(b"ping").unwrap();
     lab.wait(LIMIT, "the firewall drops the connection", || !dropped_nothing());
-}
-
-#[test]
-fn an_isolated_master_releases_the_vip_when_it_cannot_ping_the_gateway() {
-    fails_in_keepalived("an_isolated_master_releases_the_vip_when_it_cannot_ping_the_gateway", || {
-        // The bridge is the gateway, and the second address never answers.
-        let lab = Lab::new(2);
-        let example = include_str!("../../../examples/gateway-tie-breaker.conf");
-        let [first, second] = start_pair(&lab, VIP, |node| match node {
-            1 => lab.host(1).start(Program::Subject, &recipe("The gateway", 0, 1)),
-            _ => lab.host(2).start_with(Program::Subject, example, &["-i", "node2"]),
-        });
-
-        lab.bridge.ip("link set port1 nomaster");
-        lab.wait(LIMIT, "node 2 holds the VIP alone", || second.has_address(VIP) && !first.has_address(VIP));
-        assert!(first.host().ip_output("link show eth0").contains("LOWER_UP"));
-
-        lab.bridge.ip("address del 10.0.0.254/24 dev br0");
-        lab.wait(LIMIT, "without the gateway no node holds the VIP", || !second.has_address(VIP));
-    });
 }
