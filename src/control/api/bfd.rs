@@ -10,7 +10,9 @@ use super::common::{Timestamp, WallClock};
 /// The status of a `bfd_instance`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BfdSession {
+    /// Name of the `bfd_instance` block.
     pub name: String,
+    /// The neighbor's address.
     pub neighbor: IpAddr,
     /// The RFC 5880 state: `up`, `init`, `down` or `admin_down`.
     pub state: String,

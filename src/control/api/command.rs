@@ -14,14 +14,15 @@ use vrrpd_proto::engine::ServiceAction;
 pub enum ControlCommand {
     /// Reload the configuration. The reply is sent when it has been applied or rejected.
     Reload {
-        /// Apply the configuration even if it has new errors. Omitted when false, because older daemons reject unknown
-        /// fields.
+        /// Apply the configuration even if it has new errors.
+        ///
+        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
     },
     /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
     Upgrade {},
-    /// Send gratuitous ARP or neighbour advertisements for the VIPs again.
+    /// Send gratuitous ARP or neighbor advertisements for the VIPs again.
     Announce {
         /// Names of instances or sync groups.
         #[serde(default)]
@@ -36,6 +37,7 @@ pub enum ControlCommand {
     Service {
         /// Name of the `vrrp_service` block.
         name: String,
+        /// What to do with the service.
         action: ServiceAction,
         /// Seconds after which an unmanaged service is managed again.
         #[serde(default, rename = "for", deserialize_with = "whole_seconds")]
@@ -52,8 +54,9 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Move the VIP even if the peer's checks seem to be failing or a service fails to stop. Omitted when false,
-        /// because older daemons reject unknown fields.
+        /// Move the VIP even if the peer's checks seem to be failing or a service fails to stop.
+        ///
+        /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
         /// Undo an earlier switchover.
@@ -230,6 +233,7 @@ pub struct RealServerCommand {
     pub virtual_server: String,
     /// Address and port of the real server, such as `10.0.0.5:80`.
     pub real_server: String,
+    /// Drain the real server, remove its override, or set its weight.
     pub task: RealServerAction,
     /// Seconds after which the real server override expires.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "whole_seconds")]

@@ -70,16 +70,18 @@ impl WallClock {
 /// A state change of an instance, a real server or a virtual server's quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Change {
+    /// When the state changed.
     pub at: Timestamp,
     /// Name of the instance or virtual server.
     pub name: String,
-    /// The real server whose state changed, or `None` for a change of an instance or a quorum.
+    /// The real server whose state changed. Omitted for a change of an instance or a quorum.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub real_server: Option<String>,
     /// The previous state, or `None` for the first recorded state change of an instance.
     pub from: Option<String>,
+    /// The new state: `init`, `backup`, `master`, `fault` or `stop` for an instance, else `up`, `down` or `drained`.
     pub to: String,
-    /// The machine-readable code for the cause of the state change.
+    /// The reason code, such as `silence`.
     pub reason: String,
     /// Details on the cause of the state change, for the operator.
     #[serde(default, skip_serializing_if = "String::is_empty")]
@@ -96,6 +98,7 @@ pub struct Change {
 /// BACKUP after a switchover, or an unmanaged service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AdminStatus {
+    /// When the command was run.
     pub since: Timestamp,
     /// The user who ran the command.
     pub by: String,

@@ -10,6 +10,7 @@ use super::common::{Timestamp, WallClock};
 /// The current problems of a node, or those that concern the requested instances and virtual servers.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Health {
+    /// The severity of the worst problem.
     pub verdict: Verdict,
     /// The problems, most severe first, then oldest first.
     pub problems: Vec<Problem>,
@@ -18,6 +19,7 @@ pub struct Health {
 /// A line of `/v1/events?health=1`, sent when the problems have changed.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct HealthEvent {
+    /// The new verdict and all current problems.
     pub(crate) health: Health,
 }
 
@@ -34,12 +36,15 @@ pub enum Verdict {
 /// A current health problem.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Problem {
-    /// The stable problem code, such as `check_failed`. A newer daemon may send codes that are unknown here.
+    /// The stable problem code, such as `check_failed`. A newer daemon may add codes.
     pub code: String,
+    /// The severity of this problem, which may differ from the usual one of its code.
     pub severity: Severity,
+    /// The object that has the problem.
     pub object: Object,
     /// The names of the affected instances and virtual servers. Empty if the whole node is affected.
     pub affects: Vec<String>,
+    /// When the problem began.
     pub since: Timestamp,
     /// What is wrong, in one line that names the object.
     pub cause: String,
@@ -52,6 +57,7 @@ pub struct Problem {
 pub struct Object {
     /// The type of the object, such as `interface` or `check`.
     pub kind: String,
+    /// The name of the object.
     pub name: String,
 }
 

@@ -9,15 +9,20 @@ use super::common::Timestamp;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Monitors {
+    /// The `vrrp_script` health checks.
     pub checks: Vec<Check>,
+    /// The tracked files.
     pub track_files: Vec<TrackFile>,
+    /// The tracked processes.
     pub track_processes: Vec<TrackProcess>,
+    /// The BFD sessions.
     pub bfd_sessions: Vec<BfdSession>,
 }
 
 /// The status of a `vrrp_script`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Check {
+    /// Name of the `vrrp_script` block.
     pub name: String,
     /// The probes that run instead of a script, such as `tcp 127.0.0.1:80`. Omitted for a script.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -41,6 +46,7 @@ pub struct Check {
 /// The status of a `track_file`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackFile {
+    /// Name of the `track_file` block.
     pub name: String,
     /// The number in the file, or 0 if the file has not been read.
     pub value: i32,
@@ -49,6 +55,7 @@ pub struct TrackFile {
 /// The status of a `vrrp_track_process`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrackProcess {
+    /// Name of the `vrrp_track_process` block.
     pub name: String,
     /// The number of matching processes.
     pub count: u32,

@@ -11,6 +11,7 @@ use super::health::Verdict;
 /// All nodes, as this node last saw them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClusterStatus {
+    /// Version of the JSON schema.
     pub schema: u8,
     /// The severity of the worst finding.
     pub verdict: Verdict,
@@ -32,31 +33,39 @@ pub struct ClusterNode {
     pub name: Option<String>,
     /// The node's entry in the `nodes` line. It comes from this node's configuration, never from a reply.
     pub address: SocketAddr,
+    /// Whether this is the node that answered the request.
     #[serde(rename = "self")]
     pub is_self: bool,
+    /// The node's version of vrrpd, or `None` if it is not known.
     pub version: Option<String>,
     /// When the last valid reply arrived. `None` for this node, and for a node that has never replied.
     pub last_seen: Option<Timestamp>,
     /// Set while the node's state is not known. `instances` is then empty.
     pub unknown: Option<UnknownNode>,
+    /// The state of each virtual router that the node runs.
     pub instances: Vec<NodeInstance>,
 }
 
 /// Why the state of a node is not known.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnknownNode {
+    /// Why the last poll gave no valid reply.
     pub reason: String,
+    /// When the node became unknown.
     pub since: Timestamp,
 }
 
 /// The state of a virtual router on one node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeInstance {
-    /// The name of the [`ClusterInstance`]. The node's own configuration may use another.
+    /// The name under which the top-level `instances` lists the virtual router. The node's own configuration may use
+    /// another.
     pub name: String,
+    /// The VRRP state: `init`, `backup`, `master` or `fault`.
     pub state: String,
     /// The effective priority.
     pub priority: u8,
+    /// Whether the instance is in maintenance.
     pub maintenance: bool,
     /// What the instance is waiting for in a takeover, such as `service db to start`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -77,6 +86,7 @@ pub struct ClusterInstance {
 pub struct ClusterFinding {
     /// The stable name of the finding, such as `no_standby`.
     pub kind: String,
+    /// The severity of the finding, which is never `ok`.
     pub severity: Verdict,
     /// What the finding is about: usually the name of an instance or node.
     pub subject: String,

@@ -31,6 +31,7 @@ pub fn json_line(value: &impl Serialize) -> String {
 /// The JSON body of an error response.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ErrorBody {
+    /// Why the request failed.
     pub error: ApiError,
 }
 
@@ -49,6 +50,7 @@ impl ErrorBody {
 pub struct ApiError {
     /// A stable error code for programs.
     pub code: String,
+    /// A description of the error, for the operator.
     pub message: String,
     /// A suggested correction, if the request contained an unknown name.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -101,8 +103,11 @@ pub enum RefusalReason {
 /// The JSON reply to an operator command that was executed, whether it succeeded or failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
+    /// Version of the JSON schema.
     pub schema: u8,
+    /// Whether the command succeeded.
     pub done: bool,
+    /// The result of the command, or the state that a failed command has left.
     pub message: String,
 }
 

@@ -44,7 +44,7 @@ pub struct Takeover {
 pub struct Service {
     /// Name of the `vrrp_service` block.
     pub name: String,
-    /// The state of the service, such as `running` or `stop_failed`.
+    /// `unknown`, `stopped`, `starting`, `running`, `stopping`, `failed`, `retrying` or `stop_failed`.
     pub state: String,
     /// Whether the service has failed and not run since. It remains true while the service is restarted for
     /// recovery.

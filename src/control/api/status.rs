@@ -23,11 +23,14 @@ pub struct Node {
     pub schema: u8,
     /// The node name: `router_id`, or the host name if that is not set.
     pub node: String,
+    /// The version of the running daemon.
     pub version: String,
-    /// The verdict and the current problems. `None` only from a daemon that predates the health model.
+    /// The verdict and the current problems.
+    ///
+    /// `None` only from a daemon that predates the health model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
-    /// Why the status of the instances is unavailable. Then only the fields above are known.
+    /// Why the status of the instances is unavailable. The reply then has only the fields above.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,
     /// The result of the last reload, or `None` if there has been none.
@@ -83,6 +86,7 @@ impl Unavailable {
 /// The result of a configuration reload.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Reload {
+    /// When the reload ended.
     pub at: Timestamp,
     /// Whether the new configuration was applied. If not, the previous one is still running.
     pub applied: bool,
@@ -91,6 +95,7 @@ pub struct Reload {
 /// The status of a VRRP instance.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Instance {
+    /// Name of the `vrrp_instance` block.
     pub name: String,
     /// The VRRP state: `init`, `backup`, `master` or `fault`.
     pub state: String,
@@ -98,7 +103,9 @@ pub struct Instance {
     pub since: Timestamp,
     /// The reason code for the last state change.
     pub reason: String,
+    /// The configured `interface`, or `None` if the instance has none.
     pub interface: Option<String>,
+    /// The `virtual_router_id`.
     pub vrid: u8,
     /// The address family: `ipv4` or `ipv6`.
     pub family: String,
@@ -115,6 +122,7 @@ pub struct Instance {
     /// The VRRP master down interval in seconds. `None` unless this node is a backup that takes over when
     /// that interval expires.
     pub takes_over_after: Option<f64>,
+    /// The VIPs, including those of `virtual_ipaddress_excluded`.
     pub addresses: Vec<Address>,
     /// The faults that keep the instance in the FAULT state.
     pub faults: Vec<String>,
@@ -188,6 +196,7 @@ pub struct NoLease {
 pub struct FenceStatus {
     /// Name of the node to be fenced.
     pub node: String,
+    /// Why the node has not been fenced, or why it may be impossible to fence.
     pub detail: String,
     /// When the instance began to wait for fencing, or when the fencing error first occurred.
     pub since: Timestamp,
@@ -196,12 +205,13 @@ pub struct FenceStatus {
 /// A conflict between an instance and another host, such as split brain or mismatched VRRP settings.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Conflict {
-    /// The conflict type: `second_master`, `address_claimed`, `foreign_router`, `disagreement` or `adverts_blocked`;
-    /// with `nodes` also `split_brain`, `no_standby` or `config_drift`.
+    /// The kind of conflict, such as `second_master` or `no_standby`.
     pub kind: String,
     /// IP address of the other router, or MAC address of the other host.
     pub with: String,
+    /// When the conflict was first seen.
     pub since: Timestamp,
+    /// A description of the conflict, for the operator.
     pub detail: String,
 }
 
@@ -210,6 +220,7 @@ pub struct Conflict {
 pub struct Master {
     /// The source address of the master's adverts. `None` if this node is MASTER and has no source address.
     pub address: Option<IpAddr>,
+    /// The master's effective priority.
     pub priority: u8,
     /// Whether this node is the master.
     #[serde(default, rename = "self")]
@@ -231,7 +242,7 @@ pub struct Address {
 /// The current effect of a tracked object on an instance's priority.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Weight {
-    /// The type and name of the tracked object, such as `"script": "nginx"`.
+    /// The name of the tracked object, as in `"script": "nginx"`.
     #[serde(flatten)]
     pub tracked: Tracked,
     /// The signed amount that the tracked object adds to the instance's priority.
@@ -243,9 +254,12 @@ pub struct Weight {
 pub struct InstanceExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
-    /// The problems that affect the instance or the whole node. `None` from a daemon that predates the health model.
+    /// The problems that affect the instance or the whole node.
+    ///
+    /// `None` only from a daemon that predates the health model.
     #[serde(default)]
     pub health: Option<Health>,
+    /// The status of the instance.
     pub instance: Instance,
     /// What the instance tracks.
     #[serde(flatten)]

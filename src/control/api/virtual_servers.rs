@@ -18,6 +18,7 @@ pub struct VirtualServer {
     pub scheduler: String,
     /// The forwarding method: `nat`, `dr` or `tun`.
     pub forwarding: String,
+    /// Whether enough real servers are up.
     pub quorum: Quorum,
     /// Health checks are suspended because this node has none of the virtual server's addresses
     /// (`ha_suspend`).
@@ -35,6 +36,7 @@ pub struct VirtualServer {
 /// Whether enough real servers of a virtual server are up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Quorum {
+    /// Whether the virtual server has quorum.
     pub reached: bool,
     /// Total weight of the real servers that are up.
     pub weight: u64,
@@ -94,6 +96,7 @@ pub struct ServerOverride {
     pub by: String,
     /// The operator's explanation, given with `--reason`.
     pub reason: Option<String>,
+    /// When the override was set.
     pub since: Timestamp,
     /// When the operator's override of the real server expires; `None` if it has no time limit.
     pub until: Option<Timestamp>,
@@ -127,9 +130,12 @@ pub struct CheckResult {
 pub struct ServerExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
-    /// The problems that affect the virtual server or the whole node. `None` from a daemon that predates the health model.
+    /// The problems that affect the virtual server or the whole node.
+    ///
+    /// `None` only from a daemon that predates the health model.
     #[serde(default)]
     pub health: Option<Health>,
+    /// The status of the virtual server.
     pub virtual_server: VirtualServer,
     /// Recent state changes of the quorum and the real servers, newest first.
     pub changes: Vec<Change>,
