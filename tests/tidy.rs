@@ -146,15 +146,13 @@ fn every_log_line_in_the_troubleshooting_table_exists() {
 }
 
 #[test]
-fn every_problem_code_has_an_alert_a_dashboard_title_and_documentation() {
-    let guide = read("docs/operating.md");
+fn every_problem_code_has_an_alert_and_a_dashboard_title() {
     let dashboard = read("examples/monitoring/grafana-dashboard.json");
     // promtool verifies that each alert listed there fires for its code.
     let rule_tests = read("examples/monitoring/prometheus-rules-tests.yml");
     let mut missing = Vec::new();
     for code in Code::ALL {
         for (place, text, expected) in [
-            ("docs/operating.md", &guide, format!("\n| `{code}` | {} | ", code.severity().as_str())),
             ("the dashboard", &dashboard, format!("\"{code}\": {{")),
             ("the alert rule tests", &rule_tests, format!("code=\"{code}\"}}', value: 1}}")),
         ] {

@@ -10,6 +10,7 @@ mod keywords;
 mod limits;
 mod lints;
 mod markdown;
+mod monitoring;
 mod pages;
 
 use std::fs;
