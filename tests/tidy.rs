@@ -132,19 +132,6 @@ fn every_path_that_the_documentation_names_exists() {
     assert_none(&missing);
 }
 
-/// Tests that every log line quoted in the troubleshooting table of `docs/operating.md` exists in the source.
-#[test]
-fn every_log_line_in_the_troubleshooting_table_exists() {
-    let code: String = sources().iter().map(Source::code).collect();
-    let guide = read("docs/operating.md");
-    let (_, table) = guide.split_once("| Symptom | Log message |").unwrap();
-    let rows = table.lines().skip(2).take_while(|line| line.starts_with('|'));
-    let lines: Vec<&str> = rows.filter_map(|row| row.split('|').nth(2)).flat_map(quoted).collect();
-    assert!(lines.len() > 10, "the troubleshooting table was not found: {lines:?}");
-    let missing: Vec<&str> = lines.into_iter().filter(|line| !code.contains(line)).collect();
-    assert!(missing.is_empty(), "docs/operating.md: {missing:?}");
-}
-
 #[test]
 fn every_problem_code_has_an_alert_and_a_dashboard_title() {
     let dashboard = read("examples/monitoring/grafana-dashboard.json");

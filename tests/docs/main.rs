@@ -12,6 +12,7 @@ mod lints;
 mod markdown;
 mod monitoring;
 mod pages;
+mod troubleshooting;
 
 use std::fs;
 use std::path::Path;
