@@ -1,7 +1,7 @@
 #!/bin/sh
-# Called by notify-scripts.conf: keeps the role and the state of this node in files that other programs can read.
-# Add your own actions where the file is written. They may be slow: the scripts of the next state wait for them for up to
-# 10 seconds.
+# The notify script of notify-scripts.conf. It appends this node's role and state to files that other programs can read.
+# Add your own actions to the branches below. The scripts of the next state change wait up to 10 seconds for them.
+# See docs/reference/notify.md.
 directory=/run/keepalived-notify
 mkdir -p "$directory"
 
