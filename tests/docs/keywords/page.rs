@@ -48,23 +48,41 @@ impl Reference {
         for entry in self.entries.iter().filter(|entry| entry.name == heading && self.opens_section(entry)) {
             parts.extend(self.body(entry));
         }
-        let is_here = |entry: &Entry| section::of_entry(entry) == heading && !self.opens_section(entry);
-        let is_accepted = |entry: &Entry| entry.blocks.iter().any(|path| section::of_block(path) == heading);
-        let elsewhere = self.entries.iter().filter(|entry| is_accepted(entry) && !is_here(entry));
-        let links: Vec<String> = elsewhere.map(|entry| link(&entry.name, &self.heading(entry))).collect();
+        let links = self.links_to_other_sections(heading).join(", ");
         if heading == section::COMMON {
             parts.push("These keywords have the same meaning in every checker that accepts them.".to_owned());
         } else if heading == section::TOP_LEVEL {
-            let text = "These keywords are written outside any block, as are the blocks";
-            parts.push(wrap(&format!("{text} {}.", links.join(", "))));
+            parts.push(wrap(&format!(
+                "These keywords are written outside any block, as are the blocks {links}."
+            )));
         } else if !links.is_empty() {
-            parts.push(wrap(&format!("Keywords of this block in other sections: {}.", links.join(", "))));
+            parts.push(wrap(&format!("This block also accepts: {links}.")));
         }
-        for entry in self.entries.iter().filter(|entry| is_here(entry)) {
+        for entry in self.entries.iter().filter(|entry| self.is_in(entry, heading)) {
             parts.push(format!("### {}", self.heading(entry)));
             parts.extend(self.body(entry));
         }
         parts
+    }
+
+    /// Whether `entry` has its own heading in the section `heading`.
+    fn is_in(&self, entry: &Entry, heading: &str) -> bool {
+        section::of_entry(entry) == heading && !self.opens_section(entry)
+    }
+
+    /// Returns links to the keywords that the block `heading` accepts, but that other sections describe.
+    fn links_to_other_sections(&self, heading: &str) -> Vec<String> {
+        let is_accepted = |entry: &Entry| entry.blocks.iter().any(|path| section::of_block(path) == heading);
+        let is_common = |entry: &Entry| self.is_in(entry, section::COMMON);
+        let has_all_common = self.entries.iter().filter(|entry| is_common(entry)).all(is_accepted);
+        let mut links =
+            Vec::from_iter(has_all_common.then(|| link("all common checker options", section::COMMON)));
+        for entry in self.entries.iter().filter(|entry| is_accepted(entry) && !self.is_in(entry, heading)) {
+            if !(has_all_common && is_common(entry)) {
+                links.push(link(&entry.name, &self.heading(entry)));
+            }
+        }
+        links
     }
 
     /// Whether `entry` opens a block that has a keyword table, and so introduces that block's section.

@@ -96,6 +96,13 @@ fn every_literal_default_is_the_same_as_omitting_the_keyword() {
             let statement = format!("{} {default}", entry.name);
             let explicit = read(entry, block, &statement);
             accepted(&statement, &explicit)?;
+            // A keyword that never reaches the model would pass with any default.
+            if entry.example.trim() != statement && read(entry, block, &entry.example).model == explicit.model
+            {
+                return Err(
+                    "the example does not change the model, so the default cannot be verified".to_owned()
+                );
+            }
             let [with, without] = [explicit, read(entry, block, "")].map(|read| format!("{:#?}", read.model));
             match with.lines().zip(without.lines()).find(|(with, without)| with != without) {
                 Some((with, without)) => {
