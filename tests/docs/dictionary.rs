@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use vrrpd::config::keywords;
 
-use crate::assert_up_to_date;
-
 /// Entries of the fuzzing dictionary that are not configuration keywords.
 const OTHERS: &[&str] = &[
     "~SEQ(i,1,3) ",
@@ -64,11 +62,9 @@ const OTHERS: &[&str] = &[
     "contains ",
 ];
 
-#[test]
-fn the_dictionary_of_the_fuzz_targets_has_every_keyword() {
+pub(crate) fn dictionary() -> String {
     let words: BTreeSet<String> = keywords().into_iter().map(|row| format!("{} ", row.name)).collect();
     let words = words.iter().map(String::as_str).chain(OTHERS.iter().copied());
     let lines: Vec<String> = words.map(|word| format!("\"{word}\"\n")).collect();
-    let made = format!("# Made by UPDATE=1 cargo test --release --test docs\n{}", lines.concat());
-    assert_up_to_date("tests/fuzz/keywords.dict", &made);
+    format!("# Made by UPDATE=1 cargo test --release --test docs\n{}", lines.concat())
 }

@@ -57,8 +57,8 @@ pub(super) enum Subcommand {
     Doctor(DoctorArgs),
     /// Check configuration files for errors and failover risks
     ///
-    /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. Warnings
-    /// change the exit status only with --deny. `vrrpd explain CODE` describes a reported code.
+    /// Needs no privileges and does not inspect this host; `vrrpd -t` also checks its interfaces, users and scripts. A warning
+    /// changes the exit status only with --deny, or if it also fails `keepalived -t`. `vrrpd explain CODE` describes a reported code.
     ///
     /// The exit status is 0 if the files are valid, 2 if a required argument is missing, 4 if a file cannot be read, 5 if other
     /// errors or denied warnings were reported, and 6 if a required include file cannot be read.

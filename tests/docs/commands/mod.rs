@@ -102,11 +102,6 @@ fn sentence(help: &str) -> String {
     format!("{}.", words.collect::<Vec<_>>().join(" ").trim_end_matches('.'))
 }
 
-#[test]
-fn the_command_reference_is_up_to_date() {
-    crate::assert_up_to_date("docs/reference/commands.md", &page());
-}
-
 /// The definition of genhash's options is private to the program, so the template describes them.
 #[test]
 fn the_template_has_every_option_of_genhash() {

@@ -11,11 +11,6 @@ mod verify;
 
 pub(crate) use self::page::page;
 
-#[test]
-fn the_keyword_reference_is_up_to_date() {
-    crate::assert_up_to_date("docs/reference/keywords.md", &page());
-}
-
 /// Fails with all of `failures`, one on each line.
 #[track_caller]
 fn assert_none(failures: &[String]) {

@@ -75,8 +75,3 @@ fn with_separators(value: u64) -> String {
         format!("{},{:03}", with_separators(value / 1000), value % 1000)
     }
 }
-
-#[test]
-fn the_limits_are_up_to_date() {
-    crate::assert_up_to_date("docs/reference/limits.md", &page());
-}

@@ -30,8 +30,3 @@ pub(crate) fn page() -> String {
     }
     page.finish()
 }
-
-#[test]
-fn the_code_reference_is_up_to_date() {
-    crate::assert_up_to_date("docs/reference/codes.md", &page());
-}

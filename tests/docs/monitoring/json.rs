@@ -65,11 +65,6 @@ fn commands(schema: &Schema) -> String {
 }
 
 #[test]
-fn the_json_reference_is_up_to_date() {
-    crate::assert_up_to_date("docs/reference/json.md", &page());
-}
-
-#[test]
 fn the_json_reference_names_every_path() {
     let literals = source::literals("src/control/server/routes.rs");
     let paths = literals.windows(2).filter(|pair| pair[0].text == "v1").map(|pair| &pair[1].text);

@@ -106,11 +106,6 @@ fn recorded() -> BTreeMap<String, Recorded> {
 }
 
 #[test]
-fn the_metric_reference_is_up_to_date() {
-    crate::assert_up_to_date("docs/reference/metrics.md", &page());
-}
-
-#[test]
 fn the_metric_reference_names_every_reason_for_rejecting_a_packet() {
     let page = include_str!("metrics.md");
     let literals = source::literals(format!("{DIRECTORY}/vrrpd.rs"));

@@ -7,18 +7,6 @@ use vrrpd_manual::{Page, html, install};
 
 use super::{all, workspace};
 
-/// Returns the path and the text of the manual page of each reference page.
-pub(crate) fn manual_pages() -> Vec<(String, String)> {
-    let pages = all();
-    let render = |page: &Page| {
-        let name = Name::of(page.path())?;
-        let others = pages.iter().filter(|other| other.path() != page.path());
-        let see_also: Vec<Name> = others.filter_map(|other| Name::of(other.path())).collect();
-        Some((format!("docs/man/{}", name.file_name()), man::render(page, &name, &see_also)))
-    };
-    pages.iter().filter_map(render).collect()
-}
-
 const SAMPLE: &str = "\
 # Sample & more
 

@@ -10,9 +10,7 @@ use std::path::Path;
 
 use vrrpd_manual::Page;
 
-pub(crate) use self::formats::manual_pages;
-
-fn workspace() -> &'static Path {
+pub(crate) fn workspace() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 

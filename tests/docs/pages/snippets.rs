@@ -60,7 +60,7 @@ fn every_configuration_passes_the_check_without_a_warning() {
 fn every_vrrpd_command_is_valid() {
     let violation = |arguments: Vec<String>| {
         let outcome = parse(ProgramName::Vrrpd, arguments.iter().map(Into::into)).err()?;
-        (!outcome.err.is_empty())
+        (outcome.status != Exit::Success)
             .then(|| format!("vrrpd {}: {}", arguments.join(" "), outcome.err.trim_end()))
     };
     assert_each_page(|page| {
