@@ -45,8 +45,8 @@ pub fn render(page: &Page, name: &Name, see_also: &[Name]) -> String {
     let mut writer = Writer { page, roff: Roff::new(), line: Vec::new(), lists: Vec::new(), is_bold: false };
     writer.roff.control("TH", [name.title.as_str(), &name.section.to_string(), "\"\"", "vrrpd"]);
     // Keywords and paths must not be hyphenated, and justified text would then have wide gaps.
-    writer.roff.control("nh", []).control("ad", ["l"]);
-    writer.roff.control("SH", ["NAME"]).text([roman(format!("{} - {}", name.title, page.summary()))]);
+    writer.roff.control("nr", ["HY", "0"]).control("nh", []).control("ad", ["l"]);
+    writer.roff.control("SH", ["NAME"]).text([roman(format!("{} - {}", name.title, page.title()))]);
     writer.write(&mut page.events());
     let others: Vec<String> = see_also.iter().map(Name::to_string).collect();
     writer.roff.control("SH", ["SEE ALSO"]).text([roman(others.join(", "))]).control("PP", []);

@@ -43,13 +43,6 @@ impl Page {
         self.headings().into_iter().next().unwrap_or_default()
     }
 
-    /// Returns the first sentence of the first paragraph, without its period.
-    pub fn summary(&self) -> String {
-        let mut events = self.events().skip_while(|event| *event != Event::Start(Tag::Paragraph));
-        let paragraph = plain_text(&mut events, |end| end == TagEnd::Paragraph);
-        paragraph.split(". ").next().unwrap_or_default().trim_end_matches('.').to_owned()
-    }
-
     /// Returns the anchor of each heading, as GitHub and GitLab derive it.
     pub fn anchors(&self) -> Vec<String> {
         let mut occurrences = HashMap::new();

@@ -46,7 +46,7 @@ fn a_manual_page_keeps_tables_links_and_code() {
     let roff = man::render(&page, &Name::of(page.path()).unwrap(), &[]);
     for expected in [
         ".TH vrrpd-sample 7",
-        ".SH NAME\nvrrpd\\-sample \\- Shows <a> markup\n",
+        ".SH NAME\nvrrpd\\-sample \\- Sample & more\n",
         "the codes [\\fBvrrpd\\-codes(7)\\fR] and \\fI/usr/share/doc/vrrpd/docs/guides/ci.md\\fR.",
         ".SH\nEXIT STATUS\n.TP\n\\fB\\-\\-all\\fR\nMeaning: Failure\n.br\n.RS 0\n.IP 1. 4\nFirst\n",
         ".EX\n\\&.SH \\\\fB\n.EE\n",
