@@ -1,12 +1,11 @@
 //! Checks that every entry of `docs/differences.md` is linked to tests that exist, by `differences.toml`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fs;
-use std::path::Path;
+
+use crate::repository;
 
 const PAGE: &str = include_str!("../../docs/differences.md");
 const TESTS: &str = include_str!("differences.toml");
-const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
 /// Returns the titles of the page's entries. An entry is a paragraph that starts with `**Title.**`.
 fn titles() -> Vec<&'static str> {
@@ -16,20 +15,6 @@ fn titles() -> Vec<&'static str> {
 
 fn tests_by_title() -> BTreeMap<String, Vec<String>> {
     toml::from_str(TESTS).unwrap()
-}
-
-/// Adds the names of the test functions in `path`, a file or directory, to `names`.
-fn collect_tests(path: &Path, names: &mut BTreeSet<String>) {
-    if path.is_dir() {
-        // The fuzz targets are built in place.
-        if !path.ends_with("target") {
-            for entry in fs::read_dir(path).unwrap() {
-                collect_tests(&entry.unwrap().path(), names);
-            }
-        }
-    } else if path.extension().is_some_and(|extension| extension == "rs") {
-        names.extend(test_functions(&fs::read_to_string(path).unwrap()).map(str::to_owned));
-    }
 }
 
 /// Returns the name of the first function after each test attribute in `source`.
@@ -59,12 +44,13 @@ fn every_listed_title_is_on_the_page() {
 
 #[test]
 fn every_listed_test_exists() {
-    let (root, mut functions) = (Path::new(ROOT), BTreeSet::new());
-    for directory in ["src", "tests"] {
-        collect_tests(&root.join(directory), &mut functions);
-    }
-    let is_scenario = |test: &str| test.starts_with("tests/guest/") && root.join(test).is_file();
+    let paths = ["src/**/*.rs", "tests/**/*.rs"].into_iter().flat_map(repository::find);
+    let sources: Vec<String> = paths.map(repository::read).collect();
+    let functions: BTreeSet<&str> = sources.iter().flat_map(|source| test_functions(source)).collect();
+    let is_scenario =
+        |test: &str| test.starts_with("tests/guest/") && repository::root().join(test).is_file();
     let listed = tests_by_title().into_values().flatten();
-    let missing: Vec<_> = listed.filter(|test| !functions.contains(test) && !is_scenario(test)).collect();
+    let missing: Vec<_> =
+        listed.filter(|test| !functions.contains(test.as_str()) && !is_scenario(test)).collect();
     assert!(missing.is_empty(), "tests/docs/differences.toml lists tests that do not exist: {missing:#?}");
 }

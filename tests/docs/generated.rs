@@ -6,8 +6,7 @@ use vrrpd_manual::Page;
 use vrrpd_manual::man::{self, Name};
 
 use crate::monitoring::{codes, json, metrics};
-use crate::pages::{self, workspace};
-use crate::{commands, completions, dictionary, keywords, limits, lints};
+use crate::{commands, completions, dictionary, keywords, limits, lints, pages, repository};
 
 const COMMAND: &str = "UPDATE=1 cargo test --release --test docs generated";
 
@@ -29,7 +28,7 @@ fn the_generated_files_are_up_to_date() {
 fn every_manual_page_has_a_reference_page() {
     let expected: Vec<String> =
         pages::all().iter().filter_map(|page| Name::of(page.path())).map(|name| name.file_name()).collect();
-    for entry in fs::read_dir(workspace().join("docs/man")).unwrap() {
+    for entry in fs::read_dir(repository::root().join("docs/man")).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(expected.contains(&name), "remove docs/man/{name}");
     }
@@ -70,7 +69,7 @@ fn manual_pages() -> Vec<(String, String)> {
 fn reconcile(files: impl IntoIterator<Item = (String, String)>) -> Vec<String> {
     let mut stale = Vec::new();
     for (file, text) in files {
-        let path = workspace().join(&file);
+        let path = repository::root().join(&file);
         if fs::read_to_string(&path).is_ok_and(|written| written == text) {
             continue;
         }

@@ -13,4 +13,5 @@ mod lints;
 mod markdown;
 mod monitoring;
 mod pages;
+mod repository;
 mod troubleshooting;

@@ -3,7 +3,7 @@
 //! Each line of a `text` code block is a message or a part of one. Its placeholders must be where the format string has
 //! its arguments.
 
-use std::fs;
+use crate::repository;
 
 const PAGE: &str = include_str!("../../docs/troubleshooting.md");
 
@@ -55,10 +55,7 @@ fn without_placeholders(message: &str) -> String {
 
 /// Returns the normalized text of all files in `src/`, except for test files.
 fn product_source() -> String {
-    let root = glob::Pattern::escape(env!("CARGO_MANIFEST_DIR"));
-    let paths = glob::glob(&format!("{root}/src/**/*.rs")).unwrap().map(Result::unwrap);
-    let product = paths.filter(|path| !path.to_string_lossy().ends_with("tests.rs"));
-    product.map(|path| normalize(&fs::read_to_string(path).unwrap())).collect()
+    repository::product_sources("src/**").iter().map(|path| normalize(&repository::read(path))).collect()
 }
 
 /// Removes comment lines and the test module, joins continued string literals, and replaces format arguments.

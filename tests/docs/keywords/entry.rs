@@ -1,12 +1,12 @@
 //! Loads the keyword entries from the TOML files in this directory, and checks that they cover the keyword tables.
 
 use std::fmt;
-use std::fs;
 
 use serde::Deserialize;
 use vrrpd::config::keywords;
 
 use super::assert_none;
+use crate::repository;
 
 /// The documentation of one keyword, for all blocks in which it has the same meaning.
 #[derive(Deserialize)]
@@ -83,11 +83,10 @@ struct File {
 /// Loads all entries, ordered by file name and then by position in the file.
 pub(super) fn load() -> Vec<Entry> {
     let mut entries = Vec::new();
-    for path in glob::glob(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/docs/keywords/*.toml")).unwrap() {
-        let path = path.unwrap();
+    for path in repository::find("tests/docs/keywords/*.toml") {
         let name = path.file_name().unwrap().display().to_string();
-        let file: File = toml::from_str(&fs::read_to_string(&path).unwrap())
-            .unwrap_or_else(|error| panic!("{name}: {error}"));
+        let file: File =
+            toml::from_str(&repository::read(&path)).unwrap_or_else(|error| panic!("{name}: {error}"));
         entries.extend(file.keyword.into_iter().map(|entry| Entry { file: name.clone(), ..entry }));
     }
     entries

@@ -1,8 +1,8 @@
 //! Generates `docs/reference/limits.md`, with the values of the constants that enforce the limits.
 
-use std::fs;
-
 use syn::{BinOp, Expr, ExprLit, Lit};
+
+use crate::repository;
 
 /// A placeholder is `{UNIT FILE CONSTANT}`.
 const TEMPLATE: &str = include_str!("template.md");
@@ -31,7 +31,7 @@ pub(crate) fn page() -> String {
 
 /// Returns the value of the constant `name` in `file`. The constants are private, so they are read from the source.
 fn constant(file: &str, name: &str) -> u64 {
-    let source = fs::read_to_string(format!("{}/{file}", env!("CARGO_MANIFEST_DIR"))).unwrap();
+    let source = repository::read(file);
     let (_, definition) =
         source.split_once(&format!("const {name}:")).unwrap_or_else(|| panic!("{file} has no {name}"));
     let expression = definition.split(['=', ';']).nth(1).unwrap();

@@ -8,6 +8,7 @@ use super::schema::{self, Direction, Schema};
 use super::source::{self, Literal};
 use super::template::Template;
 use crate::markdown::{item, wrap};
+use crate::repository;
 
 const TEMPLATE: &str = include_str!("json.md");
 
@@ -47,7 +48,7 @@ fn error_codes() -> BTreeSet<String> {
         let status = before.rsplit('(').next().and_then(|last| last.strip_suffix(',')?.parse::<u16>().ok());
         status.is_some_and(|status| status >= 400)
     };
-    let literals = source::files("src/control/server").into_iter().flat_map(source::literals);
+    let literals = repository::product_sources("src/control/server").into_iter().flat_map(source::literals);
     let is_code = |one: &Literal| follows_status(&one.before) && !one.text.contains(' ');
     literals.filter(is_code).map(|one| one.text).collect()
 }

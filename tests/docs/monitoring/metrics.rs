@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::source::{self, Literal};
 use super::template::{Template, spell_out};
 use crate::markdown::item;
+use crate::repository;
 
 const DIRECTORY: &str = "src/control/metrics";
 
@@ -24,7 +25,9 @@ pub(crate) fn page() -> String {
     let recorded = recorded();
     let mut own = BTreeMap::new();
     let mut exported = BTreeSet::new();
-    for file in source::files(DIRECTORY).into_iter().filter(|file| !file.ends_with("exposition.rs")) {
+    for file in
+        repository::product_sources(DIRECTORY).into_iter().filter(|file| !file.ends_with("exposition.rs"))
+    {
         let literals = source::literals(&file);
         let named = |prefix| literals.iter().filter(move |literal| literal.text.starts_with(prefix));
         exported.extend(named("keepalived_").map(|literal| literal.text.clone()));
@@ -89,7 +92,7 @@ fn exporter_entry(name: &str, Recorded { kind, help, labels }: &Recorded) -> Str
 
 fn recorded() -> BTreeMap<String, Recorded> {
     let mut metrics = BTreeMap::<String, Recorded>::new();
-    for line in source::read(format!("{DIRECTORY}/expected.txt")).lines() {
+    for line in repository::read(format!("{DIRECTORY}/expected.txt")).lines() {
         if let Some((name, help)) = line.strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) {
             metrics.entry(name.to_owned()).or_default().help = help.to_owned();
         } else if let Some((name, kind)) = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' '))

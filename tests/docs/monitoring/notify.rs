@@ -4,10 +4,11 @@ use vrrpd::config::keywords;
 use vrrpd_proto::vrrp::TakeoverAlert;
 
 use super::source::{self, codes};
+use crate::repository;
 
 #[track_caller]
 fn assert_named(file: &str, names: impl IntoIterator<Item = impl AsRef<str>>) {
-    let page = source::read(file);
+    let page = repository::read(file);
     let quoted = names.into_iter().map(|name| format!("`{}`", name.as_ref()));
     let (named, missing): (Vec<_>, Vec<_>) = quoted.partition(|name| page.contains(name));
     assert!(!named.is_empty() && missing.is_empty(), "{file} lacks {missing:?}");

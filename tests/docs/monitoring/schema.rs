@@ -8,6 +8,7 @@ use syn::{Attribute, Field, Fields, GenericArgument, Item, ItemEnum, Meta, PathA
 use super::source;
 use super::template::spell_out;
 use crate::markdown::item;
+use crate::repository;
 
 /// The files outside `src/control/api` that define types of its fields.
 const OTHER_FILES: [&str; 3] =
@@ -43,7 +44,7 @@ pub(super) struct Schema {
 impl Schema {
     pub(super) fn read() -> Self {
         let mut schema = Self { structs: BTreeMap::new(), enums: BTreeMap::new(), titles: BTreeMap::new() };
-        for item in source::files("src/control/api").iter().flat_map(source::items) {
+        for item in repository::product_sources("src/control/api").iter().flat_map(source::items) {
             match item {
                 Item::Struct(one) if is_serializable(&one.attrs) => {
                     // Fails if the struct has an option that is not known.

@@ -1,22 +1,11 @@
 //! Reads names from the Rust source, where the libraries export no list of them.
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use syn::{Expr, ExprLit, ImplItem, Item, Lit, Stmt};
 
-/// Returns a file of the repository.
-pub(super) fn read(file: impl AsRef<Path>) -> String {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(file);
-    fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
-}
-
-/// Returns the Rust files in a directory of the repository, except those that hold only tests.
-pub(super) fn files(directory: &str) -> Vec<PathBuf> {
-    let paths = glob::glob(&format!("{}/{directory}/*.rs", env!("CARGO_MANIFEST_DIR"))).unwrap();
-    paths.map(Result::unwrap).filter(|path| !path.to_string_lossy().ends_with("tests.rs")).collect()
-}
+use crate::repository::read;
 
 pub(super) fn items(file: impl AsRef<Path>) -> Vec<Item> {
     syn::parse_file(&read(file)).unwrap().items

@@ -5,7 +5,8 @@ use std::fs;
 use vrrpd_manual::man::{self, Name};
 use vrrpd_manual::{Page, html, install};
 
-use super::{all, workspace};
+use super::all;
+use crate::repository;
 
 const SAMPLE: &str = "\
 # Sample & more
@@ -58,7 +59,7 @@ fn a_manual_page_keeps_tables_links_and_code() {
 #[test]
 fn the_installed_documentation_has_every_page_in_both_formats() {
     let directory = tempfile::tempdir().unwrap();
-    install(workspace(), directory.path()).unwrap();
+    install(repository::root(), directory.path()).unwrap();
     for page in all() {
         let installed = directory.path().join(page.path());
         assert_eq!(fs::read_to_string(&installed).unwrap(), page.text());

@@ -4,13 +4,14 @@ use std::collections::HashMap;
 
 use vrrpd_manual::{Link, Page};
 
-use super::{all, assert_each_page, workspace};
+use super::{all, assert_each_page};
+use crate::repository;
 
 #[test]
 fn every_link_resolves() {
     let anchors: HashMap<_, _> = all().iter().map(|page| (page.path().to_owned(), page.anchors())).collect();
     let violation = |link| match link {
-        Link::Local { path, .. } if !workspace().join(&path).exists() => {
+        Link::Local { path, .. } if !repository::root().join(&path).exists() => {
             Some(format!("a link to {}, which does not exist", path.display()))
         }
         Link::Local { path, anchor: Some(anchor) }

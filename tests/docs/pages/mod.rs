@@ -5,22 +5,16 @@ mod links;
 mod snippets;
 mod style;
 
-use std::fs;
-use std::path::Path;
+use std::path::PathBuf;
 
 use vrrpd_manual::Page;
 
-pub(crate) fn workspace() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR"))
-}
+use crate::repository;
 
 /// Returns the README and all pages below `docs/`.
 pub(crate) fn all() -> Vec<Page> {
-    let root = glob::Pattern::escape(workspace().to_str().unwrap());
-    let paths = glob::glob(&format!("{root}/docs/**/*.md")).unwrap().map(Result::unwrap);
-    let read =
-        |path: &Path| Page::new(path.strip_prefix(workspace()).unwrap(), fs::read_to_string(path).unwrap());
-    [workspace().join("README.md")].into_iter().chain(paths).map(|path| read(&path)).collect()
+    let paths = [PathBuf::from("README.md")].into_iter().chain(repository::find("docs/**/*.md"));
+    paths.map(|path| Page::new(&path, repository::read(&path))).collect()
 }
 
 /// Asserts that `check` finds no violation on any page.
