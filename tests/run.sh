@@ -40,7 +40,7 @@ count_tests() {
 tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \
     openssl user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
     dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents \
-    bird2 conntrackd conntrack
+    bird2 conntrackd conntrack systemd haproxy binutils sudo openssh-client openssh-sftp-server dropbear-bin
 
 # Download QEMU now: some tests start it inside a network namespace, where nothing can be downloaded.
 tests/guest/qemu.sh > /dev/null || fail "cannot download QEMU"
@@ -96,4 +96,6 @@ tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/r
     table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh reconcile.sh unproven.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
+heading "the tutorial, on two guests with systemd"
+tests/guest/tutorial.py "${CARGO_TARGET_DIR:-target}/release/vrrpd"
 heading "all tests passed$left_out"

@@ -37,13 +37,13 @@ mount -t devtmpfs devtmpfs dev
 mount -t tmpfs -o mode=755 tmpfs run
 mkdir dev/test run/resource-agents
 busybox mount -t hostfs -o {directory} none dev/test
-for empty in etc/systemd/system lib/systemd/system lib/systemd/system-generators etc/keepalived etc/default var/log; do
+for empty in etc/systemd/system lib/systemd/system lib/systemd/system-generators etc/default var/log; do
     mkdir -p $empty
     mount -t tmpfs -o mode=755 tmpfs $empty
 done
 cp /lib/systemd/system/{{*.target,systemd-journald{{.service,.socket,-dev-log.socket}},systemd-poweroff.service}} \\
     lib/systemd/system
-rm -rf .dockerenv etc/hostname var/lib/vrrpd usr/sbin/vrrpd
+rm -rf .dockerenv etc/hostname etc/keepalived var/lib/vrrpd usr/sbin/vrrpd
 cp -r --remove-destination dev/test/files/. .
 hostname {name}
 ip link set vec0 name eth0 up
@@ -84,10 +84,13 @@ def host(command):
 
 
 class Guest:
-    """A machine on the bridge. `directory` is visible in the guest as /dev/test."""
+    """A machine on the bridge. `directory` is visible in the guest as /dev/test.
 
-    def __init__(self, work, number, vrrpd, disk=None):
-        self.name = f"node{number}"
+    The binary `vrrpd` is installed with the packaged unit, unless it is None.
+    """
+
+    def __init__(self, work, number, vrrpd, disk=None, name=None):
+        self.name = name or f"node{number}"
         self.address = f"192.0.2.{number}"
         self.directory = work / self.name
         self.process = None
@@ -102,14 +105,16 @@ class Guest:
 
         for unit, text in UNITS.items():
             self.add_unit(unit, text)
-        self.add_unit("vrrpd.service", (REPOSITORY / "packaging/systemd/vrrpd.service").read_text())
-        shutil.copy(vrrpd, self.add_file("/usr/sbin/vrrpd", ""))
+        if vrrpd:
+            self.add_unit("vrrpd.service", (REPOSITORY / "packaging/systemd/vrrpd.service").read_text())
+            shutil.copy(vrrpd, self.add_file("/usr/sbin/vrrpd", ""))
 
         host(f"ip tuntap add tap{number} mode tap vnet_hdr && ip link set tap{number} master lan up")
         self.arguments = [
             "mem=512M", f"uml_dir={self.directory}", "umid=uml", "rootfstype=hostfs", "rootflags=/", "ro", "loglevel=3",
             f"init={init}", "con=null", "con0=null,fd:1", "systemd.show_status=no",
-            f"vec0:transport=tap,ifname=tap{number},mac=02:00:00:00:00:{number:02x}",
+            # Without `gro`, the guest truncates the large TCP segments that other guests send.
+            f"vec0:transport=tap,ifname=tap{number},gro=1,mac=02:00:00:00:00:{number:02x}",
         ]
         if disk:
             # `c` turns off the lock that would keep the second guest from opening the file.
