@@ -12,7 +12,7 @@ const VALID: &str = "vrrp_instance web {\nunicast_src_ip 192.0.2.1\nvirtual_rout
                      unicast_peer {\n192.0.2.2\n}\nvirtual_ipaddress {\n192.0.2.100 dev lo\n}\n}\n";
 
 /// Returns each row's first cell, with a configuration that has its problem. `None` is a missing file.
-fn problems() -> [(&'static str, Option<String>); 9] {
+fn problems() -> [(&'static str, Option<String>); 11] {
     let with = |old: &str, new: &str| Some(VALID.replace(old, new));
     [
         ("A keyword is unknown", with("priority", "priorty")),
@@ -20,6 +20,11 @@ fn problems() -> [(&'static str, Option<String>); 9] {
         ("A block is not closed", with("}\n}\n", "}\n")),
         ("A keyword such as `priority` has no argument", with("priority 100", "priority")),
         ("An instance has no `virtual_router_id`", with("virtual_router_id 51", "")),
+        ("A `probe` line is invalid", Some(format!("{VALID}vrrp_script check {{\nprobe tcp\n}}\n"))),
+        (
+            "`auth_pass` has more than 8 characters (a warning)",
+            with("priority 100", "authentication {\nauth_type PASS\nauth_pass 123456789\n}"),
+        ),
         ("The interface of an instance does not exist", with("priority 100", "interface missing0")),
         (
             "An interface in `linkbeat_interfaces` does not exist",
