@@ -3,9 +3,9 @@
 
     tests/guest/tutorial.py PATH_TO_VRRPD
 
-An `sh` block runs on the node that the text before it names in bold. A `text` block is the output of the block before it.
-Needs root and the packages user-mode-linux, kmod, busybox-static, systemd, haproxy, curl, binutils, sudo, openssh-client,
-openssh-sftp-server and dropbear-bin.
+An `sh` block runs on the node that the text before it names in bold. A `text` block is the output of the block before
+it. Needs root and the packages user-mode-linux, kmod, busybox-static, systemd, haproxy, curl, binutils, sudo,
+openssh-client, openssh-sftp-server and dropbear-bin.
 """
 
 import re
@@ -32,6 +32,7 @@ NODES = {"lb1": ["lb1"], "lb2": ["lb2"], "both nodes": ["lb1", "lb2"]}
 VARIABLE = re.compile(r"\d{4}-\d\d-\d\d|\d\d:\d\d:\d\d|\d+ s ago|^Waiting for .*", flags=re.M)
 END_OF_STEP = "end of step\n"
 
+HAPROXY_UNIT = "/usr/lib/systemd/system/haproxy.service"
 USER = "tutorial"
 # Creates the account that the tutorial requires. Both guests have the same SSH key.
 CREATE_USER = f"""set -e
@@ -100,7 +101,7 @@ def create_guests(work, vrrpd):
     for guest in guests:
         guest.add_file("/etc/hosts", f"127.0.0.1 localhost {guest.name}\n")
         guest.add_file(f"/etc/sudoers.d/{USER}", f"{USER} ALL=(ALL) NOPASSWD: ALL\n")
-        guest.add_file("/usr/lib/systemd/system/haproxy.service", Path("/lib/systemd/system/haproxy.service").read_text())
+        guest.add_file(HAPROXY_UNIT, Path(HAPROXY_UNIT).read_text())
         # HAProxy allocates its tables for this limit, which takes seconds in a guest with the default of 524,288.
         guest.add_file("/etc/systemd/system.conf", "[Manager]\nDefaultLimitNOFILE=4096\n")
         for unit, text in SSH_UNITS.items():
