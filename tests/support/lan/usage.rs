@@ -1,10 +1,10 @@
-//! Reads the resource usage of hosts and processes from /proc.
+//! Reads the resource usage of hosts and processes.
 
 use std::fs;
 use std::io;
-use std::path::Path;
 use std::time::Duration;
 
+use nix::time::ClockId;
 use nix::unistd::Pid;
 
 use super::host::Host;
@@ -43,22 +43,15 @@ impl Host {
     }
 }
 
-/// Returns the CPU time used by all threads of a process.
+/// Returns the CPU time used by all threads of a process, including those that have exited. It is zero if the process
+/// has exited.
 pub fn cpu_time(process: Pid) -> Duration {
-    let tasks = fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    tasks.filter_map(|task| thread_cpu_time(&task.path())).sum()
+    ClockId::pid_cpu_clock_id(process).and_then(ClockId::now).map_or(Duration::ZERO, Duration::from)
 }
 
 /// Returns the CPU time used by the calling thread.
 pub fn own_cpu_time() -> io::Result<Duration> {
-    thread_cpu_time(Path::new("/proc/thread-self"))
-        .ok_or_else(|| io::Error::other("this kernel has no schedstat"))
-}
-
-/// Reads the CPU time from a thread's directory in /proc.
-fn thread_cpu_time(thread: &Path) -> Option<Duration> {
-    let text = fs::read_to_string(thread.join("schedstat")).ok()?;
-    text.split_whitespace().next()?.parse().ok().map(Duration::from_nanos)
+    Ok(ClockId::CLOCK_THREAD_CPUTIME_ID.now()?.into())
 }
 
 /// Parses the number that follows `name` in a /proc file.

@@ -17,8 +17,9 @@ use super::load::{
 use crate::contestant::Contestant;
 
 pub(crate) const PRIORITY: u8 = 200;
-/// Delay before a benchmark measurement. It outlasts a new master's two gratuitous ARP bursts and ends between adverts.
-const SETTLE_TIME: Duration = Duration::from_millis(7_450);
+/// Delay before a benchmark measurement. It outlasts a new master's two gratuitous ARP bursts and the idle threads of
+/// vrrpd's pool, whose wake-ups would otherwise vanish from the count when they exit. It ends between adverts.
+const SETTLE_TIME: Duration = Duration::from_millis(11_450);
 /// Interval at which a condition is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
