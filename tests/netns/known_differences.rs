@@ -68,7 +68,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("wait_reports_what_it_waits_for_and_completion_knows_the_instance", "it has no status interface"),
     (
         "a_manager_finds_the_state_however_late_or_often_the_agent_starts",
-        "an agent that starts later is never found",
+        "it takes about 15 s to find an agent that starts later",
     ),
     ("prometheus_scrapes_two_nodes_and_answers_the_dashboard_queries", "it has no status interface"),
     ("the_network_may_read_metrics_and_nothing_else", "it has no status interface"),

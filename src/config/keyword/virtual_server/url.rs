@@ -52,7 +52,7 @@ const COMMON: [Row; 10] = [
         Ok(())
     })
     .bare_is_allowed(),
-    Row::words("regex_stack", "<start> <most>", |d, l| {
+    Row::words("regex_stack", "<start> <max>", |d, l| {
         d.url.regex_stack = numbers(l).map(|[start, most]| (start, most)).or(d.url.regex_stack);
         Ok(())
     })
