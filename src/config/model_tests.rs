@@ -182,3 +182,29 @@ fn the_delay_after_boot_counts_from_the_boot() {
     let (reading, _) = reading_offline(&text);
     assert_eq!(reading.model.unwrap().global.startup_delay, Duration::ZERO);
 }
+
+#[test]
+fn a_check_with_shell_syntax_is_in_effect_from_its_first_run() {
+    let script = "vrrp_script s {\nscript \"/usr/bin/false || /usr/bin/true\"\n}\n";
+    let text = script.to_owned() + &VALID.replace("@@", "track_script {\ns\n}");
+    let (reading, problems) = reading(&[("k.conf", &text)]);
+    assert!(problems.contains("contains `||`, but is run without a shell"), "{problems}");
+    assert!(!reading.model.unwrap().scripts[0].unproven);
+}
+
+#[test]
+fn an_invalid_peer_is_reported_and_the_vip_is_kept() {
+    for (option, peer) in [
+        ("peer 10.5.5.6/32", None),
+        ("peer gateway", None),
+        ("peer 2001:db8::1", None),
+        ("peer 10.5.5.6 peer 10.5.5.7", Some(IpAddr::from([10, 5, 5, 6]))),
+    ] {
+        let entry = format!("192.0.2.100 {option} label eth0:1");
+        let text = VALID.replace("@@", "").replace("192.0.2.100/24", &entry);
+        let (reading, problems) = reading(&[("k.conf", &text)]);
+        assert!(problems.contains("error: ") && problems.contains("peer"), "{option}: {problems}");
+        let address = &reading.model.unwrap().instances[0].addresses[0];
+        assert_eq!((address.peer, address.label.as_deref()), (peer, Some("eth0:1")), "{option}");
+    }
+}

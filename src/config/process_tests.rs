@@ -50,6 +50,7 @@ fn limits_of_processes_are_kept_as_keepalived_keeps_them() {
 fn names_are_cut_where_the_kernel_cuts_them() {
     let process = global("process_names\nprocess_name abcdefghijklmnopq\n").process;
     assert_eq!(process.worker_name.as_deref(), Some("keepalived_vrrp"));
+    assert_eq!(process.of_checkers().name.as_deref(), Some("keepalived_lvs"));
     assert_eq!(process.name.as_deref(), Some("abcdefghijklmno"));
 }
 

@@ -133,7 +133,7 @@ fn parse<'l>(line: &mut Line<'l, '_>, kind: Kind) -> Result<Parsed<'l>, Rejected
             "label" => label(&mut address, value("a name after `label`")?, line)?,
             "peer" => {
                 let word = value("an address after `peer`")?;
-                peer(&mut address, word, prefix_given, line)?;
+                peer(&mut address, word, prefix_given, line);
             }
             "home" => address.flags.home = true,
             "-nodad" => address.flags.detect_duplicates = true,
@@ -217,19 +217,16 @@ fn label(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) -> 
     Ok(())
 }
 
-fn peer(
-    address: &mut VirtualAddress,
-    word: &Word,
-    prefix_given: bool,
-    line: &mut Line<'_, '_>,
-) -> LineResult {
+/// Applies the `peer` option. As in keepalived, an invalid peer is reported and the address is kept without it.
+fn peer(address: &mut VirtualAddress, word: &Word, prefix_given: bool, line: &mut Line<'_, '_>) {
     if address.peer.is_some() {
-        return Err(Rejected::repeated(word.position, "peer"));
+        return line.reject(Rejected::repeated(word.position, "peer"));
     }
-    let peer: IpAddr = word.parse().map_err(|_| expected(word, "the peer's IP address, without /prefix"))?;
-    if Family::of(peer) != address.prefix.family() {
-        return Err(expected(word, "a peer of the same address family"));
-    }
+    let Some(peer) = word.parse().ok().filter(|peer| Family::of(*peer) == address.prefix.family()) else {
+        let want = "a peer of the same address family, without /prefix".to_owned();
+        let instead = "the address is added without a peer";
+        return line.report(word.position, ProblemKind::Expected { want, found: word.to_string(), instead });
+    };
     if prefix_given {
         line.harmless(
             line.position(),
@@ -238,7 +235,6 @@ fn peer(
         address.prefix = Prefix::host(address.prefix.address());
     }
     address.peer = Some(peer);
-    Ok(())
 }
 
 fn lifetime(address: &mut VirtualAddress, word: &Word, line: &mut Line<'_, '_>) {

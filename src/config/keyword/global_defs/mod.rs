@@ -41,6 +41,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         .bare_is_error(),
         Row::flag("process_names", |g| {
             g.model.process.worker_name = Some("keepalived_vrrp".to_owned());
+            g.model.process.checkers.name = Some("keepalived_lvs".to_owned());
             g.model.process.bfd.name = Some("keepalived_bfd".to_owned());
         }),
         Row::words("process_name", "<name>", |g, l| process_name(&mut g.model.process.name, l)),
