@@ -185,7 +185,7 @@ tests:
           - exp_labels: {severity: warning, instance: a}
             exp_annotations:
               summary: "The last reload on a was rejected"
-              description: "The previous configuration is still running. Correct the errors that `vrrpd check` lists, then run `vrrpd reload`."
+              description: "The previous configuration is still running. Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`."
 
   - name: a quick recovery of a service raises no alert, a lasting failure does
     interval: 1m

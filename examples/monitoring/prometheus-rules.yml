@@ -328,7 +328,7 @@ groups:
         for: 5m
         annotations:
           summary: "The running configuration on {{ $labels.instance }} has errors ({{ $labels.object }})"
-          description: "vrrpd ignores the faulty lines. Correct the errors that `vrrpd check` lists, then run `vrrpd reload`."
+          description: "vrrpd ignores the faulty lines. Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`."
 
       - alert: VrrpConfigurationRefused
         expr: vrrpd_config_last_reload_successful == 0 or on (instance) vrrpd_problem{code="reload_rejected"}
@@ -337,7 +337,7 @@ groups:
           severity: warning
         annotations:
           summary: "The last reload on {{ $labels.instance }} was rejected"
-          description: "The previous configuration is still running. Correct the errors that `vrrpd check` lists, then run `vrrpd reload`."
+          description: "The previous configuration is still running. Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`."
 
       # The problem can clear between two restarts.
       - alert: VrrpProcessRestarting

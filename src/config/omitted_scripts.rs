@@ -40,7 +40,7 @@ impl OmittedScripts {
     /// read the reason.
     pub(crate) fn add_unusable_program(&mut self, name: &str, program: &str, why: impl Display) {
         if may_contain_arguments(program) {
-            self.add_block(name, "its program cannot run; `vrrpd check` shows why");
+            self.add_block(name, "its program cannot run; `vrrpd -t` shows why");
         } else {
             self.add_block(name, format_args!("{program} {why}"));
         }

@@ -333,13 +333,13 @@ impl Code {
                 "config_error",
                 Warning,
                 "Error in the running configuration",
-                "Correct the errors that `vrrpd check` lists, then run `vrrpd reload`.",
+                "Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`.",
             ),
             Self::ReloadRejected => (
                 "reload_rejected",
                 Warning,
                 "Reload rejected",
-                "Correct the errors that `vrrpd check` lists, then run `vrrpd reload`. The previous \
+                "Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`. The previous \
                  configuration is still running.",
             ),
             Self::ProcessRestarting => (

@@ -134,7 +134,7 @@ impl ReadResult {
         self.log();
         if let Some((_, status)) = self.refusal {
             error!(
-                "cannot start because of errors in the configuration (exit status {status}); `vrrpd check` lists them"
+                "cannot start because of errors in the configuration (exit status {status}); `vrrpd -t` lists them"
             );
             return Err(status.into());
         }
