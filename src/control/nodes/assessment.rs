@@ -46,8 +46,11 @@ impl<'a> Assessment<'a> {
             }
             findings.extend(cluster.split_brain(&vip.to_string(), &masters));
         }
+        // Virtual routers with one name but different VRIDs can yield the same sentence. This node's comes first.
+        let mut sentences = HashSet::new();
         for (position, router) in table.routers.iter().enumerate() {
-            findings.extend(cluster.assess(router, held_elsewhere.contains(&position)));
+            let found = cluster.assess(router, held_elsewhere.contains(&position));
+            findings.extend(found.into_iter().filter(|finding| sentences.insert(finding.text.clone())));
         }
         let located = comparison.inconsistencies().iter().map(|found| {
             let nodes = (known[found.node].0, found.other.map(|other| known[other].0));

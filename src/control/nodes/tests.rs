@@ -326,3 +326,15 @@ fn unicast_addresses_are_not_drift_if_the_adverts_evidently_pass_through_nat() {
         assert_eq!(findings(&views(reports.map(Some))).len(), count, "{masters_peer}");
     }
 }
+
+#[test]
+fn a_vrid_mismatch_reports_the_missing_standby_once() {
+    let theirs = block(("web", 52, WEB.2), "");
+    let mut found =
+        findings(&views([Some(report(1, &block(WEB, ""), "master")), Some(report(2, &theirs, "master"))]));
+    found.retain(|finding| finding.starts_with("no_standby"));
+    assert_eq!(
+        found,
+        ["no_standby! web has no standby: no other node has an instance with the same VRID and VIP"]
+    );
+}

@@ -38,7 +38,11 @@ pub(super) fn tracked_by(
 
 fn select(cache: &StateCache, is_wanted: impl Fn(&TrackScriptStatus) -> bool) -> Monitors {
     let (global, description) = (cache.global(), cache.description());
-    let scripts = global.scripts.iter().chain(&global.omitted_scripts).filter(|script| is_wanted(script));
+    // A check whose `track_script` entries are all ignored is in both lists, and only the omitted one gives the reason.
+    let omitted: HashSet<&str> = global.omitted_scripts.iter().map(|script| &*script.name).collect();
+    let defined =
+        global.scripts.iter().filter(|one| !one.instances.is_empty() || !omitted.contains(&*one.name));
+    let scripts = defined.chain(&global.omitted_scripts).filter(|script| is_wanted(script));
     let files = description.track_files.iter().zip(&global.file_values);
     let processes = description.track_processes.iter().zip(&global.processes);
     Monitors {

@@ -107,6 +107,21 @@ fn a_failing_probe_is_shown_with_its_cause_and_without_an_exit_status() {
 }
 
 #[test]
+fn a_check_whose_entries_are_all_ignored_is_listed_once() {
+    let unused = |name: &str| TrackScriptStatus { name: name.to_owned(), ..TrackScriptStatus::default() };
+    let omitted = TrackScriptStatus { disabled: Some("it has a weight".to_owned()), ..unused("weighted") };
+    let mut cache = cache(Vec::new());
+    cache.set_global_status(GlobalStatus {
+        scripts: vec![unused("spare"), unused("weighted")],
+        omitted_scripts: vec![omitted],
+        ..GlobalStatus::default()
+    });
+    let checks = cache.node(None).unwrap().monitors.checks;
+    let states: Vec<_> = checks.iter().map(|check| (&*check.name, &*check.state)).collect();
+    assert_eq!(states, [("spare", "unused"), ("weighted", "disabled")]);
+}
+
+#[test]
 fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     let mut cache = cache(vec![failed_check("haproxy")]);
     let script = |name: &str, status, output: Option<&str>| TrackScriptStatus {
