@@ -3,6 +3,7 @@
 use std::fs;
 use std::time::Duration;
 
+use nix::sys::signal::Signal;
 use tempfile::TempDir;
 
 use crate::known_differences::fails_in_keepalived;
@@ -55,4 +56,34 @@ fn a_stop_waits_for_its_notify_script() {
         node.stop(Duration::from_secs(8));
         assert!(done.exists(), "the daemon exited before its notify script");
     });
+}
+
+#[test]
+fn a_reload_that_replaces_the_vrrp_process_loses_no_notify_script() {
+    const ADDED: usize = 8;
+    const LIMIT: Duration = Duration::from_secs(15);
+    let directory = TempDir::new().unwrap();
+    let log = directory.path().join("log");
+    let notify = executable(directory.path(), "hook", &format!("echo \"$@\" >> {}", log.display()));
+    let mut text = Protocol::V3.configuration(1, HIGH, &[]);
+    let lab = Lab::new(1);
+    let node = lab.host(1).start(Program::Subject, &text);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+
+    // `max_auto_priority` needs CAP_SYS_NICE, which the running process has dropped.
+    text.insert_str(0, "global_defs {\nmax_auto_priority 5\n}\n");
+    for number in 101..101 + ADDED {
+        text += &format!(
+            "vrrp_instance added{number} {{\ninterface eth0\nvirtual_router_id {number}\nadvert_int 60\n\
+             virtual_ipaddress {{\n10.0.0.{number}\n}}\nnotify {}\n}}\n",
+            notify.display()
+        );
+    }
+    node.write_configuration(&text);
+    node.signal(Signal::SIGHUP);
+    let count = || fs::read_to_string(&log).unwrap_or_default().matches(" BACKUP ").count();
+    lab.wait(LIMIT, "every added instance has run its notify script", || count() == ADDED);
+    if !Program::is_keepalived_under_test() {
+        node.wait_for_log("Replacing the VRRP process");
+    }
 }

@@ -172,7 +172,12 @@ impl NotifyRunner {
     /// Whether a notify script has yet to be started, or a script that started during the shutdown is still
     /// running.
     pub fn is_stopping(&self) -> bool {
-        self.queue.is_stopping() || !self.ready.is_empty() || !self.starting.is_empty()
+        self.queue.is_stopping() || self.is_starting()
+    }
+
+    /// Whether a notify script is ready to start or is being spawned.
+    pub fn is_starting(&self) -> bool {
+        !self.ready.is_empty() || !self.starting.is_empty()
     }
 
     pub fn has_unstarted(&self, instance: InstanceId) -> bool {

@@ -531,6 +531,11 @@ impl Executor {
         self.notify_scripts.has_unstarted(id) || self.backlog.has_notice(id)
     }
 
+    /// Whether any notify script is ready to start or is being spawned.
+    pub(super) fn is_starting_notify_scripts(&self) -> bool {
+        self.notify_scripts.is_starting()
+    }
+
     /// Starts the notify scripts that are due. That is recorded first: a script's effect may get this process killed, and its
     /// replacement would run the script again.
     fn start_notify_scripts(&mut self, now: Instant, states: &StateWriter) {

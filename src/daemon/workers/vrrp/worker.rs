@@ -146,6 +146,7 @@ impl Worker {
         config.model.without_servers_mut().trust(&start.proven);
         os::apply_scheduling("vrrp", &config.model.global().process.of_worker());
         privileges::drop_unneeded(&config);
+        let reloader = Reloader::new(fingerprints, config.capabilities());
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
         let WorkerConfig { model, virtual_servers, permissions, fifos } = config;
         let model = model.into_without_servers();
@@ -167,7 +168,7 @@ impl Worker {
             executor,
             saved,
             reporter: Reporter::new(sender),
-            reloader: Reloader::new(fingerprints),
+            reloader,
             monitor,
             watches,
             tap: MasterTap::default(),
@@ -522,8 +523,10 @@ impl Worker {
     }
 
     /// Whether a reload can now be confirmed: every instance has applied it, and no kernel change is still queued.
+    /// If the supervisor will then replace this process, the notify scripts that are due must have been spawned too.
     fn is_reload_complete(&self) -> bool {
         self.reloader.is_unconfirmed()
+            && !(self.reloader.needs_new_process() && self.executor.is_starting_notify_scripts())
             && !self.driver.engine().is_reloading()
             && self.executor.is_backlog_empty()
     }
