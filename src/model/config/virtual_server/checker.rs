@@ -234,7 +234,7 @@ pub struct HttpGet {
     pub sni_name: Option<String>,
     /// `fast_recovery`: after a failure, request the URLs without waiting `delay_loop` between them.
     pub fast_recovery: bool,
-    /// `tls_compliant`: require a TLS `close_notify` at the end of the connection.
+    /// `tls_compliant`: send a TLS `close_notify` before closing the connection.
     pub tls_compliant: bool,
     /// The URLs to request. Never empty.
     pub urls: Vec<Url>,
@@ -263,7 +263,7 @@ pub struct Url {
     pub regex_max_offset: Option<u32>,
     /// `regex_stack`: initial and maximum size of the PCRE2 JIT stack in bytes.
     pub regex_stack: Option<(u32, u32)>,
-    /// `tls_compliant`: require a TLS `close_notify` for this URL. `None` inherits the setting of the
+    /// `tls_compliant`: send a TLS `close_notify` for this URL. `None` inherits the setting of the
     /// enclosing `SSL_GET`.
     pub tls_compliant: Option<bool>,
 }
