@@ -154,6 +154,19 @@ fn a_nice_level_applies_without_real_time() {
 }
 
 #[test]
+fn a_reload_keeps_the_scheduling_settings() {
+    fails_in_keepalived("a_reload_keeps_the_scheduling_settings", || {
+        let lab = Lab::new(1);
+        let node = lab.host(1).start(Program::Subject, &configuration("", "vrrp_priority -5"));
+        let worker = wait_for_worker(&lab, &node);
+        node.write_configuration(&configuration("", "vrrp_priority -8"));
+        node.signal(Signal::SIGHUP);
+        node.wait_for_log("Reload complete");
+        assert_eq!(scheduling(worker), ["-5", "0", "0"]);
+    });
+}
+
+#[test]
 fn a_late_timer_raises_the_priority_of_the_worker() {
     let lab = Lab::new(1);
     let global = "max_auto_priority 5\n    min_auto_priority_delay 500000";
