@@ -256,12 +256,13 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(Some(Located::new(made, rest.position)))
     }
 
-    /// Warns about shell syntax in a script's command line, which is run without a shell.
-    pub(super) fn warn_of_shell_syntax(&mut self) {
+    /// Warns about shell syntax in a script's command line, which is run without a shell. Returns whether the
+    /// text can only be meant as shell syntax.
+    pub(super) fn warn_of_shell_syntax(&mut self) -> bool {
         let rest = &self.statement.rest;
-        if let Some(syntax) = find_shell_syntax(rest) {
-            self.warn(rest.position, syntax.warning());
-        }
+        let Some(syntax) = find_shell_syntax(rest) else { return false };
+        self.warn(rest.position, syntax.warning());
+        syntax.sure
     }
 
     /// Whether a weight is followed by `reverse`.

@@ -7,7 +7,7 @@ pub(super) struct ShellSyntax {
     pub(super) found: String,
     /// Whether the operator that was found is certainly shell syntax. `a|b`, for example, could be a regular
     /// expression.
-    sure: bool,
+    pub(super) sure: bool,
 }
 
 impl ShellSyntax {

@@ -74,8 +74,9 @@ pub(super) struct ScriptDraft {
     account: Option<Account>,
     unknown_user: bool,
     init_fail: bool,
-    /// Whether the `script` line is too long for keepalived, which therefore never ran it.
-    is_too_long: bool,
+    /// Whether this script's command cannot have worked as intended under keepalived, because it needs a shell or is too
+    /// long.
+    never_ran: bool,
 }
 
 impl ScriptDraft {
@@ -127,7 +128,7 @@ impl ScriptDraft {
             rise: self.rise.unwrap_or(NonZeroU32::MIN),
             fall: self.fall.unwrap_or(NonZeroU32::MIN),
             init_fail: self.init_fail,
-            unproven: self.is_too_long,
+            unproven: self.never_ran,
         })
     }
 }
@@ -150,10 +151,8 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
         );
     }
     let file = line.first()?.strip_prefix('<').map(str::trim);
-    if file.is_none() {
-        line.warn_of_shell_syntax();
-    }
-    draft.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
+    let needs_shell = file.is_none() && line.warn_of_shell_syntax();
+    draft.never_ran = needs_shell || line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.test = Some(match file {
         Some(path) => Test::Readable(path.to_owned()),
         None => Test::Run(Command { account: None, ..made }),
