@@ -15,6 +15,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "its next process starts in FAULT until it receives the BFD states",
     ),
     ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
+    ("the_state_directory_can_be_entered_despite_the_daemons_umask", "it has no state directory"),
     ("a_reload_keeps_the_scheduling_settings", "it applies them at a reload"),
     (
         "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",

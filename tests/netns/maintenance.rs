@@ -1,6 +1,7 @@
 //! `vrrpd maintenance`: a node stays out of service whatever happens to its peers or to its own processes.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 use std::time::Duration;
 
@@ -139,4 +140,20 @@ fn a_daemon_without_root_stores_maintenance_next_to_its_pid_file() {
         "{output}"
     );
     assert!(run(&["status"]).contains("in maintenance"));
+}
+
+#[test]
+fn the_state_directory_can_be_entered_despite_the_daemons_umask() {
+    const SETUP: &str = "mount -t tmpfs -o mode=755 tmpfs /var/lib && exec \"$@\"";
+    fails_in_keepalived("the_state_directory_can_be_entered_despite_the_daemons_umask", || {
+        let lab = Lab::new(1);
+        let wrapper = ["env", "-u", "STATE_DIRECTORY", "unshare", "-m", "sh", "-c", SETUP, "sh"];
+        let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &configuration("web", 200));
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+        // Without the search permission, a root that lacks CAP_DAC_OVERRIDE could store nothing there.
+        let directory = format!("/proc/{}/root/var/lib/vrrpd", node.supervisor());
+        lab.wait(LIMIT, "the directory has mode 755", || {
+            fs::metadata(&directory).is_ok_and(|metadata| metadata.mode() & 0o777 == 0o755)
+        });
+    });
 }

@@ -4,6 +4,7 @@
 pub(super) mod background;
 pub(super) mod child;
 pub(super) mod context;
+pub(super) mod directory;
 pub(super) mod exec;
 pub(super) mod failures;
 pub(super) mod heartbeat;

@@ -6,7 +6,7 @@ use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::{DirBuilderExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 
@@ -14,6 +14,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tracing::warn;
 use vrrpd_sys::os::ListenerWatch;
 
+use crate::daemon::process::directory::create_directory;
 use crate::daemon::process::socket_file::SocketFile;
 
 /// Listen backlog of the TCP sockets, in which clients wait for the control process to start.
@@ -134,19 +135,6 @@ fn listen(path: &Path) -> io::Result<UnixListener> {
     listener.set_nonblocking(true)?;
     fs::set_permissions(path, fs::Permissions::from_mode(0o666))?;
     Ok(listener)
-}
-
-/// Creates `directory` and its missing parents, so that every user can enter them.
-fn create_directory(directory: &Path) -> io::Result<()> {
-    if let Some(parent) = directory.parent().filter(|parent| parent.is_absolute() && !parent.exists()) {
-        create_directory(parent)?;
-    }
-    match fs::DirBuilder::new().mode(0o755).create(directory) {
-        // The daemon's umask is restrictive.
-        Ok(()) => fs::set_permissions(directory, fs::Permissions::from_mode(0o755)),
-        Err(_) if directory.is_dir() => Ok(()),
-        Err(error) => Err(error),
-    }
 }
 
 fn listen_at(address: SocketAddr) -> io::Result<OwnedFd> {

@@ -4,9 +4,9 @@
 //! It is stored on disk, so that maintenance survives a reboot. A disk may be slow, so the file is written on
 //! a blocking thread.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -20,6 +20,7 @@ use vrrpd_proto::engine::{AdminOverride, OperatorCommand, Unmanaged};
 use vrrpd_proto::vrrp::AdminState;
 
 use super::socket::CommandId;
+use crate::daemon::process::directory::create_directory;
 use crate::daemon::process::pid_paths::PidPaths;
 use crate::daemon::process::state_directory::is_volatile;
 
@@ -238,7 +239,7 @@ fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
 /// Writes `bytes` to the temporary file next to `file` and syncs it.
 fn write_temporary(file: &Path, bytes: &[u8]) -> io::Result<()> {
     if let Some(directory) = file.parent() {
-        DirBuilder::new().mode(0o755).recursive(true).create(directory)?;
+        create_directory(directory)?;
     }
     let new = temporary_path(file);
     // Left over if a previous daemon was killed at this point.

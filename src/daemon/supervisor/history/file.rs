@@ -1,14 +1,15 @@
 //! Locates, reads and writes the history file. All functions here may block.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access, geteuid};
 
 use super::format::{HEADER, MAX_BATCH_LEN};
 use crate::cli::Options;
+use crate::daemon::process::directory::create_directory;
 
 const DIRECTORY: &str = "/var/lib/vrrpd";
 const NAME: &str = "history";
@@ -92,7 +93,7 @@ pub(super) fn append(path: &Path, expected: usize, lines: &[u8], sync: bool) -> 
 /// Atomically replaces whatever is at `path` with a history file of these `lines`, and returns its length.
 pub(super) fn replace(path: &Path, lines: &[u8]) -> Result<usize, WriteError> {
     let directory = path.parent().unwrap_or(Path::new("/"));
-    DirBuilder::new().mode(0o755).recursive(true).create(directory).map_err(|error| match error.kind() {
+    create_directory(directory).map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => WriteError::NoDirectory(error),
         _ => WriteError::Io(error),
     })?;
