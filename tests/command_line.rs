@@ -231,3 +231,14 @@ fn the_bash_script_completes_words_and_files() {
         );
     }
 }
+
+#[test]
+fn pwd_is_absolute_for_a_file_that_is_named_by_a_relative_path() {
+    let directory = directory();
+    fs::create_dir(directory.path().join("lb1")).unwrap();
+    for (file, included) in [("main.conf", "a.conf"), ("lb1/main.conf", "../a.conf")] {
+        fs::write(directory.path().join(file), format!("includea ${{_PWD}}/{included}\n")).unwrap();
+        let output = vrrpd(&directory, &format!("check {file}")).output().unwrap();
+        assert!(output.status.success(), "{file}: {}", stderr(&output));
+    }
+}

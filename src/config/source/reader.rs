@@ -525,9 +525,12 @@ impl Reader<'_> {
             }
         }
         let directory = path.parent().map(Path::to_owned).unwrap_or_default();
+        // `$_PWD` is absolute even if the file was named by a relative path, as in keepalived.
+        let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.to_path_buf());
+        let absolute_directory = absolute.parent().unwrap_or(&directory);
         self.frames.push(Frame::File(OpenFile {
             index,
-            directory_text: any_bytes::text_of(directory.as_os_str().as_bytes().to_vec()).into(),
+            directory_text: any_bytes::text_of(absolute_directory.as_os_str().as_bytes().to_vec()).into(),
             directory,
             path,
             text,
