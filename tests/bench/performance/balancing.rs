@@ -114,7 +114,8 @@ fn measure_round(contestant: &Contestant) -> io::Result<Figures> {
         reload,
         check: used / checks * 1e6 - bare,
         memory,
-        missed: (WINDOW.as_secs_f64() / ADVERT.as_secs_f64() - adverts.len() as f64).max(0.0),
+        // Counted from the gaps, because a timer that merely drifts also sends fewer adverts.
+        missed: gaps.clone().map(|gap| ((gap / 1000.0 / ADVERT.as_secs_f64()).round() - 1.0).max(0.0)).sum(),
         gap: gaps.fold(0.0, f64::max),
     })
 }
