@@ -73,7 +73,7 @@ fn reconcile(files: impl IntoIterator<Item = (String, String)>) -> Vec<String> {
         if fs::read_to_string(&path).is_ok_and(|written| written == text) {
             continue;
         }
-        if std::env::var_os("UPDATE").is_some() {
+        if std::env::var_os("UPDATE").is_some_and(|value| value == "1") {
             fs::write(&path, text).unwrap();
         } else {
             stale.push(file);
