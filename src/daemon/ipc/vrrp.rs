@@ -19,6 +19,7 @@ use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::AlertEvent;
 use vrrpd_proto::vrrp::{NodeAlert, Notice, Rejection, ReplayState, ResumeState};
+use vrrpd_sys::checker::CheckNeeds;
 use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
 use vrrpd_sys::script::ScriptPermissions;
@@ -45,11 +46,24 @@ pub(crate) struct PackedServer {
     /// Hash of the virtual server's configuration text, with which the next reload can skip the block if it is
     /// unchanged.
     pub(crate) fingerprint: Option<Fingerprint>,
+    /// What all its health checks need.
+    check_needs: CheckNeeds,
+    /// What those of its health checks need that run in the check client.
+    client_needs: CheckNeeds,
 }
 
 impl PackedServer {
     pub(crate) fn new(server: &VirtualServer, fingerprint: Option<Fingerprint>) -> Self {
-        Self { service: server.service.clone(), server: Packed::of(server), fingerprint }
+        let checks = server.real_servers.iter().flat_map(|real| real.checkers.iter());
+        let needs = checks.map(|check| CheckNeeds::of_checks([check]));
+        let client_needs = needs.clone().filter(|needs| needs.reads_replies());
+        Self {
+            service: server.service.clone(),
+            server: Packed::of(server),
+            fingerprint,
+            check_needs: needs.fold(CheckNeeds::default(), CheckNeeds::merge),
+            client_needs: client_needs.fold(CheckNeeds::default(), CheckNeeds::merge),
+        }
     }
 }
 
@@ -103,6 +117,16 @@ impl WorkerConfig {
     /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
     pub(crate) fn services(&self) -> impl Iterator<Item = &Service> {
         self.virtual_servers.iter().map(|one| &one.service)
+    }
+
+    /// Returns what the health checks of all real servers need.
+    pub(crate) fn check_needs(&self) -> CheckNeeds {
+        self.virtual_servers.iter().map(|one| one.check_needs).fold(CheckNeeds::default(), CheckNeeds::merge)
+    }
+
+    /// Returns what those health checks of real servers need that run in the check client.
+    pub(crate) fn client_needs(&self) -> CheckNeeds {
+        self.virtual_servers.iter().map(|one| one.client_needs).fold(CheckNeeds::default(), CheckNeeds::merge)
     }
 
     /// Describes the configuration for the control process. Only SNMP and `nodes` need the virtual servers to be deserialized.

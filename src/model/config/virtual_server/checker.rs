@@ -35,6 +35,19 @@ pub enum Checker {
 
 impl Checker {
     /// Returns the connection settings, or `None` for a health check that does not use the network.
+    pub fn connection(&self) -> Option<&Connection> {
+        match self {
+            Self::Tcp(check) => Some(&check.connection),
+            Self::Ping(check) => Some(&check.connection),
+            Self::Udp(check) => Some(&check.connection),
+            Self::Dns(check) => Some(&check.connection),
+            Self::Smtp(check) => Some(&check.connection),
+            Self::Http(check) => Some(&check.connection),
+            Self::Misc(_) | Self::File(_) | Self::Bfd(_) => None,
+        }
+    }
+
+    /// Returns the connection settings, or `None` for a health check that does not use the network.
     pub fn connection_mut(&mut self) -> Option<&mut Connection> {
         match self {
             Self::Tcp(check) => Some(&mut check.connection),
