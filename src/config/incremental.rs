@@ -3,7 +3,7 @@
 //! Few blocks of a large file change between two reads. A block is skipped only if it had no problems and its meaning
 //! depends on nothing but its own text.
 
-use std::hash::Hasher;
+use std::hash::{DefaultHasher, Hasher};
 
 use rustc_hash::{FxHashMap, FxHasher};
 use serde::{Deserialize, Serialize};
@@ -192,9 +192,12 @@ fn is_self_contained(server: &VirtualServer) -> bool {
 }
 
 fn hash(text: &str) -> u64 {
-    let mut hasher = FxHasher::default();
-    hasher.write(text.as_bytes());
-    hasher.finish()
+    fn digest(mut hasher: impl Hasher, text: &str) -> u64 {
+        hasher.write(text.as_bytes());
+        hasher.finish()
+    }
+    // A collision would hide an edit from a reload, and the faster `FxHasher` has only as many bits as a pointer.
+    if usize::BITS >= 64 { digest(FxHasher::default(), text) } else { digest(DefaultHasher::new(), text) }
 }
 
 fn hash_first_line(text: &str) -> u32 {

@@ -10,12 +10,14 @@ use std::io::{self, IoSlice, IoSliceMut};
 use std::num::NonZeroUsize;
 use std::ops::Deref;
 use std::os::fd::{AsFd, AsRawFd, BorrowedFd, FromRawFd, OwnedFd, RawFd};
+use std::os::unix::fs::FileExt;
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 use std::ptr::NonNull;
 use std::sync::atomic::AtomicU64;
 
 use caps::{CapSet, Capability, has_cap};
+use nix::errno::Errno;
 use nix::fcntl::posix_fallocate;
 use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
@@ -366,15 +368,27 @@ impl SharedWords {
     pub fn map(file: &File, len: usize) -> io::Result<Self> {
         let bytes = NonZeroUsize::new(len * size_of::<AtomicU64>()).ok_or(io::ErrorKind::InvalidInput)?;
         if file.metadata()?.len() < bytes.get() as u64 {
-            // Allocate the blocks now: writing to a page that cannot be backed would raise SIGBUS.
-            let len = i64::try_from(bytes.get()).map_err(io::Error::other)?;
-            posix_fallocate(file, 0, len)?;
+            extend(file, bytes.get())?;
         }
         let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
         // SAFETY: the kernel chooses the address, so no other memory is affected. If another process
         // truncates the file, an access raises SIGBUS.
         let first = unsafe { mmap(None, bytes, access, MapFlags::MAP_SHARED, file, 0) }?;
         Ok(Self { first: first.cast(), len })
+    }
+}
+
+/// Extends `file` to `len` bytes and allocates its blocks, because writing to a mapped page that cannot be backed would
+/// raise SIGBUS.
+fn extend(file: &File, len: usize) -> io::Result<()> {
+    match posix_fallocate(file, 0, len.try_into().map_err(io::Error::other)?) {
+        // Unlike glibc, musl does not emulate the call on file systems that lack it, such as ramfs.
+        Err(Errno::EOPNOTSUPP) => {
+            let end = file.metadata()?.len();
+            let missing = usize::try_from(end).map_or(0, |end| len.saturating_sub(end));
+            file.write_all_at(&vec![0; missing], end)
+        }
+        result => Ok(result?),
     }
 }
 

@@ -116,7 +116,7 @@ impl Message {
         let mut message = Self { kind, wants_reply, is_big_endian, ..Self::default() };
         let length = reader.number()? as usize;
         message.serial = reader.number()?;
-        let end = reader.number()? as usize + HEADER_LEN;
+        let end = HEADER_LEN.checked_add(reader.number()? as usize)?;
         while reader.position() < end {
             reader.align(8)?;
             match (reader.byte()?, reader.signature()?) {

@@ -9,7 +9,8 @@ use vrrpd_model::units::Instant;
 pub fn now() -> Instant {
     // Called several times per advert; avoiding the conversion through `Duration` halves the cost.
     let time = clock_gettime(ClockId::CLOCK_MONOTONIC).expect(CLOCK_EXISTS);
-    Instant::from_nanos(time.tv_sec().cast_unsigned() * 1_000_000_000 + time.tv_nsec().cast_unsigned())
+    // Neither field is negative, and both have only 32 bits on some targets.
+    Instant::from_nanos(time.tv_sec() as u64 * 1_000_000_000 + time.tv_nsec() as u64)
 }
 
 /// Wall-clock time since the Unix epoch (`CLOCK_REALTIME`); zero if the clock is set before it.

@@ -147,9 +147,9 @@ impl HangTimer {
 
 /// Converts a deadline to an absolute expiry time. Zero is avoided, because it would disarm the timer.
 fn absolute(deadline: Instant) -> TimeSpec {
-    const SECOND: u64 = 1_000_000_000;
-    let at = deadline.as_nanos().max(1);
-    TimeSpec::new((at / SECOND).cast_signed(), (at % SECOND).cast_signed())
+    /// 68 years after boot, the most that a 32-bit `time_t` holds.
+    const LATEST_NANOS: u64 = i32::MAX as u64 * 1_000_000_000;
+    TimeSpec::from_duration(Duration::from_nanos(deadline.as_nanos().clamp(1, LATEST_NANOS)))
 }
 
 #[cfg(test)]
@@ -163,6 +163,13 @@ mod tests {
     fn run<F: Future>(test: F) -> F::Output {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         runtime.block_on(async { tokio::time::timeout(BOUND, test).await.expect("a bounded wait") })
+    }
+
+    #[test]
+    fn an_expiry_time_is_never_zero_and_fits_a_32_bit_time_t() {
+        assert_eq!(absolute(Instant::ZERO), TimeSpec::new(0, 1));
+        assert_eq!(absolute(Instant::from_nanos(5_000_000_007)), TimeSpec::new(5, 7));
+        assert_eq!(absolute(Instant::MAX), TimeSpec::new(0x7fff_ffff, 0));
     }
 
     #[test]

@@ -1,13 +1,15 @@
 //! The TLS files and the password file for etcd. Often only root can read them, so they are read before the
 //! process drops its privileges. When they change, the process exits and a new one reads them.
 
-use std::fs::{File, Metadata, OpenOptions};
+use std::fs::{File, Metadata};
 use std::io;
-use std::os::unix::fs::{MetadataExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
+use nix::fcntl::{self, OFlag};
+use nix::sys::stat::Mode;
 use vrrpd_config::decode_password;
 use vrrpd_host::read_regular;
 use vrrpd_model::config::{StoreAccess, StoreUser};
@@ -86,8 +88,10 @@ impl FileWatch {
         let password = user.as_ref().map(|user| &user.password_file);
         let paths = [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten().chain(password);
         let open = |path: &String| {
-            [libc::O_PATH, libc::O_PATH | libc::O_NOFOLLOW].map(|flags| {
-                let file = OpenOptions::new().read(true).custom_flags(flags).open(path).ok()?;
+            // Not `OpenOptions`: with musl it drops `O_PATH`, and the descriptor would then be readable.
+            [OFlag::O_PATH, OFlag::O_PATH | OFlag::O_NOFOLLOW].map(|flags| {
+                let file =
+                    File::from(fcntl::open(path.as_str(), flags | OFlag::O_CLOEXEC, Mode::empty()).ok()?);
                 let stamp = stamp(&file.metadata().ok()?);
                 Some((file, stamp))
             })
