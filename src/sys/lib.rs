@@ -11,3 +11,4 @@ pub mod log;
 pub mod notify;
 pub mod os;
 pub mod script;
+pub mod seccomp;

@@ -74,6 +74,8 @@ pub struct GlobalDefs {
     pub control: bool,
     /// `control_group`: the group that may send commands to the daemon, in addition to root.
     pub control_group: Option<ControlGroup>,
+    /// `seccomp`: restrict the system calls of the processes that parse network input. On by default.
+    pub seccomp: bool,
     /// Settings of the Prometheus endpoint.
     pub metrics: Metrics,
     /// `nodes`: the metrics listeners of all nodes of the cluster, including this one. There are at most
@@ -132,6 +134,7 @@ impl Default for GlobalDefs {
             balancing: Balancing::default(),
             control: true,
             control_group: None,
+            seccomp: true,
             metrics: Metrics::default(),
             nodes: Vec::new(),
             snmp: Snmp::default(),

@@ -1,0 +1,69 @@
+//! Compiles a profile into a BPF program and installs it.
+#![allow(unsafe_code)]
+
+mod allowed;
+mod trap;
+
+use std::collections::BTreeMap;
+
+use nix::errno::Errno;
+use seccompiler::{
+    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule,
+};
+
+use self::allowed::Argument;
+use super::profile::Profile;
+
+pub(super) fn check_support() -> Result<(), Errno> {
+    let no_program = std::ptr::null::<libc::sock_fprog>();
+    let mode = libc::c_ulong::from(libc::SECCOMP_MODE_FILTER);
+    // SAFETY: the kernel rejects the null pointer, so the call changes nothing.
+    match Errno::result(unsafe { libc::prctl(libc::PR_SET_SECCOMP, mode, no_program) }) {
+        // Only a kernel that supports filters tries to read the program.
+        Ok(_) | Err(Errno::EFAULT) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+pub(super) fn install(profile: Profile) -> Result<(), Errno> {
+    let program = compile(profile).map_err(|_| Errno::EINVAL)?;
+    trap::install_handler(profile)?;
+    seccompiler::apply_filter_all_threads(&program).map_err(|error| match error {
+        seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => {
+            Errno::from_raw(error.raw_os_error().unwrap_or_default())
+        }
+        _ => Errno::EINVAL,
+    })
+}
+
+fn compile(profile: Profile) -> Result<BpfProgram, BackendError> {
+    let mut calls: BTreeMap<_, _> = allowed::unconditional(profile).map(|call| (call, Vec::new())).collect();
+    for (call, arguments) in allowed::conditional(profile) {
+        let conditions = arguments.into_iter().map(condition).collect::<Result<_, _>>()?;
+        calls.entry(call).or_default().push(SeccompRule::new(conditions)?);
+    }
+    // Calls of the x32 ABI have other numbers, so the allow-list blocks them too.
+    let architecture = std::env::consts::ARCH.try_into()?;
+    let filter = SeccompFilter::new(calls, SeccompAction::Trap, SeccompAction::Allow, architecture)?;
+    let mut program = BpfProgram::try_from(filter)?;
+    // seccompiler kills a process that uses the ABI of another architecture, such as `int 0x80` on x86-64.
+    for instruction in &mut program {
+        let is_return = u32::from(instruction.code) == libc::BPF_RET | libc::BPF_K;
+        if is_return && instruction.k == libc::SECCOMP_RET_KILL_PROCESS {
+            instruction.k = SeccompAction::Errno(libc::ENOSYS.cast_unsigned()).into();
+        }
+    }
+    Ok(program)
+}
+
+/// Compares only the low 32 bits of the argument, because the kernel ignores the others.
+fn condition(argument: Argument) -> Result<SeccompCondition, BackendError> {
+    let widen = |value: i32| u64::from(value.cast_unsigned());
+    let (index, operator, value) = match argument {
+        Argument::Is(index, value) => (index, SeccompCmpOp::Eq, value),
+        Argument::IsNot(index, value) => (index, SeccompCmpOp::Ne, value),
+        Argument::Masked { index, mask, value } => (index, SeccompCmpOp::MaskedEq(widen(mask)), value),
+    };
+    SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, widen(value))
+}
