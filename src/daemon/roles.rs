@@ -13,8 +13,8 @@ pub fn run_role(name: ProgramName) -> Exit {
         Ok(Role::Vrrp(log)) => vrrp::run(name, &log),
         Ok(Role::Checker(log)) => checker::run(name, &log),
         Ok(Role::Bfd(log)) => bfd::run(name, &log),
-        Ok(Role::Control(log)) => control::run(name, &log),
-        Ok(Role::Etcd) => etcd::run(),
+        Ok(Role::Control(log, confinement)) => control::run(name, &log, confinement),
+        Ok(Role::Etcd(confinement)) => etcd::run(confinement),
         Ok(Role::ConfigReader) => config_reader::run(),
         Ok(Role::Rollback { supervisor, version }) => rollback::run(supervisor, &version),
         // The parent has exited.

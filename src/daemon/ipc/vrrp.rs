@@ -26,6 +26,7 @@ use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::split_model::{Instances, SplitModel};
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run_files::RunFile;
 use crate::dump::Dump;
@@ -78,6 +79,7 @@ pub(crate) struct WorkerConfig<S = PackedServer> {
     pub(crate) permissions: ScriptPermissions,
     /// Paths of the notify FIFOs that exist and can be written, in configuration order.
     pub(crate) fifos: Vec<String>,
+    pub(crate) confinement: Confinement,
 }
 
 impl<S> WorkerConfig<S> {
@@ -109,9 +111,14 @@ impl<S> WorkerConfig<S> {
 
 impl WorkerConfig {
     /// Builds a child process's configuration from `model`, serializing its virtual servers without their text hashes.
-    pub(crate) fn from_model(model: Model, permissions: ScriptPermissions, fifos: Vec<String>) -> Self {
+    pub(crate) fn from_model(
+        model: Model,
+        permissions: ScriptPermissions,
+        fifos: Vec<String>,
+        confinement: Confinement,
+    ) -> Self {
         let virtual_servers = model.virtual_servers.iter().map(|one| PackedServer::new(one, None)).collect();
-        Self { model: BaseModel::new(model), virtual_servers, permissions, fifos }
+        Self { model: BaseModel::new(model), virtual_servers, permissions, fifos, confinement }
     }
 
     /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
@@ -179,6 +186,7 @@ pub(crate) struct StoredConfig {
     /// The part of the configuration that the VRRP process needs.
     pub(crate) config: PackedConfig,
     pub(crate) errors: ConfigErrors,
+    pub(crate) confinement: Confinement,
     servers: PackedServers,
 }
 
@@ -233,6 +241,7 @@ impl StoredConfig {
         servers: PackedServers,
         permissions: ScriptPermissions,
         errors: ConfigErrors,
+        confinement: Confinement,
         fifos: &mut FifoFiles,
     ) -> Self {
         let (model, instances) = model.choose_interface_names();
@@ -245,8 +254,8 @@ impl StoredConfig {
         let (fifos, global) = (fifos.prepare(&global.fifos, &permissions), global.clone());
         let longest_stop = takeovers.iter().map(|one| one.longest_stop() + one.longest_farewell()).sum();
         let virtual_servers = servers.iter().map(|server| server.service.clone()).collect();
-        let rest = Packed::of(&WorkerConfig { model, virtual_servers, permissions, fifos });
-        Self { global, longest_stop, config: PackedConfig { rest, instances }, errors, servers }
+        let rest = Packed::of(&WorkerConfig { model, virtual_servers, permissions, fifos, confinement });
+        Self { global, longest_stop, config: PackedConfig { rest, instances }, errors, confinement, servers }
     }
 
     /// Returns the serialized virtual servers of the running configuration.
@@ -256,8 +265,8 @@ impl StoredConfig {
 
     /// Deserializes the configuration, except for the virtual servers.
     pub(crate) fn unpack(&self) -> WorkerConfig {
-        let WorkerConfig { model, permissions, fifos, .. } = self.config.unpack();
-        WorkerConfig { model, virtual_servers: self.servers.clone(), permissions, fifos }
+        let WorkerConfig { model, permissions, fifos, confinement, .. } = self.config.unpack();
+        WorkerConfig { model, virtual_servers: self.servers.clone(), permissions, fifos, confinement }
     }
 }
 

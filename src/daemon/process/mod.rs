@@ -1,8 +1,10 @@
 //! Process management that is independent of what a process does: spawning, hang detection, restarts, pid
 //! files, signals and `execve`. Nothing here depends on a particular worker.
 
+pub(super) mod account;
 pub(super) mod background;
 pub(super) mod child;
+pub(super) mod confinement;
 pub(super) mod context;
 pub(super) mod directory;
 pub(super) mod exec;
@@ -23,5 +25,4 @@ pub(super) mod signals;
 pub(super) mod socket_file;
 pub(super) mod state_directory;
 pub(super) mod supervised;
-pub(super) mod unprivileged;
 pub(super) mod wall_clock;

@@ -73,6 +73,7 @@ pub(crate) struct Stat {
     pub(crate) group: i32,
     pub(crate) session: i32,
     is_zombie: bool,
+    threads: u32,
     exit_code: Option<i32>,
 }
 
@@ -89,8 +90,11 @@ impl Stat {
     }
 
     fn read(pid: i32) -> Option<Self> {
-        let text = fs::read(format!("/proc/{pid}/stat")).ok()?;
-        let text = String::from_utf8_lossy(&text);
+        Self::parse(pid, &fs::read(format!("/proc/{pid}/stat")).ok()?)
+    }
+
+    fn parse(pid: i32, text: &[u8]) -> Option<Self> {
+        let text = String::from_utf8_lossy(text);
         // The name is enclosed in parentheses and may contain some itself.
         let (name, rest) = text.split_once('(')?.1.rsplit_once(')')?;
         let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -103,9 +107,17 @@ impl Stat {
             group: field(5)?.parse().ok()?,
             session: field(6)?.parse().ok()?,
             is_zombie: matches!(field(3)?, "Z" | "X" | "x"),
+            threads: field(20)?.parse().ok()?,
             exit_code: field(52).and_then(|code| code.parse().ok()),
         })
     }
+}
+
+/// The number of threads of this process.
+pub(crate) fn own_thread_count() -> Option<u32> {
+    // `/proc` may belong to an outer PID namespace, in which this process has another pid.
+    let text = fs::read("/proc/self/stat").ok()?;
+    Stat::parse(std::process::id().cast_signed(), &text).map(|stat| stat.threads)
 }
 
 #[cfg(test)]

@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use vrrpd_sys::log::LogSettings;
 
+use super::confinement::Confinement;
 use super::signals;
 use crate::daemon::ipc::channel;
 
@@ -26,7 +27,7 @@ pub(crate) enum Role {
     Vrrp(LogSettings),
     Checker(LogSettings),
     Bfd(LogSettings),
-    Control(LogSettings),
+    Control(LogSettings, Confinement),
     ConfigReader,
     /// A process that rolls back to the old binary if the process `supervisor` dies during its upgrade to
     /// `version`.
@@ -34,7 +35,7 @@ pub(crate) enum Role {
         supervisor: i32,
         version: String,
     },
-    Etcd,
+    Etcd(Confinement),
 }
 
 /// Whether this process was started by a running daemon as one of its child processes.

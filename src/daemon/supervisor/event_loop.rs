@@ -33,6 +33,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{FromVrrp, Start, StoredConfig, ToVrrp, WorkerConfig};
 use crate::daemon::process::background::Caller;
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
@@ -101,8 +102,9 @@ impl<'a> Supervisor<'a> {
     /// Opens the control sockets and starts the VRRP process, which waits for its configuration. Requires a tokio runtime.
     pub(crate) fn new(options: &'a Options, startup: Startup) -> io::Result<Self> {
         let Startup { logs, mut fifos, mut pid_files, mut inherited, .. } = startup;
-        let LoadedConfig { model, servers, permissions, envelope, errors } = startup.config;
-        let stored = StoredConfig::new(model, servers, permissions, errors, &mut fifos);
+        let LoadedConfig { model, servers, permissions, envelope, errors, account } = startup.config;
+        let confinement = Confinement::new(account, model.global());
+        let stored = StoredConfig::new(model, servers, permissions, errors, confinement, &mut fifos);
         let mut config = stored.unpack();
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
@@ -133,8 +135,13 @@ impl<'a> Supervisor<'a> {
 
         let listeners = previous.map(InheritedState::listeners).unwrap_or_default();
         let history = HistoryStore::load(history_path(&pid_files.paths().worker), &changes, &model.instances);
-        let mut control =
-            ControlProcess::new(logs.control, pid_files.paths().control_socket(), listeners, history);
+        let mut control = ControlProcess::new(
+            logs.control,
+            confinement,
+            pid_files.paths().control_socket(),
+            listeners,
+            history,
+        );
         control.configure(&config, &options.config_id);
         let mut commands =
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
@@ -568,11 +575,12 @@ impl<'a> Supervisor<'a> {
     /// Sends a reloaded configuration to the VRRP process, after updating mail settings, FIFOs and crash cleanup
     /// records.
     fn send_reload(&mut self, loaded: LoadedConfig) {
-        let LoadedConfig { mut model, servers, permissions, envelope, errors } = loaded;
+        let LoadedConfig { mut model, servers, permissions, envelope, errors, account } = loaded;
+        let confinement = self.config.confinement.reloaded(account, model.global());
         self.recovery.apply_proven_checks(&mut model);
         self.mailer.reload(envelope);
         self.alerts.set_faults(model.global().mail.faults);
-        let config = StoredConfig::new(model, servers, permissions, errors, &mut self.fifos);
+        let config = StoredConfig::new(model, servers, permissions, errors, confinement, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
         self.children.vrrp_mut().send(&ToVrrp::Reload(config.config.clone()));
@@ -708,7 +716,9 @@ impl<'a> Supervisor<'a> {
         self.children.hand_over(open, &mut descriptors)?;
         let WorkerConfig { model, virtual_servers: servers, permissions, .. } = self.config.unpack();
         let errors = self.config.errors.clone();
-        let config = LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope, errors };
+        let account = self.config.confinement.named_account();
+        let config =
+            LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope, errors, account };
         let running = PreparedConfig { config, warnings: Vec::new() };
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }

@@ -177,7 +177,7 @@ impl CheckerProcess {
             // A process that starts with an empty configuration and then stops restores the kernel settings.
             let place = config.model.global().place.clone();
             let model = Model { global: GlobalDefs { place, ..GlobalDefs::default() }, ..Model::default() };
-            let config = WorkerConfig::from_model(model, Default::default(), Vec::new());
+            let config = WorkerConfig::from_model(model, Default::default(), Vec::new(), config.confinement);
             checker.applied = Some(Packed::of(&config));
         }
         checker
@@ -589,8 +589,12 @@ impl CheckerProcess {
             let global =
                 GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global().clone() };
             let model = Model { global, ..old.clone() };
-            let old_config =
-                WorkerConfig::from_model(model, config.permissions.clone(), config.fifos.clone());
+            let old_config = WorkerConfig::from_model(
+                model,
+                config.permissions.clone(),
+                config.fifos.clone(),
+                config.confinement,
+            );
             self.applied = Some(checker_part(&old_config, &old_marks));
         }
     }
@@ -613,7 +617,7 @@ fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerCo
     let vips = full.instances.iter().flat_map(|instance| instance.all_addresses());
     part.global.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
     let fifos = select_fifos(&full.global, &config.fifos, |fifo| !fifo.instances_only);
-    let part = WorkerConfig::from_model(part, config.permissions.clone(), fifos);
+    let part = WorkerConfig::from_model(part, config.permissions.clone(), fifos, config.confinement);
     Packed::of(&WorkerConfig { virtual_servers: config.virtual_servers.clone(), ..part })
 }
 
@@ -635,7 +639,7 @@ mod tests {
             let model = read(&Request::offline(&file)).for_start().unwrap();
             let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
             let (marks, permissions) = Default::default();
-            let config = WorkerConfig::from_model(model, permissions, fifos);
+            let config = WorkerConfig::from_model(model, permissions, fifos, Default::default());
             is_needed(&config).then(|| checker_part(&config, &marks))
         };
         assert!(part("").is_none(), "no checker process is needed");

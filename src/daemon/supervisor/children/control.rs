@@ -30,6 +30,7 @@ use super::listeners::Listeners;
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::child::{Child, heartbeat_file};
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
@@ -42,6 +43,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// The log settings and sockets with which the supervisor starts each control process.
 struct Kind {
     log: LogSettings,
+    confinement: Confinement,
     listeners: Listeners,
     /// The Unix socket over which the supervisor passes descriptors to the control process, which has the
     /// other end as its standard output.
@@ -59,7 +61,8 @@ impl WorkerKind for Kind {
         os::send_descriptors(&ours, &listeners)?;
         self.fd_channel = Some(ours);
         let heartbeat = heartbeat_file()?;
-        let (role, stdout) = (Role::Control(self.log.clone()), Stdio::from(OwnedFd::from(theirs)));
+        let (role, stdout) =
+            (Role::Control(self.log.clone(), self.confinement), Stdio::from(OwnedFd::from(theirs)));
         Ok(Child::spawn("Control", &role, stdout, &[heartbeat.share()?.as_fd()])?.with_heartbeat(heartbeat))
     }
 }
@@ -100,8 +103,14 @@ pub(super) enum ControlEvent {
 impl ControlProcess {
     /// Creates the supervisor's state for a control process that will listen at `path`. [`Self::configure`] opens the
     /// sockets. After an upgrade, `sockets` are the inherited listeners.
-    pub(crate) fn new(log: LogSettings, path: PathBuf, sockets: Vec<OwnedFd>, history: HistoryStore) -> Self {
-        let kind = Kind { log, listeners: Listeners::new(path, sockets), fd_channel: None };
+    pub(crate) fn new(
+        log: LogSettings,
+        confinement: Confinement,
+        path: PathBuf,
+        sockets: Vec<OwnedFd>,
+        history: HistoryStore,
+    ) -> Self {
+        let kind = Kind { log, confinement, listeners: Listeners::new(path, sockets), fd_channel: None };
         Self {
             process: Supervised::new(kind, ChildPidFile::default()),
             embedded: None,
@@ -121,7 +130,10 @@ impl ControlProcess {
             .configure(&config.model.without_servers().instances, global.control || global.always_answers());
         self.open_sockets(global);
         self.is_permanent = global.always_answers();
-        if self.connections.configure(master_agent(&global.snmp), &global.message_bus) {
+        let confinement = std::mem::replace(&mut self.process.kind_mut().confinement, config.confinement);
+        if self.connections.configure(master_agent(&global.snmp), &global.message_bus)
+            || confinement != config.confinement
+        {
             self.discard_process();
         }
         if self.process.is_running() || self.embedded.is_some() {

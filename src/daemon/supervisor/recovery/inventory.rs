@@ -101,8 +101,15 @@ mod tests {
         let packed = |model: Model| {
             let permissions = ScriptPermissions::of(&model);
             let model = SplitModel::new(BaseModel::new(model));
-            StoredConfig::new(model, Vec::new(), permissions, Default::default(), &mut FifoFiles::new(None))
-                .config
+            StoredConfig::new(
+                model,
+                Vec::new(),
+                permissions,
+                Default::default(),
+                Default::default(),
+                &mut FifoFiles::new(None),
+            )
+            .config
         };
         let (old, new) = (instance("old", 1), instance("new", 2));
         let before = model(std::slice::from_ref(&old));

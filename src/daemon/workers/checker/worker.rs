@@ -226,7 +226,7 @@ impl Worker {
         heartbeat_file: StateWriter,
     ) -> io::Result<Self> {
         let vips = Vips::of(config.model.without_servers(), config.services());
-        let WorkerConfig { model, virtual_servers, permissions, fifos } = config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos, .. } = config;
         let model = model.into_without_servers();
         let mut settings = IpvsSettings::new(&model, start.undo_log, start.is_master, start.is_first);
         let (monitor, links) =

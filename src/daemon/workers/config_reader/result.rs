@@ -13,6 +13,7 @@ use vrrpd_sys::script::ScriptPermissions;
 use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
+use crate::daemon::process::account::Account;
 use crate::exit::Exit;
 
 /// A usable configuration, with the users and paths of its scripts resolved on this host.
@@ -24,6 +25,8 @@ pub(crate) struct LoadedConfig {
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
     pub(crate) errors: ConfigErrors,
+    /// The user for the unprivileged processes, if it exists.
+    pub(crate) account: Option<Account>,
 }
 
 /// The result of reading the configuration, whether or not that is usable.
@@ -101,7 +104,10 @@ impl ReadResult {
         let unusable_authentication =
             unusable.map(|instance| (instance.name.clone(), instance.key())).collect();
         let model = SplitModel::new(BaseModel::new(model));
-        let config = LoadedConfig { model, servers: PackedServers::new(), permissions, envelope, errors };
+        // Last, because a lookup that has timed out may hold a lock that other lookups need.
+        let account = Account::look_up();
+        let config =
+            LoadedConfig { model, servers: PackedServers::new(), permissions, envelope, errors, account };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 

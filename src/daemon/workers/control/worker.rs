@@ -6,8 +6,8 @@ use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::time::Duration;
 
+use caps::CapsHashSet;
 use futures_util::future::OptionFuture;
-use nix::unistd::{Gid, Uid, User};
 use tokio::net::{TcpListener, UnixListener};
 use tokio::task::{JoinSet, LocalSet, spawn_local};
 use tracing::warn;
@@ -16,6 +16,7 @@ use vrrpd_control::ControlService;
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::os;
+use vrrpd_sys::seccomp::Profile;
 
 use super::bus::Bus;
 use super::master_agent::MasterAgent;
@@ -25,11 +26,11 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
-use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
 
 /// Time without a client after which the control process exits; a little over Prometheus's default scrape interval.
@@ -37,21 +38,13 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(70);
 /// Time without a client after which the control process exits once a reload has removed `nodes`.
 const IDLE_TIMEOUT_AFTER_NODES: Duration = Duration::from_secs(1);
 
-/// The unprivileged accounts that the control process may run as, in order of preference.
-const USERS: [&str; 2] = ["vrrpd", "nobody"];
-
 /// Runs the control process until it is idle, and returns the exit status. Its listening sockets are passed
 /// over standard output.
-pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
+pub(crate) fn run(name: ProgramName, log: &LogSettings, confinement: Confinement) -> Exit {
     run_child("control process", name, log, async |_log| {
-        drop_privileges(control_user)?;
+        confinement.apply(&CapsHashSet::new(), Profile::Control)?;
         LocalSet::new().run_until(work()).await
     })
-}
-
-fn control_user() -> (Uid, Gid) {
-    let user = USERS.into_iter().find_map(|name| User::from_name(name).ok().flatten());
-    user.map_or_else(fallback_user, |user| (user.uid, user.gid))
 }
 
 async fn work() -> io::Result<()> {

@@ -5,9 +5,11 @@ use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
+use caps::CapsHashSet;
 use nix::poll::{PollFd, PollFlags, poll};
 use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_sys::kernel;
+use vrrpd_sys::seccomp::Profile;
 
 use super::client::Client;
 use super::resolver::Resolver;
@@ -15,8 +17,8 @@ use super::secrets::{FileWatch, Secrets};
 use super::transport::Transport;
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::etcd::{FromClient, Request};
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::role;
-use crate::daemon::process::unprivileged::{drop_privileges, fallback_user};
 use crate::exit::Exit;
 
 /// Idle time after which the etcd client process exits.
@@ -34,11 +36,11 @@ const REREAD_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Runs etcd queries until the process is idle. Termination signals stay blocked, so that the VRRP process
 /// can still revoke its lease.
-pub(crate) fn run() -> Exit {
-    if work().is_ok() { Exit::Success } else { Exit::Failure }
+pub(crate) fn run(confinement: Confinement) -> Exit {
+    if work(confinement).is_ok() { Exit::Success } else { Exit::Failure }
 }
 
-fn work() -> io::Result<()> {
+fn work(confinement: Confinement) -> io::Result<()> {
     let mut worker = role::supervisor()?;
     worker.set_read_timeout(Some(IDLE_TIMEOUT))?;
     // A read error means that the worker has exited or has no further query.
@@ -46,7 +48,7 @@ fn work() -> io::Result<()> {
     let (started, store) = (kernel::now(), request.query.etcd.clone());
     let mut files = FileWatch::new(&store.access, started);
     let secrets = Secrets::read(&store.access);
-    drop_privileges(fallback_user)?;
+    confinement.apply(&CapsHashSet::new(), Profile::Etcd)?;
     let password = request.previous_password.take();
     let mut client = secrets.map(|Secrets { tls, credentials }| {
         Client::new(Transport::new(store, tls, Resolver::new()), credentials, password)

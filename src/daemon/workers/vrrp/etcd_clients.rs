@@ -22,6 +22,7 @@ use vrrpd_sys::kernel;
 use super::tokens::Tokens;
 use crate::daemon::ipc::etcd::{FromClient, Request};
 use crate::daemon::process::child::Child;
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{Event, Supervised, WorkerKind};
@@ -36,8 +37,8 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 const SHUTDOWN_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The running etcd client processes and their pending queries.
-#[derive(Default)]
 pub(super) struct EtcdClients {
+    confinement: Confinement,
     clients: Vec<Client>,
     /// Lease revocations that wait until the VIPs have been removed.
     held_revocations: Vec<EtcdQuery>,
@@ -53,7 +54,7 @@ pub(super) struct EtcdClients {
 }
 
 /// The etcd client process, which is started on demand. It sends no heartbeats; a query timeout detects a hang.
-struct EtcdClient;
+struct EtcdClient(Confinement);
 
 impl WorkerKind for EtcdClient {
     type ToWorker = Request;
@@ -61,7 +62,7 @@ impl WorkerKind for EtcdClient {
     const NAME: &'static str = "the etcd client process";
 
     fn spawn(&mut self) -> io::Result<Child<Request, FromClient>> {
-        Child::spawn("store", &Role::Etcd, Stdio::null(), &[])
+        Child::spawn("store", &Role::Etcd(self.0), Stdio::null(), &[])
     }
 }
 
@@ -89,6 +90,7 @@ impl Purpose {
 struct Client {
     takeover: String,
     purpose: Purpose,
+    confinement: Confinement,
     /// The lease settings of the latest etcd query. Their `access` field names the credential files that the client
     /// process has read.
     store: Arc<LeaseStore>,
@@ -106,14 +108,15 @@ struct Client {
 
 impl Client {
     /// Starts an etcd client process for `query`. Must be called within the tokio runtime.
-    fn start(query: &EtcdQuery) -> Self {
-        let start = || {
-            let mut process = Supervised::new(EtcdClient, ChildPidFile::default());
+    fn start(query: &EtcdQuery, confinement: Confinement) -> Self {
+        let start = move || {
+            let mut process = Supervised::new(EtcdClient(confinement), ChildPidFile::default());
             process.try_start().map(|()| process)
         };
         Self {
             takeover: query.takeover.clone(),
             purpose: Purpose::of(query),
+            confinement,
             store: query.etcd.clone(),
             has_answered: false,
             starting: Some(blocking::spawn_or_run(start)),
@@ -151,6 +154,24 @@ impl Client {
 }
 
 impl EtcdClients {
+    pub(super) fn new(confinement: Confinement) -> Self {
+        Self {
+            confinement,
+            clients: Vec::new(),
+            held_revocations: Vec::new(),
+            record_deletions: Vec::new(),
+            replies: VecDeque::new(),
+            start_at: Instant::default(),
+            tokens: Tokens::default(),
+            cache: EtcdCache::default(),
+        }
+    }
+
+    /// Sets the confinement of the client processes. A running one is replaced at its next query.
+    pub(super) fn set_confinement(&mut self, confinement: Confinement) {
+        self.confinement = confinement;
+    }
+
     pub(super) fn tokens(&mut self) -> &mut Tokens {
         &mut self.tokens
     }
@@ -198,6 +219,7 @@ impl EtcdClients {
         // Drop the clients with outdated access settings. Their pending queries stay unanswered, and they
         // exit by themselves.
         self.clients.retain(|client| client.takeover != *takeover || client.store.access == *access);
+        self.clients.retain(|client| client.confinement == self.confinement || !client.unanswered.is_empty());
         let is_overdue = |(query, sent): &(EtcdQuery, Instant)| now.since(*sent) >= query.timeouts.hang();
         let hangs = |client: &Client| client.unanswered.first().is_some_and(is_overdue);
         let purpose = Purpose::of(query);
@@ -215,7 +237,7 @@ impl EtcdClients {
         if now < self.start_at {
             return Err(io::Error::other("the previous etcd client process has just exited"));
         }
-        self.clients.push(Client::start(query));
+        self.clients.push(Client::start(query, self.confinement));
         self.clients.last_mut().ok_or_else(|| io::ErrorKind::NotFound.into())
     }
 
@@ -359,6 +381,7 @@ mod tests {
             let client = Client {
                 takeover: "web".to_owned(),
                 purpose: Purpose::Lease,
+                confinement: Confinement::default(),
                 store,
                 has_answered: false,
                 starting: None,
@@ -366,7 +389,8 @@ mod tests {
                 waiting: Vec::new(),
                 unanswered: vec![(query, kernel::now())],
             };
-            let mut clients = EtcdClients { clients: vec![client], ..EtcdClients::default() };
+            let mut clients =
+                EtcdClients { clients: vec![client], ..EtcdClients::new(Confinement::default()) };
             let (started, mut finish) = (kernel::now(), Box::pin(clients.finish()));
             assert_eq!(finish.as_mut().now_or_never().is_none(), is_awaited, "{kind:?}");
             if is_awaited {

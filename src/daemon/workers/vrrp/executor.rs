@@ -28,6 +28,7 @@ use super::job::{Slice, address_key};
 use super::rejected;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, select_fifos};
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::supervised::sleep_until;
 
@@ -86,6 +87,7 @@ impl Executor {
         model: &Model,
         permissions: ScriptPermissions,
         fifos: &[String],
+        confinement: Confinement,
     ) -> io::Result<Self> {
         let mut executor = Self {
             backlog: Backlog::default(),
@@ -99,7 +101,7 @@ impl Executor {
             addresses_changed: false,
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
-            etcd: EtcdClients::default(),
+            etcd: EtcdClients::new(confinement),
             notify_scripts: NotifyRunner::new(permissions),
             fifos: FifoWriters::default(),
             mails: Vec::new(),

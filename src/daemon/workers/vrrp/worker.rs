@@ -148,7 +148,7 @@ impl Worker {
         privileges::drop_unneeded(&config);
         let reloader = Reloader::new(fingerprints, config.capabilities());
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
-        let WorkerConfig { model, virtual_servers, permissions, fifos } = config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos, confinement } = config;
         let model = model.into_without_servers();
         let own_removals = OwnRemovals::default();
         let (monitor, links) =
@@ -159,7 +159,7 @@ impl Worker {
         let mut addresses = Addresses::new(own_removals).context("open a netlink socket for addresses")?;
         addresses.check_permission().context("change addresses, which requires CAP_NET_ADMIN")?;
         let sockets = VrrpSockets::new().context("open a socket for adverts, which requires CAP_NET_RAW")?;
-        let executor = Executor::new(addresses, start.settings, &model, permissions, &fifos)?;
+        let executor = Executor::new(addresses, start.settings, &model, permissions, &fifos, confinement)?;
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
         engine.set_virtual_services(virtual_servers);
@@ -503,11 +503,12 @@ impl Worker {
     }
 
     fn reload(&mut self, unpacked: Unpacked) {
-        let WorkerConfig { model, virtual_servers, permissions, fifos } = unpacked.config;
+        let WorkerConfig { model, virtual_servers, permissions, fifos, confinement } = unpacked.config;
         let model = model.into_without_servers();
         let running = self.driver.engine().model();
         release_units(&running.takeovers, &model.takeovers);
         self.executor.reload(running, &model, permissions, &fifos);
+        self.executor.etcd().set_confinement(confinement);
         self.monitor.set_receive_buffer(&model.global.netlink);
         let tracked = self.watches.restart(&model, unpacked.files);
         self.handle_all(tracked);
