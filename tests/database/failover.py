@@ -14,7 +14,7 @@ from pathlib import Path
 
 from bmc import start_bmc
 from client import Client
-from machine import HOST, VIP, Failure, Guest, expect, host, main, wait_for
+from machine import HOST, VIP, Failure, Guest, expect, host, main, start_etcd, wait_for
 from observer import MOUNT, POSTGRESQL, Observer, resources
 
 BINARIES = max(Path("/usr/lib/postgresql").glob("*/bin/initdb"), key=lambda path: float(path.parts[-3])).parent
@@ -100,13 +100,6 @@ def create_disk(work):
     host(f"mkfs.ext4 -q -d {content} {work}/disk 256M > /dev/null")
     shutil.rmtree(content)
     return work / "disk"
-
-
-def start_etcd(work):
-    url = f"http://{HOST}:2379"
-    with open(work / "etcd.log", "w") as log:
-        subprocess.Popen(["etcd", "--data-dir", work / "etcd", "--listen-client-urls", url, "--advertise-client-urls", url],
-                         stdout=log, stderr=log)
 
 
 class Cluster:

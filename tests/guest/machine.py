@@ -83,6 +83,13 @@ def host(command):
     subprocess.run(command, shell=True, check=True)
 
 
+def start_etcd(work):
+    url = f"http://{HOST}:2379"
+    with open(work / "etcd.log", "w") as log:
+        subprocess.Popen(["etcd", "--data-dir", work / "etcd", "--listen-client-urls", url, "--advertise-client-urls", url],
+                         stdout=log, stderr=log)
+
+
 class Guest:
     """A machine on the bridge. `directory` is visible in the guest as /dev/test.
 
