@@ -8,16 +8,17 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-heading() { printf '== %s\n' "$*"; }
+heading() { printf '== %s (at %s s)\n' "$*" "$SECONDS"; }
 fail() { printf 'tests/run.sh: %s\n' "$*" >&2; exit 1; }
 
 [ "$(id -u)" -eq 0 ] || fail "not root: the tests create network namespaces; run it as root (or with sudo)"
 command -v cargo >/dev/null || fail "cargo is missing: see https://rustup.rs"
 
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
 # Keeps the history files of the daemons under test out of /var/lib/vrrpd.
-STATE_DIRECTORY=$(mktemp -d)
-export STATE_DIRECTORY
-trap 'rm -rf "$STATE_DIRECTORY"' EXIT
+export STATE_DIRECTORY=$scratch/state
+mkdir "$STATE_DIRECTORY"
 
 # Runs the network tests that match the filters. Most of them wait, so more of them run at a time than there are CPUs.
 # Those in a module named `exclusive` overload the machine or need an idle one, and run one at a time afterwards.
@@ -37,10 +38,11 @@ count_tests() {
     list_tests "$@" | wc -l
 }
 
-tests/install-packages.sh keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping python3-scapy procps \
-    openssl user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 prometheus \
-    dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents resource-agents \
-    bird2 conntrackd conntrack systemd haproxy binutils sudo openssh-client openssh-sftp-server dropbear-bin
+tests/install-packages.sh build-essential keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping \
+    python3-scapy procps openssl user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 \
+    prometheus dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents \
+    resource-agents bird2 conntrackd conntrack systemd haproxy binutils sudo openssh-client openssh-sftp-server \
+    dropbear-bin
 
 # Download QEMU now: some tests start it inside a network namespace, where nothing can be downloaded.
 tests/guest/qemu.sh > /dev/null || fail "cannot download QEMU"
@@ -49,13 +51,24 @@ tests/newest-etcd.sh > /dev/null 2>&1 &
 
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing; the tests use it as the peer"
 heading "peer: ${KEEPALIVED:-$(command -v keepalived)}, subject: ${SUBJECT:-vrrpd}"
+# One build of all test programs keeps every CPU busy, which one build per program does not.
+cargo test --release --workspace --no-run
 heading "all tests except the network tests"
 cargo test --release --workspace --lib --bins --examples
 cargo test --release --doc
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
-    [ "$name" = netns ] || cargo test --release --test "$name"
+    case $name in
+        netns | long | health_checks) ;;
+        *) cargo test --release --test "$name" ;;
+    esac
 done
+# The long simulations only compute, and the health checks mostly wait.
+nice -n 19 cargo test --release --test long > "$scratch/long.log" 2>&1 &
+simulations=$!
+cargo test --release --test health_checks
+wait "$simulations" || { cat "$scratch/long.log"; fail "the long simulations failed"; }
+cat "$scratch/long.log"
 heading "the network tests: real daemons in namespaces"
 # keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
 # addresses. A second vrrpd can be the peer in those tests.
@@ -76,7 +89,9 @@ else
 fi
 heading "an upgrade from the released version, and a rollback"
 if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
-    SUBJECT=vrrpd cargo test --release --test netns released::
+    # Build it before any daemon runs, whose timing the compiler would disturb.
+    [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh > /dev/null
+    SUBJECT=vrrpd network_tests released::
 else
     left_out+="; $(count_tests released::) left out because this clone lacks the released commit"
 fi
@@ -98,4 +113,6 @@ tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmpt
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh
 heading "the tutorial, on two guests with systemd"
 tests/guest/tutorial.py "${CARGO_TARGET_DIR:-target}/release/vrrpd"
+heading "the strict systemd sandbox"
+tests/guest/strict.py "${CARGO_TARGET_DIR:-target}/release/vrrpd"
 heading "all tests passed$left_out"
