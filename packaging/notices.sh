@@ -1,11 +1,15 @@
 #!/bin/bash
-# Prints the licences and copyright notices of everything that is compiled into vrrpd: the crates of Cargo.lock for this
-# target, and Rust's standard library. Each distinct text is printed once, below the names of all its users. Files given
-# as arguments, such as copied libraries, add the licences of the system packages that own them.
+# Prints the licences and copyright notices of everything that is compiled into a binary: the crates of Cargo.lock for its
+# target, Rust's standard library, and the C libraries that it does not load from the system. Each distinct text is
+# printed once, below the names of all its users.
+#
+#   packaging/notices.sh TARGET PROGRAM
 set -euo pipefail
 cd "$(dirname "$0")/.."
+. packaging/tools.sh
 
-fail() { printf 'packaging/notices.sh: %s\n' "$*" >&2; exit 1; }
+[ $# = 2 ] || fail "usage: packaging/notices.sh TARGET PROGRAM"
+target=$1 program=$2
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
@@ -21,10 +25,10 @@ take() {
 }
 
 # Find the source directory of each package. cargo prints its metadata as one line.
-machine=$(rustc -vV | sed -n 's/^host: //p')
-cargo metadata --locked --format-version 1 --filter-platform "$machine" | grep -o '"manifest_path":"[^"]*"' |
+cargo metadata --locked --format-version 1 --filter-platform "$target" | grep -o '"manifest_path":"[^"]*"' |
     cut -d'"' -f4 > "$work/manifests"
-cargo tree --locked -p vrrpd --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' | sort -u > "$work/crates"
+cargo tree --locked -p vrrpd --target "$target" --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' |
+    sort -u > "$work/crates"
 while IFS='|' read -r package licence; do
     read -r name version _ <<< "$package"
     [[ $name != vrrpd && $name != vrrpd-* ]] || continue
@@ -43,22 +47,31 @@ if [ -e "$page" ]; then
     take "The standard library of $(rustc --version | cut -d' ' -f1,2) (MIT OR Apache-2.0)" "$work/rust"
 fi
 
-for file; do
-    file=$(realpath "$file")
-    if owner=$(dpkg-query -S "$file" 2> /dev/null || dpkg-query -S "${file#/usr}" 2> /dev/null); then
-        owner=${owner%%:*}
-        texts=("/usr/share/doc/$owner/copyright")
-        owner=$(dpkg-query -W -f '${Package} ${Version}\n' "$owner" | head -1)
-        # Debian's copyright file refers to the common licences instead of quoting them.
-        mapfile -t -O 1 texts < <(grep -o '/usr/share/common-licenses/[A-Za-z0-9.-]*[A-Za-z0-9]' "${texts[0]}" | sort -u)
-    elif owner=$(rpm -qf --qf '%{NAME}' "$file" 2> /dev/null); then
-        mapfile -t texts < <(rpm -q --licensefiles "$owner")
-        owner=$(rpm -q "$owner")
-    else
-        fail "$file belongs to no package, so its license is unknown"
-    fi
-    take "$file of $owner, whose sources are available from $(. /etc/os-release && echo "$PRETTY_NAME")" "${texts[@]}"
-done
+# sources_of CRATE: prints the directory of a crate that contains a C library.
+sources_of() {
+    local manifest
+    manifest=$(grep -m 1 "/$1-[0-9][^/]*/Cargo.toml" "$work/manifests") || fail "cannot find the sources of $1"
+    echo "${manifest%/*}"
+}
+
+if ! links_to "$program" libssl.so; then
+    sources=$(sources_of openssl-src)
+    take "OpenSSL ${sources##*+} (Apache-2.0)" "$sources/openssl/LICENSE.txt"
+fi
+if ! links_to "$program" libpcre2-8.so; then
+    # The crate omits the licence files of PCRE2 and its JIT compiler, but each source file begins with the licence.
+    sources=$(sources_of pcre2-sys)/upstream
+    sed '/^\*\//q' "$sources/src/pcre2_compile.c" > "$work/pcre2"
+    sed '/^ \*\//q' "$sources/deps/sljit/sljit_src/sljitLir.h" > "$work/sljit"
+    take "PCRE2 (BSD-3-Clause)" "$work/pcre2"
+    take "sljit, the JIT compiler of PCRE2 (BSD-2-Clause)" "$work/sljit"
+fi
+if [[ $target == *-musl* ]]; then
+    sources=$(run_zig env | sed -n 's/.*lib_dir[^/]*\(.*\)",$/\1/p') || fail "missing: zig (pip install ziglang)"
+    take "musl (MIT)" "$sources/libc/musl/COPYRIGHT"
+    take "LLVM's libunwind (Apache-2.0 WITH LLVM-exception)" "$sources/libunwind/LICENSE.TXT"
+    take "Zig's runtime library (MIT)" "$sources/../LICENSE"
+fi
 
 printf 'vrrpd is licensed under the Apache License 2.0. It includes third-party software under the licenses below.\n'
 while read -r sum; do

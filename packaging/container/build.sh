@@ -1,11 +1,11 @@
 #!/bin/bash
-# Builds an OCI image from scratch, without a container engine: target/packages/vrrpd-VERSION.oci.tar, for `podman load`,
-# `docker load` or `skopeo copy oci-archive:`. It contains the daemon and its libraries, but no shell. VRRPD names a
-# prebuilt binary, and OUT another output directory.
+# Builds an OCI image from scratch, without a container engine: target/packages/vrrpd-VERSION-ARCH.oci.tar, for
+# `podman load`, `docker load` or `skopeo copy oci-archive:`. It contains the static binary, but no shell. ARCH is amd64,
+# arm64 or armhf; packaging/program.sh describes the other variables.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-PATH=$PATH:/usr/sbin:/sbin
-needs=("ldd (package libc-bin)" "ldconfig (package libc-bin)" "gzip (package gzip)" "strip (package binutils)")
+needs=("gzip (package gzip)")
+libc=musl
 . packaging/program.sh
 
 root=$work/root
@@ -13,21 +13,15 @@ image=$work/image
 mkdir -p "$root"/{dev,etc/keepalived,proc,run,sys,usr/sbin,usr/share/doc/vrrpd} "$image/blobs/sha256"
 mkdir -m 1777 "$root/tmp"
 
-install -m 755 "$program" "$root/usr/sbin/vrrpd"
-# An image has no separate package for symbols, so keep the function names for backtraces.
-strip --strip-debug "$root/usr/sbin/vrrpd"
+install_static_program "$root/usr/sbin/vrrpd"
 ln -s vrrpd "$root/usr/sbin/keepalived"
-cp LICENSE "$root/usr/share/doc/vrrpd/"
-printf 'root:x:0:0:root:/:/none\nnobody:x:65534:65534:nobody:/:/none\n' > "$root/etc/passwd"
-printf 'root:x:0:\nnogroup:x:65534:\n' > "$root/etc/group"
-# https probes, SSL_GET and regex checks load these libraries at run time, and cannot run without them.
-mapfile -t loaded < <(ldconfig -p | awk '/^\t(libssl\.so\.3|libpcre2-8\.so\.0) / && !known[$1]++ { print $NF }')
-[ ${#loaded[@]} = 2 ] || { echo "$0: missing: libssl.so.3 or libpcre2-8.so.0 (packages libssl3t64, libpcre2-8-0)" >&2; exit 1; }
-mapfile -t libraries < <({ printf '%s\n' "${loaded[@]}" && ldd "$program" "${loaded[@]}" | grep -o '^\s.*' | grep -o '/[^ ]*'; } | sort -u)
-for library in "${libraries[@]}"; do
-    install -D -m 755 "$library" "$root$library"
-done
-packaging/notices.sh "${libraries[@]}" | gzip -9n > "$root/usr/share/doc/vrrpd/notices.txt.gz"
+install -m 644 LICENSE "$root/usr/share/doc/vrrpd/"
+# The host sees this ID too. It is outside the ranges that useradd and systemd allocate from, and within the 65,536 IDs
+# that a user namespace normally maps.
+id=61112
+printf '%s\n' root:x:0:0:root:/:/none "vrrpd:x:$id:$id:vrrpd:/:/none" nobody:x:65534:65534:nobody:/:/none > "$root/etc/passwd"
+printf '%s\n' root:x:0: "vrrpd:x:$id:" nogroup:x:65534: > "$root/etc/group"
+packaging/notices.sh "$target" "$program" | gzip -9n > "$root/usr/share/doc/vrrpd/notices.txt.gz"
 
 # blob FILE TYPE: moves FILE into the image and prints its descriptor.
 blob() {
@@ -38,21 +32,16 @@ blob() {
     printf '{"mediaType":"application/vnd.oci.image.%s","digest":"sha256:%s","size":%s}' "$2" "$digest" "$size"
 }
 
-tar_of() { tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$1" -cf "$2" .; }
-
-tar_of "$root" "$work/layer"
+write_tar "$root" . > "$work/layer"
 content=$(sha256sum "$work/layer" | cut -d' ' -f1)
 gzip -9n "$work/layer"
 layer=$(blob "$work/layer.gz" layer.v1.tar+gzip)
 
-case $(uname -m) in
-    x86_64) machine=amd64 ;;
-    aarch64) machine=arm64 ;;
-    *) machine=$(uname -m) ;;
-esac
+platform="\"architecture\":\"$arch\""
+[ "$arch" != armhf ] || platform='"architecture":"arm","variant":"v7"'
 # Only Docker uses Healthcheck; podman needs --health-cmd, and Kubernetes a livenessProbe.
 cat > "$work/config" << END
-{"created":"$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)","architecture":"$machine","os":"linux",
+{"created":"$(date -u -d "@$SOURCE_DATE_EPOCH" +%FT%TZ)",$platform,"os":"linux",
 "config":{"Entrypoint":["/usr/sbin/vrrpd","--dont-fork","--log-console","--no-syslog"],"StopSignal":"SIGTERM",
 "Healthcheck":{"Test":["CMD","/usr/sbin/vrrpd","--alive"],"Interval":10000000000,"Timeout":3000000000},
 "Labels":{"org.opencontainers.image.title":"vrrpd","org.opencontainers.image.version":"$version",
@@ -66,5 +55,5 @@ manifest=$(blob "$work/manifest" manifest.v1+json)
 printf '{"schemaVersion":2,"manifests":[%s,"annotations":{"org.opencontainers.image.ref.name":"vrrpd:%s"}}]}' \
     "${manifest%\}}" "$version" > "$image/index.json"
 printf '{"imageLayoutVersion":"1.0.0"}' > "$image/oci-layout"
-tar_of "$image" "$out/vrrpd-$version.oci.tar"
-ls "$out/vrrpd-$version.oci.tar"
+write_tar "$image" . > "$out/vrrpd-$version-$arch.oci.tar"
+ls "$out/vrrpd-$version-$arch.oci.tar"

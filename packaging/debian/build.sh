@@ -1,9 +1,10 @@
 #!/bin/bash
 # Builds the Debian packages in target/packages: vrrpd, its debug symbols (vrrpd-dbgsym), and vrrpd-keepalived, which
-# provides it under keepalived's name. Needs debhelper. VRRPD names a prebuilt binary, and OUT another output directory.
+# provides it under keepalived's name. ARCH is amd64 or arm64; packaging/program.sh describes the other variables.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 needs=("dh (package debhelper)" "dpkg-deb (package dpkg)" "make (package make)")
+libc=gnu
 . packaging/program.sh
 
 tree=$work/tree
@@ -12,9 +13,11 @@ cp -r packaging/debian packaging/completions docs/man "$tree/"
 write_manual "$tree/manual"
 mv "$tree/completions/vrrpd.bash" "$tree/completions/vrrpd"
 install -m 755 "$program" "$tree/vrrpd"
-install -m 755 packaging/upgrade-service "$tree/upgrade-service"
+install -m 755 packaging/upgrade-service packaging/create-user "$tree/"
+cp packaging/systemd/vrrpd.sysusers "$tree/vrrpd.conf"
+cp packaging/systemd/strict.conf "$tree/"
 cp packaging/systemd/vrrpd.service "$tree/debian/vrrpd.service"
-packaging/notices.sh > "$tree/notices.txt"
+packaging/notices.sh "$target" "$program" > "$tree/notices.txt"
 unit_for_keepalived > "$tree/debian/vrrpd-keepalived.keepalived.service"
 cat > "$tree/debian/changelog" << END
 vrrpd ($version-1) unstable; urgency=medium
@@ -23,6 +26,9 @@ vrrpd ($version-1) unstable; urgency=medium
 
  -- The vrrpd maintainers <vrrpd@localhost>  $(LC_ALL=C date -R -u -d "@$SOURCE_DATE_EPOCH")
 END
-(cd "$tree" && debian/rules binary)
+# The libraries of another architecture are not installed, so debian/rules has to be told where they are.
+sysroot=
+[ "$arch" = "$host_arch" ] || sysroot=$(packaging/sysroot.sh "$arch")
+(cd "$tree" && SYSROOT=$sysroot CC=${binutils}gcc dpkg-architecture --host-arch "$arch" --command debian/rules binary)
 mv "$work"/*deb "$out/"
 ls "$out"/*deb

@@ -1,15 +1,16 @@
 #!/bin/bash
 # Builds the RPM packages in target/packages: vrrpd, its debug symbols (vrrpd-debuginfo), and vrrpd-keepalived, which
-# provides it under keepalived's name. Needs rpmbuild. VRRPD names a prebuilt binary, and OUT another output directory.
+# provides it under keepalived's name. ARCH is amd64 or arm64; packaging/program.sh describes the other variables.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)" "objcopy (package binutils)")
+needs=("rpmbuild (package rpm; elsewhere rpm-build)" "gzip (package gzip)")
+libc=gnu
 . packaging/program.sh
 
-packaging/notices.sh > "$work/notices.txt"
+packaging/notices.sh "$target" "$program" > "$work/notices.txt"
 write_manual "$work/manual"
 unit_for_keepalived > "$work/keepalived.service"
-rpmbuild -bb --quiet packaging/rpm/vrrpd.spec \
+rpmbuild -bb --quiet --target "${target%%-*}-linux" packaging/rpm/vrrpd.spec \
     --define "_topdir $work" \
     --define "_rpmdir $out" \
     --define "_rpmfilename %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm" \
@@ -18,6 +19,7 @@ rpmbuild -bb --quiet packaging/rpm/vrrpd.spec \
     --define "build_mtime_policy clamp_to_source_date_epoch" \
     --define "_buildhost localhost" \
     --define "version_of_vrrpd $version" \
+    --define "binutils $binutils%{nil}" \
     --define "program $program" \
     --define "unit_for_keepalived $work/keepalived.service" \
     --define "notices $work/notices.txt" \

@@ -11,9 +11,9 @@ Version: %{version_of_vrrpd}
 Release: 1
 Summary: VRRP failover daemon that reads keepalived.conf
 License: Apache-2.0
-# SSL_GET and regex checks load these libraries at run time.
-Recommends: libssl.so.3()(64bit)
-Recommends: libpcre2-8.so.0()(64bit)
+# rpmbuild derives the dependencies on libraries from the binary. create-user needs one of these packages.
+Requires(post): (systemd or shadow-utils or shadow)
+Requires(post): grep
 
 %description
 vrrpd moves virtual IP addresses from a failed node to a healthy one. It implements VRRP versions 2 and 3, and is a
@@ -44,9 +44,12 @@ put 755 %{program} /usr/sbin/vrrpd
 # Debuggers and Rust's backtraces find the symbols by the build ID.
 symbols=/usr/lib/debug/.build-id/$(LC_ALL=C readelf -n %{program} | sed -n 's|.*Build ID: \(..\)|\1/|p').debug
 put 644 %{program} $symbols
-objcopy --only-keep-debug --compress-debug-sections %{buildroot}$symbols
-strip %{buildroot}/usr/sbin/vrrpd
+%{binutils}objcopy --only-keep-debug --compress-debug-sections %{buildroot}$symbols
+%{binutils}strip %{buildroot}/usr/sbin/vrrpd
 put 755 packaging/upgrade-service /usr/lib/vrrpd/upgrade-service
+put 755 packaging/create-user /usr/lib/vrrpd/create-user
+put 644 packaging/systemd/vrrpd.sysusers /usr/lib/sysusers.d/vrrpd.conf
+put 644 packaging/systemd/strict.conf /usr/share/vrrpd/strict.conf
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
 put 644 %{unit_for_keepalived} %{_unitdir}/keepalived.service
 put 644 packaging/debian/vrrpd.default /etc/sysconfig/vrrpd
@@ -74,6 +77,8 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 %config(noreplace) /etc/sysconfig/vrrpd
 /usr/sbin/vrrpd
 /usr/lib/vrrpd
+/usr/lib/sysusers.d/vrrpd.conf
+/usr/share/vrrpd
 %{_unitdir}/vrrpd.service
 %{_mandir}/man8/vrrpd.8.gz
 %{_mandir}/man5/vrrpd.conf.5.gz
@@ -96,6 +101,7 @@ ln -s vrrpd.conf.5.gz %{buildroot}%{_mandir}/man5/keepalived.conf.5.gz
 
 # Following the convention of RPM distributions, installing the package starts nothing.
 %post
+/usr/lib/vrrpd/create-user
 systemctl daemon-reload > /dev/null 2>&1 || :
 
 %preun

@@ -1,0 +1,41 @@
+# Functions for the packaging scripts, which source this file from the root of the repository.
+# shellcheck shell=bash
+
+fail() {
+    printf '%s: %s\n' "$0" "$*" >&2
+    exit 1
+}
+
+# require 'COMMAND (WHERE TO GET IT)'...: names every command that is missing, and fails if there is one.
+require() {
+    local need status=0
+    for need; do
+        command -v "${need%% *}" > /dev/null || { echo "$0: missing: $need" >&2; status=1; }
+    done
+    return "$status"
+}
+
+# Prints the directory for cargo's output and for downloads.
+target_directory() {
+    realpath -m "${CARGO_TARGET_DIR:-target}"
+}
+
+# links_to PROGRAM LIBRARY: whether PROGRAM loads a shared library whose name begins with LIBRARY.
+links_to() {
+    [[ $(LC_ALL=C readelf --dynamic "$1") == *"Shared library: [$2"* ]]
+}
+
+# Runs Zig, which is either a program or the Python package `ziglang`. cargo-zigbuild tries them in the same order.
+run_zig() {
+    if python3 -c 'import ziglang' 2> /dev/null; then python3 -m ziglang "$@"; else zig "$@"; fi
+}
+
+# debian_architecture CPU: prints the name that Debian uses for the first part of a Rust target.
+debian_architecture() {
+    case $1 in
+        x86_64) echo amd64 ;;
+        aarch64) echo arm64 ;;
+        arm | armv7) echo armhf ;;
+        *) echo "$1" ;;
+    esac
+}
