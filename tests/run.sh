@@ -106,8 +106,7 @@ cargo bench --bench chaos -- 100
 heading "features that the host kernel may lack, in a guest"
 tests/guest/run.sh "${CARGO_TARGET_DIR:-target}/release/vrrpd"
 # These run separately because the extra guests would disturb the timing of those above.
-pcre=$(ldconfig -p | awk '$1 == "libpcre2-8.so.0" { print $NF; exit }')
-tests/guest/run.sh --with "libpcre2-8.so.0=$pcre" "${CARGO_TARGET_DIR:-target}/release/vrrpd" \
+tests/guest/run.sh "${CARGO_TARGET_DIR:-target}/release/vrrpd" \
     table.sh connections.sh server_status.sh steered_servers.sh upgraded.sh lacking.sh reconcile.sh unproven.sh
 tests/guest/run.sh --with snmpd=/usr/sbin/snmpd --with snmptrapd=/usr/sbin/snmptrapd \
     --with snmpbulkwalk=/usr/bin/snmpbulkwalk "${CARGO_TARGET_DIR:-target}/release/vrrpd" snmp.sh

@@ -14,7 +14,12 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The only files that may contain unsafe code.
-const UNSAFE_FILES: &[&str] = &["src/sys/os.rs", "src/sys/kernel/sys.rs", "src/sys/checker/libraries.rs"];
+const UNSAFE_FILES: &[&str] = &[
+    "src/sys/os.rs",
+    "src/sys/kernel/sys.rs",
+    "src/sys/checker/regex/raw.rs",
+    "src/sys/checker/tls/vendored.rs",
+];
 
 /// A Rust source file, with its path relative to the workspace root.
 struct Source {

@@ -1,59 +1,9 @@
-# Health checks that need a missing library: one log line names the package, and the real servers keep their state. The
-# guest has neither OpenSSL nor PCRE2. Needs `--with libpcre2-8.so.0=FILE`, which is installed during the test.
+# If the kernel lacks a virtual server's scheduler, the instance with its VIP must not attract the traffic.
 
 . /real_servers.sh
 real_servers
-serve rs1 80
-serve rs2 80
-cat > /work/$name.conf << 'END'
-virtual_server 10.0.0.100 80 {
-    delay_loop 1
-    warmup 0
-    lb_algo rr
-    lb_kind NAT
-    protocol TCP
-    real_server 10.1.1.2 80 {
-        HTTP_GET {
-            url {
-                path /
-                regex "rs2"
-            }
-        }
-    }
-    real_server 10.1.2.2 80 {
-        HTTP_GET {
-            alpha
-            url {
-                path /
-                regex "rs2"
-            }
-        }
-    }
-    real_server 10.1.2.2 443 {
-        SSL_GET {
-            url {
-                path /
-            }
-        }
-    }
-}
-END
 log() { cat /tmp/$name.log; }
-servers() { ipvsadm -Sn | grep -e -r | sed 's/.* -r \([^ ]*\) .*/\1/' | sort | tr '\n' ' '; }
 
-daemon -n -l -D -f /work/$name.conf -p /tmp/$name.p -r /tmp/$name.r -c /tmp/$name.c > /tmp/$name.log 2>&1 &
-rest="these health checks cannot run until it is installed"
-eventually "what regex needs is named" log "regex: cannot load libpcre2-8.so.0 .Debian: libpcre2-8-0.; $rest"
-eventually "what SSL_GET needs is named" log "SSL_GET: cannot load libssl.so.3 .Debian: libssl3 or libssl3t64.; $rest"
-check "servers keep their traffic, and those with alpha get none" "$(servers)" "^10.1.1.2:80 10.1.2.2:443 $"
-# Install atomically like a package manager, because loading a partial library would crash the daemon.
-cp /usr/bin/libpcre2-8.so.0 /lib/pcre.new && mv /lib/pcre.new /lib/libpcre2-8.so.0
-eventually "with the library, the checks take effect" servers "^10.1.2.2:443 10.1.2.2:80 $"
-check "each was named once" "$(grep -c "$rest" /tmp/$name.log)" "^2$"
-kill $(cat /tmp/$name.p)
-eventually "it stops" "is_gone $name" gone
-
-# If the kernel lacks a virtual server's scheduler, the instance with its VIP must not attract the traffic.
 rm -f $(find /lib/modules -name 'ip_vs_fo.ko*')
 instance() { printf 'vrrp_instance %s {\nvirtual_router_id %s\npriority 255\ninterface rs1\nvirtual_ipaddress {\n%s\n}\n}\n' $1 $2 $3; }
 virtual() {

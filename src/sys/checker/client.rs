@@ -6,7 +6,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::TlsClient;
 
 use super::error::ProbeError;
-use super::libraries::TlsContext;
+use super::tls::{TlsContext, TlsFiles};
 
 /// The OpenSSL client context for `SSL_GET` checks. It is loaded on first use, and clones share it.
 #[derive(Clone, Debug, Default)]
@@ -32,7 +32,7 @@ impl Client {
             return Ok(context.clone());
         }
         let read = move || {
-            let context = Arc::new(TlsContext::new(&shared.files)?);
+            let context = Arc::new(TlsContext::new(&TlsFiles::read(&shared.files))?);
             *shared.context.lock().unwrap_or_else(PoisonError::into_inner) = Some(context.clone());
             Ok(context)
         };

@@ -6,7 +6,7 @@ use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
 use vrrpd_proto::balancer::Outcome;
 
-use super::libraries::TlsError;
+use super::tls::TlsError;
 
 /// Why a health check probe did not pass, with a message for the log.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -60,11 +60,9 @@ impl From<TlsError> for ProbeError {
             | TlsError::Certificate(_)
             | TlsError::ClosedInHandshake
             | TlsError::Transport(_) => Self::Server(error.to_string()),
-            TlsError::Library(_)
-            | TlsError::Allocation
-            | TlsError::Nul(_)
-            | TlsError::File { .. }
-            | TlsError::ServerName(_) => Self::Host(error.to_string()),
+            TlsError::Setup(_) | TlsError::Nul | TlsError::File { .. } | TlsError::ServerName(_) => {
+                Self::Host(error.to_string())
+            }
         }
     }
 }

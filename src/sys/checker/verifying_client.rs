@@ -1,13 +1,12 @@
 //! A TLS client that verifies the server's certificate, used for etcd. `SSL_GET` does not verify, since it
 //! sends no secrets.
 
-use std::ffi::CString;
 use std::io;
 use std::net::IpAddr;
 
 use vrrpd_model::config::TlsClient;
 
-use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
+use super::tls::{Progress, TlsContext, TlsError, TlsFiles, TlsSession, Verification};
 
 /// A TLS client with its trusted authorities and its own certificate. All files are read at construction.
 #[derive(Debug)]
@@ -17,9 +16,9 @@ impl VerifyingClient {
     /// Creates a client that trusts the authorities in `ca`, or else those of the host.
     ///
     /// # Errors
-    /// A file cannot be loaded, or OpenSSL is missing.
+    /// A file cannot be loaded.
     pub fn new(files: &TlsClient) -> Result<Self, TlsError> {
-        TlsContext::verifying(files).map(Self)
+        TlsContext::verifying(&TlsFiles::read(files)).map(Self)
     }
 
     /// Sends `request` and returns the whole response. The certificate must be valid for `server`, an IP
@@ -35,11 +34,9 @@ impl VerifyingClient {
         exchange: &mut dyn FnMut(&[u8]) -> io::Result<Vec<u8>>,
     ) -> Result<Vec<u8>, TlsError> {
         let is_name = server.parse::<IpAddr>().is_err();
-        let identity = CString::new(server)?;
-        let mut session = TlsSession::new(&self.0, is_name.then_some(&*identity))?;
-        session.expect_server(server)?;
-        while session.handshake().map_err(|error| session.verify_error().unwrap_or(error))? == Progress::Wait
-        {
+        let verification = Verification { server, allows_partial_chain: false };
+        let mut session = TlsSession::new(&self.0, is_name.then_some(server), Some(verification))?;
+        while session.handshake()? == Progress::Wait {
             let received = exchange(&session.outgoing())?;
             if received.is_empty() {
                 return Err(TlsError::ClosedInHandshake);

@@ -25,7 +25,7 @@ use super::client::Client;
 use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
 use super::error::ProbeError;
-use super::tls::Tls;
+use super::tls::{Tls, TlsSession};
 
 /// Bytes of a response that `--genhash --verbose` prints.
 const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;
@@ -38,8 +38,8 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, client: &Client) -
         let context = context.unwrap_or_else(|| {
             Err(ProbeError::Host("timed out loading the TLS certificate and key files".to_owned()))
         })?;
-        run_dialogue(target, &mut Tls::new(&context, &mut http, probe.sni.as_deref(), sends_close_notify)?)
-            .await
+        let session = TlsSession::new(&context, probe.sni.as_deref(), None)?;
+        run_dialogue(target, &mut Tls::new(session, &mut http, sends_close_notify)).await
     } else {
         run_dialogue(target, &mut http).await
     };
@@ -62,7 +62,8 @@ pub(super) async fn digest(
             return run_dialogue_on(&mut stream, target.timeout, &mut recorder).await;
         }
         let context = Client::default().context().await?;
-        let mut tls = Tls::new(&context, &mut recorder, probe.sni.as_deref(), false)?;
+        let session = TlsSession::new(&context, probe.sni.as_deref(), None)?;
+        let mut tls = Tls::new(session, &mut recorder, false);
         run_dialogue_on(&mut stream, target.timeout, &mut tls).await
     };
     let result = result.await;
@@ -136,7 +137,7 @@ impl<'p> Http<'p> {
         let Some((head, rest)) = self.head.read(bytes, is_final)? else { return Ok(None) };
         head.check_status(url)?;
         let text = self.head.text();
-        let matcher = Matcher::new(url, text, head.framing, !rest.is_empty(), self.target.timeout);
+        let matcher = Matcher::new(url, text, head.framing, !rest.is_empty(), self.target);
         self.page = Some(Page::new(url, text, head.framing, matcher));
         Ok(Some(rest))
     }

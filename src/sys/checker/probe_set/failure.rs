@@ -10,7 +10,7 @@ use vrrpd_model::text::visible_within;
 use crate::checker::deadline::Deadline;
 use crate::checker::error::ProbeError;
 use crate::checker::http::TextSearch;
-use crate::checker::libraries::TlsError;
+use crate::checker::tls::TlsError;
 
 /// A failed probe and the cause, such as `http://127.0.0.1:8080/health returned 503`. The text is escaped.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -23,7 +23,7 @@ use self::failure::Cause;
 pub use self::failure::ProbeFailure;
 use super::deadline::Deadline;
 use super::dns;
-use super::libraries::TlsContext;
+use super::tls::TlsContext;
 
 /// The probes of one `vrrp_script`, which must all succeed. Keep it between runs: it caches each `ca_file`.
 #[derive(Debug)]

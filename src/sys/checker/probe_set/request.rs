@@ -14,8 +14,7 @@ use super::response::Response;
 use crate::checker::deadline::Deadline;
 use crate::checker::dialogue::{Dialogue, run_dialogue_on};
 use crate::checker::error::ProbeError;
-use crate::checker::libraries::{TlsContext, TlsError, load_openssl};
-use crate::checker::tls::Tls;
+use crate::checker::tls::{Tls, TlsContext, TlsFiles, TlsSession, Verification};
 
 /// The TLS context of all probes without `ca_file`.
 static UNVERIFIED: OnceCell<TlsContext> = OnceCell::const_new();
@@ -38,11 +37,10 @@ pub(super) async fn fetch(
         let server = without_port(&host);
         // SNI must not be an address (RFC 6066, 3).
         let name = server.parse::<IpAddr>().is_err().then_some(server);
-        let mut tls = Tls::new(context, &mut response, name, true)?;
-        if probe.ca_file.is_some() {
-            tls.verify(server)?;
-        }
-        exchange(&mut stream, &mut tls, deadline).await?;
+        let verification =
+            probe.ca_file.is_some().then_some(Verification { server, allows_partial_chain: true });
+        let session = TlsSession::new(context, name, verification)?;
+        exchange(&mut stream, &mut Tls::new(session, &mut response, true), deadline).await?;
     } else {
         exchange(&mut stream, &mut response, deadline).await?;
     }
@@ -72,10 +70,10 @@ async fn tls_context<'c>(
 ) -> Result<&'c TlsContext, Cause> {
     let cell = if probe.ca_file.is_some() { authorities } else { &UNVERIFIED };
     let context = cell.get_or_try_init(|| async {
-        let files = TlsClient { ca: probe.ca_file.clone(), ..TlsClient::default() };
-        let load = move || -> Result<TlsContext, TlsError> {
-            load_openssl()?;
-            if files.ca.is_some() { TlsContext::verifying(&files) } else { TlsContext::new(&files) }
+        let paths = TlsClient { ca: probe.ca_file.clone(), ..TlsClient::default() };
+        let load = move || {
+            let files = TlsFiles::read(&paths);
+            if paths.ca.is_some() { TlsContext::verifying(&files) } else { TlsContext::new(&files) }
         };
         let task = blocking::try_spawn(load).map_err(|error| ProbeError::not_started(&error))?;
         task.await.map_err(Cause::from)

@@ -1,12 +1,18 @@
-//! Runs a protocol dialogue inside TLS.
+//! TLS for health checks, probes and etcd, on the openssl crate. This file runs a protocol dialogue inside TLS.
 
-use std::ffi::CString;
+mod context;
+mod error;
+mod files;
+mod pem;
+mod session;
+mod vendored;
 
-use vrrpd_model::units::any_bytes::bytes_of;
-
+pub(super) use self::context::TlsContext;
+pub use self::error::TlsError;
+pub use self::files::TlsFiles;
+pub(super) use self::session::{Progress, TlsSession, Verification};
 use super::dialogue::{Dialogue, Step};
 use super::error::ProbeError;
-use super::libraries::{Progress, TlsContext, TlsError, TlsSession};
 
 /// Wraps the protocol exchange of a health check, such as HTTP, in TLS. The inner exchange begins after the
 /// handshake.
@@ -17,36 +23,12 @@ pub(super) struct Tls<'d, D> {
     is_established: bool,
     /// Whether to send `close_notify` before closing (`tls_compliant`).
     sends_close_notify: bool,
-    /// Whether the handshake fails if the server's certificate is invalid.
-    verifies: bool,
 }
 
 impl<'d, D: Dialogue> Tls<'d, D> {
-    /// Creates a TLS session around the protocol exchange `inner`. `name`, if given, is sent as SNI.
-    pub(super) fn new(
-        context: &TlsContext,
-        inner: &'d mut D,
-        name: Option<&str>,
-        sends_close_notify: bool,
-    ) -> Result<Self, ProbeError> {
-        let name = name.map(|name| CString::new(&*bytes_of(name))).transpose();
-        let name = name.map_err(TlsError::from)?;
-        let session = TlsSession::new(context, name.as_deref())?;
-        Ok(Self { session, inner, is_established: false, sends_close_notify, verifies: false })
-    }
-
-    /// Requires a certificate for `server`, an IP address or a host name. The context must be a verifying one. As
-    /// with `curl --cacert`, the CA file may contain an intermediate certificate or the server's own.
-    pub(super) fn verify(&mut self, server: &str) -> Result<(), TlsError> {
-        self.verifies = true;
-        self.session.allow_partial_chain();
-        self.session.expect_server(server)
-    }
-
-    /// Continues the handshake. An error names the certificate's defect if that is the cause.
-    fn handshake(&mut self) -> Result<Progress, TlsError> {
-        let progress = self.session.handshake();
-        progress.map_err(|error| self.session.verify_error().filter(|_| self.verifies).unwrap_or(error))
+    /// Runs the protocol exchange `inner` in a new TLS session.
+    pub(super) fn new(session: TlsSession, inner: &'d mut D, sends_close_notify: bool) -> Self {
+        Self { session, inner, is_established: false, sends_close_notify }
     }
 
     /// Passes all decrypted data to the protocol inside TLS.
@@ -88,7 +70,7 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
     async fn receive(&mut self, bytes: &[u8]) -> Result<Step, ProbeError> {
         self.session.receive(bytes);
         if !self.is_established {
-            if self.handshake()? == Progress::Wait {
+            if self.session.handshake()? == Progress::Wait {
                 return Ok(Step::Send(self.session.outgoing()));
             }
             self.is_established = true;
@@ -121,5 +103,4 @@ impl<D: Dialogue> Dialogue for Tls<'_, D> {
 }
 
 #[cfg(test)]
-#[path = "tls_tests.rs"]
 mod tests;

@@ -1,0 +1,87 @@
+//! A search through pcre2-sys, for what keepalived's configuration allows and the pcre2 crate cannot express: most
+//! `regex_options`, a limit on the offset of a match, and patterns that are not UTF-8.
+
+#![allow(unsafe_code)]
+
+use std::ptr::{NonNull, null_mut};
+
+use pcre2_sys as sys;
+
+use super::Pcre2Error;
+
+/// Returns whether a match of `pattern` starts in `text` between the offsets `first` and `last`.
+pub(super) fn find(
+    pattern: &[u8],
+    options: u32,
+    text: &[u8],
+    first: usize,
+    last: Option<usize>,
+) -> Result<bool, Pcre2Error> {
+    let options = if last.is_some() { options | sys::PCRE2_USE_OFFSET_LIMIT } else { options };
+    let code = if options & sys::PCRE2_UTF == 0 {
+        Code::compile(pattern, options)?
+    } else {
+        // With this option, the text around invalid UTF-8 is still searched. PCRE2 before 10.34 rejects it.
+        Code::compile(pattern, options | sys::PCRE2_MATCH_INVALID_UTF)
+            .or_else(|_| Code::compile(pattern, options))?
+    };
+    match code.search(text, first, last) {
+        0.. => Ok(true),
+        sys::PCRE2_ERROR_NOMATCH => Ok(false),
+        code => Err(Pcre2Error::Match { code }),
+    }
+}
+
+/// Returns PCRE2's text for an error code.
+pub(super) fn message(code: i32) -> String {
+    let mut text = [0; 256];
+    // SAFETY: PCRE2 writes at most the length of the buffer.
+    let length = unsafe { sys::pcre2_get_error_message_8(code, text.as_mut_ptr(), text.len()) };
+    let text = usize::try_from(length).ok().and_then(|length| text.get(..length));
+    text.map_or_else(|| format!("error {code}"), |text| String::from_utf8_lossy(text).into_owned())
+}
+
+/// A compiled pattern.
+struct Code(NonNull<sys::pcre2_code_8>);
+
+impl Code {
+    fn compile(pattern: &[u8], options: u32) -> Result<Self, Pcre2Error> {
+        let (mut code, mut offset) = (0, 0);
+        // SAFETY: the pattern has the stated length, and PCRE2 keeps no pointer to it.
+        let compiled = unsafe {
+            sys::pcre2_compile_8(address(pattern), pattern.len(), options, &mut code, &mut offset, null_mut())
+        };
+        NonNull::new(compiled).map(Self).ok_or(Pcre2Error::Compile { code, offset })
+    }
+
+    /// Returns the result of `pcre2_match`.
+    fn search(&self, text: &[u8], first: usize, last: Option<usize>) -> i32 {
+        // SAFETY: the code is valid, and the text has the stated length. Both allocations are checked before use and
+        // freed once, by functions that accept null.
+        unsafe {
+            let data = sys::pcre2_match_data_create_from_pattern_8(self.0.as_ptr(), null_mut());
+            let context = sys::pcre2_match_context_create_8(null_mut());
+            let result = if data.is_null() || context.is_null() {
+                sys::PCRE2_ERROR_NOMEMORY
+            } else {
+                sys::pcre2_set_offset_limit_8(context, last.unwrap_or(sys::PCRE2_UNSET));
+                sys::pcre2_match_8(self.0.as_ptr(), address(text), text.len(), first, 0, data, context)
+            };
+            sys::pcre2_match_context_free_8(context);
+            sys::pcre2_match_data_free_8(data);
+            result
+        }
+    }
+}
+
+impl Drop for Code {
+    fn drop(&mut self) {
+        // SAFETY: this is the only owner of the code.
+        unsafe { sys::pcre2_code_free_8(self.0.as_ptr()) };
+    }
+}
+
+/// Returns a readable address even for an empty slice, whose pointer some versions of PCRE2 dereference.
+fn address(bytes: &[u8]) -> *const u8 {
+    if bytes.is_empty() { c"".as_ptr().cast() } else { bytes.as_ptr() }
+}
