@@ -137,7 +137,7 @@ fn parse_codes(
 }
 
 /// Returns a lint warning for each `regex` of an `HTTP_GET` that does not compile. This lint is separate from the others
-/// because it needs the regex library; without that library it reports nothing.
+/// because the configuration crate does not link PCRE2.
 pub(super) fn invalid_patterns(model: &Model) -> Vec<Finding> {
     let mut findings = Vec::new();
     for server in &model.virtual_servers {

@@ -23,7 +23,8 @@ struct TlsSetup {
 }
 
 impl TlsSetup {
-    fn new() -> Self {
+    /// Starts both. `ca` names the node's `ca_file`. The node's trust store has the authority of etcd's certificate.
+    fn new(ca: Option<&str>) -> Self {
         let lab = Lab::new(2);
         let files = TempDir::with_prefix_in("vrrpd-etcd-", "/dev/shm").unwrap();
         for authority in ["ca", "other"] {
@@ -75,7 +76,8 @@ impl TlsSetup {
             let output = post(path, text);
             assert!(output.contains("cluster_id"), "{path}: {output}");
         }
-        let node = lab.host(1).start(Program::Subject, &configuration(files.path(), "ca"));
+        let wrapper = ["env", &format!("SSL_CERT_FILE={}/ca", files.path().display())];
+        let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &configuration(files.path(), ca));
         Self { node, etcd, files, lab }
     }
 
@@ -125,19 +127,20 @@ fn post(lab: &Lab, files: &Path, path: &str, text: &str, token: &str) -> String 
     String::from_utf8_lossy(&answer.stdout).into_owned()
 }
 
-fn configuration(files: &Path, ca: &str) -> String {
+fn configuration(files: &Path, ca: Option<&str>) -> String {
     let files = files.display();
+    let ca_file = ca.map(|ca| format!("ca_file {files}/{ca}")).unwrap_or_default();
     format!(
         "vrrp_instance web {{\n interface eth0\n state BACKUP\n nopreempt\n virtual_router_id 51\n priority 150\n \
          virtual_ipaddress {{\n  {ADDRESS}\n }}\n}}\nvrrp_takeover web {{\n lease {{\n  etcd https://10.0.0.2:2379\n  \
-         on_store_loss release\n  ca_file {files}/{ca}\n  cert_file {files}/node\n  key_file {files}/node.key\n  \
+         on_store_loss release\n  {ca_file}\n  cert_file {files}/node\n  key_file {files}/node.key\n  \
          user vrrpd\n  password_file {files}/password\n }}\n}}\n"
     )
 }
 
 #[test]
 fn a_lease_works_with_client_certificates_and_users() {
-    let secured = TlsSetup::new();
+    let secured = TlsSetup::new(Some("ca"));
     let TlsSetup { lab, node, files, .. } = &secured;
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
 
@@ -160,11 +163,11 @@ fn a_lease_works_with_client_certificates_and_users() {
 
 #[test]
 fn an_untrusted_etcd_certificate_is_rejected_and_reported() {
-    let secured = TlsSetup::new();
+    let secured = TlsSetup::new(None);
     let TlsSetup { lab, node, files, .. } = &secured;
-    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
+    lab.wait(LIMIT, "the node verifies etcd with its trust store", || node.has_address(ADDRESS));
     secured.assert_keeps_vip(2);
-    node.write_configuration(&configuration(files.path(), "other"));
+    node.write_configuration(&configuration(files.path(), Some("other")));
     node.signal(nix::sys::signal::Signal::SIGHUP);
     let is_logged = || node.count_log("TLS: certificate verification failed: ") > 0;
     lab.wait(LIMIT, "the cause is logged", is_logged);

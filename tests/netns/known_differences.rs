@@ -48,6 +48,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("an_https_probe_moves_the_vip_and_why_names_the_cause", "it has no probes"),
     ("a_dns_probe_moves_the_vip_and_why_names_the_cause", "it has no probes"),
     ("a_ping_probe_moves_the_vip_and_why_names_the_cause", "it has no probes"),
+    ("only_a_tls_check_initializes_openssl", "it has no probes"),
     ("a_damaged_maintenance_file_is_ignored", "it accepts commands only as signals"),
     ("the_reload_command_reports_its_result_and_the_diagnostics", "it accepts commands only as signals"),
     ("only_new_errors_are_rejected_and_force_applies_them", "it accepts commands only as signals"),

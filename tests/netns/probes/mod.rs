@@ -5,3 +5,4 @@ mod servers;
 
 mod kinds;
 mod lifecycle;
+mod tls_library;

@@ -112,6 +112,19 @@ async fn certificate_is_verified_only_with_ca_file() {
 }
 
 #[tokio::test]
+async fn trust_settings_in_a_ca_file_apply() {
+    let server = TlsServer::start(&[]).await;
+    let ca_file = server.directory.path().join("ca");
+    let rejected = "failed: TLS: certificate verification failed: certificate rejected";
+    for (setting, want) in [("-addtrust", "ok"), ("-addreject", rejected)] {
+        let mut openssl = std::process::Command::new("openssl");
+        openssl.args(["x509", "-in", "cert", "-out", "ca", "-trustout", setting, "serverAuth"]);
+        assert!(openssl.current_dir(&server.directory).status().unwrap().success());
+        assert_eq!(run(https(&server, Some("a.example"), Some(&ca_file)), LONG).await, want);
+    }
+}
+
+#[tokio::test]
 async fn host_is_sent_as_sni_but_an_address_is_not() {
     let server = TlsServer::start(&["-servername", "a.example", "-servername_fatal"]).await;
     let unknown = "failed: TLS: tlsv1 unrecognized name";

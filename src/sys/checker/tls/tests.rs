@@ -8,6 +8,7 @@ use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_proto::balancer::{HttpProbe, Outcome, ProbeKind, Target};
 
+use super::{TlsContext, TlsFiles};
 use crate::checker::test_support::{
     PASSED, SHORT, TlsServer, failed, run_probe_kind, run_probe_with_tls, server,
 };
@@ -104,4 +105,33 @@ async fn server_without_tls_fails_with_a_reason() {
         endpoint.timeout = if answer.is_some() { Duration::from_secs(20) } else { SHORT };
         assert_eq!(check_url(&endpoint, probe(None, "x")).await, failed(want));
     }
+}
+
+#[tokio::test]
+async fn old_server_gets_a_short_hello_and_needs_no_secure_renegotiation() {
+    let (endpoint, task) = server(|mut stream| async move {
+        let mut header = [0; 5];
+        stream.read_exact(&mut header).await.unwrap();
+        let mut hello = vec![0; usize::from(u16::from_be_bytes([header[3], header[4]]))];
+        stream.read_exact(&mut hello).await.unwrap();
+        assert!(hello.len() < 1000, "{}", hello.len());
+        // A ServerHello for TLS 1.0 and AES128-SHA, without extensions.
+        let reply = [&[22, 3, 1, 0, 42, 2, 0, 0, 38, 3, 1][..], &[7; 32], &[0, 0, 0x2f, 0]].concat();
+        stream.write_all(&reply).await.unwrap();
+    })
+    .await;
+    let outcome = check_url(&endpoint, probe(None, "x")).await;
+    assert_eq!(outcome, failed("closed the connection during the TLS handshake"));
+    task.await.unwrap();
+}
+
+#[tokio::test]
+async fn nul_byte_in_a_name_or_password_is_an_error() {
+    let server = TlsServer::start(&[]).await;
+    let outcome = check_url(&server.target, probe(Some("a\0b"), "x")).await;
+    assert_eq!(outcome, Outcome::Unknown("the TLS server name contains a NUL byte".to_owned()));
+    let key = Some(server.directory.path().join("key").display().to_string());
+    let files = TlsFiles::read(&TlsClient { key, password: Some("a\0b".to_owned()), ..TlsClient::default() });
+    let error = TlsContext::new(&files).unwrap_err().to_string();
+    assert!(error.ends_with("the password contains a NUL byte"), "{error}");
 }
