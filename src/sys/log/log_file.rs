@@ -26,7 +26,11 @@ impl Sink for LogFile {
     fn offer(&mut self, line: &[u8]) -> bool {
         let current = metadata(&self.path).ok().map(|file| identity(&file));
         if current.is_none() || current != self.open.as_ref().map(|(_, identity)| *identity) {
-            self.open = open(&self.path).ok();
+            match open(&self.path) {
+                // A process that has dropped its privileges can only continue with the file that it has.
+                Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {}
+                opened => self.open = opened.ok(),
+            }
         }
         self.open.as_mut().is_some_and(|(file, _)| file.write_all(line).is_ok())
     }

@@ -130,6 +130,8 @@ struct Sinks {
     file: Option<Lossy<LogFile>>,
     /// The sink that replaces `file` while a dedicated thread writes the log file.
     threaded_file: Option<Lossy<ThreadedSink<LogFile>>>,
+    /// The sink that replaces `file` if the parent process writes the log file.
+    relayed_file: Option<Lossy<Console<File>>>,
     stamp: Stamp,
     /// The log records that wait to be written; `None` unless output is deferred until adverts have been
     /// sent.
@@ -189,7 +191,8 @@ impl Sinks {
     fn text_sinks(&mut self) -> impl Iterator<Item = &mut AnySink> {
         let file = self.file.as_mut().map(|sink| sink as &mut AnySink);
         let threaded_file = self.threaded_file.as_mut().map(|sink| sink as &mut AnySink);
-        [self.console.as_deref_mut(), file, threaded_file].into_iter().flatten()
+        let relayed_file = self.relayed_file.as_mut().map(|sink| sink as &mut AnySink);
+        [self.console.as_deref_mut(), file, threaded_file, relayed_file].into_iter().flatten()
     }
 
     fn write_to_caller(&mut self, text: &str) {
@@ -270,6 +273,14 @@ impl LogHandle {
             }
         }
         LogThread(self.clone())
+    }
+
+    /// Closes the log file, and writes its lines to the parent's [`LogRelay`](super::LogRelay) instead. This never blocks,
+    /// so [`Self::spawn_file_thread`] then has no effect.
+    pub fn relay_file(&self, relay: OwnedFd) {
+        let mut sinks = self.sinks();
+        sinks.file = None;
+        sinks.relayed_file = Some(Lossy::new(Console::new(File::from(relay))));
     }
 
     /// Copies errors to `console`, prefixed by `name`, until [`Self::detach_caller`]. `console` belongs to

@@ -6,6 +6,7 @@ mod facility;
 mod line;
 mod log_file;
 mod logger;
+mod relay;
 mod sink;
 mod stamp;
 mod syslog;
@@ -13,3 +14,4 @@ mod threaded;
 
 pub use facility::Facility;
 pub use logger::{DeferredLog, LogHandle, LogSettings, LogThread, start_log};
+pub use relay::LogRelay;
