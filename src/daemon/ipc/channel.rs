@@ -16,6 +16,8 @@ use tracing::warn;
 
 /// Maximum message length: far above any configuration, and far below what would exhaust memory.
 const MAX_MESSAGE_LEN: usize = 1 << 30;
+/// Maximum length of a message from an unprivileged process, which must not be able to exhaust its parent's memory.
+const MAX_UNTRUSTED_LEN: usize = 32 << 20;
 /// Size of the length prefix in bytes.
 const PREFIX_LEN: usize = 4;
 
@@ -28,15 +30,15 @@ pub(crate) fn write<T: Serialize>(stream: &mut StdUnixStream, message: &T) -> io
 pub(crate) fn read<T: DeserializeOwned>(stream: &mut StdUnixStream) -> io::Result<T> {
     let mut prefix = [0; PREFIX_LEN];
     stream.read_exact(&mut prefix)?;
-    let mut body = vec![0; body_len(prefix)?];
+    let mut body = vec![0; body_len(prefix, MAX_MESSAGE_LEN)?];
     stream.read_exact(&mut body)?;
     postcard::from_bytes(&body).map_err(io::Error::other)
 }
 
 /// Decodes and validates a length prefix.
-fn body_len(prefix: [u8; PREFIX_LEN]) -> io::Result<usize> {
+fn body_len(prefix: [u8; PREFIX_LEN], max_len: usize) -> io::Result<usize> {
     let len = u32::from_be_bytes(prefix) as usize;
-    if len <= MAX_MESSAGE_LEN { Ok(len) } else { Err(io::ErrorKind::InvalidData.into()) }
+    if len <= max_len { Ok(len) } else { Err(io::ErrorKind::InvalidData.into()) }
 }
 
 /// Encodes one message with its length prefix.
@@ -56,6 +58,7 @@ pub(crate) fn framed<T: Serialize>(message: &T) -> io::Result<Vec<u8>> {
 pub(crate) struct Receiver<In> {
     stream: Arc<UnixStream>,
     buffer: Vec<u8>,
+    max_len: usize,
     kind: PhantomData<In>,
 }
 
@@ -73,11 +76,17 @@ pub(crate) struct Sender<Out> {
 pub(crate) fn open<In, Out>(stream: StdUnixStream) -> io::Result<(Receiver<In>, Sender<Out>)> {
     stream.set_nonblocking(true)?;
     let stream = Arc::new(UnixStream::from_std(stream)?);
-    let receiver = Receiver { stream: stream.clone(), buffer: Vec::new(), kind: PhantomData };
+    let receiver =
+        Receiver { stream: stream.clone(), buffer: Vec::new(), max_len: MAX_MESSAGE_LEN, kind: PhantomData };
     Ok((receiver, Sender { stream, waiting: VecDeque::new(), kind: PhantomData }))
 }
 
 impl<In: DeserializeOwned> Receiver<In> {
+    /// Lowers the maximum message length to that for an unprivileged sender.
+    pub(crate) fn distrust(&mut self) {
+        self.max_len = MAX_UNTRUSTED_LEN;
+    }
+
     /// Waits for the next message. Returns `None` when the peer has closed the socket. Cancel-safe.
     pub(crate) async fn next(&mut self) -> io::Result<Option<In>> {
         loop {
@@ -98,7 +107,7 @@ impl<In: DeserializeOwned> Receiver<In> {
     /// Decodes and removes the first message in the receive buffer, if all its bytes have arrived.
     fn take(&mut self) -> io::Result<Option<In>> {
         let Some((prefix, rest)) = self.buffer.split_first_chunk::<PREFIX_LEN>() else { return Ok(None) };
-        let len = body_len(*prefix)?;
+        let len = body_len(*prefix, self.max_len)?;
         let Some(body) = rest.get(..len) else { return Ok(None) };
         let message = postcard::from_bytes(body).map_err(io::Error::other)?;
         self.buffer.drain(..PREFIX_LEN + len);
@@ -216,6 +225,18 @@ mod tests {
                 drop(here);
                 assert_eq!(receiver.next().await.unwrap(), None);
             }
+        });
+    }
+
+    #[test]
+    fn an_unprivileged_sender_cannot_announce_a_huge_message() {
+        block_on(async {
+            let (mut here, there) = StdUnixStream::pair().unwrap();
+            let (mut receiver, _keep) = open::<String, String>(there).unwrap();
+            receiver.distrust();
+            here.write_all(&(MAX_UNTRUSTED_LEN as u32 + 1).to_be_bytes()).unwrap();
+            here.shutdown(std::net::Shutdown::Write).unwrap();
+            assert!(receiver.next().await.is_err());
         });
     }
 

@@ -82,6 +82,12 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
         Self { heartbeat: Some((Heartbeat::new(self.started), file)), ..self }
     }
 
+    /// Limits the length of the child's messages, for a child that drops its privileges.
+    pub(crate) fn untrusted(mut self) -> Self {
+        self.receiver.distrust();
+        self
+    }
+
     /// Returns the pid, unless the process has been reaped.
     pub(super) fn pid(&self) -> Option<u32> {
         self.process.id()
@@ -135,8 +141,13 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
                 biased;
                 message = self.receiver.next() => match message {
                     Ok(Some(message)) => return ChildEvent::Message(message),
-                    // The channel is closed or corrupt, so only the exit is left to wait for.
-                    Ok(None) | Err(_) => return ChildEvent::Exited(status_or_killed(self.process.wait().await)),
+                    closed => {
+                        if closed.is_err() {
+                            // After a corrupt or overlong message, no further one can be read.
+                            self.kill();
+                        }
+                        return ChildEvent::Exited(status_or_killed(self.process.wait().await));
+                    }
                 },
                 status = self.process.wait() => self.status = Some(status_or_killed(status)),
                 // A write error means that the child is dead, which the other branches report.

@@ -76,13 +76,16 @@ impl Confinement {
     /// Confines this process permanently: switches the user, drops all capabilities except those in `keep`, sets
     /// `no_new_privs`, and installs the seccomp filter for `profile`.
     ///
-    /// To switch the user, the process needs `CAP_SETUID` and `CAP_SETGID`. Its parent then needs `CAP_KILL` to signal it.
+    /// Call it before starting a thread, because capabilities are per thread. To switch the user, the process needs `CAP_SETUID` and `CAP_SETGID`. Its parent then needs `CAP_KILL` to signal it.
     ///
     /// # Errors
-    /// The process has already started a thread, which would keep its capabilities, or the capabilities cannot be dropped.
+    /// The capabilities cannot be dropped, or the parent has exited.
     pub(crate) fn apply(&self, keep: &CapsHashSet, profile: Profile) -> io::Result<()> {
         if procfs::own_thread_count().is_some_and(|count| count > 1) {
-            return Err(io::Error::other("cannot drop privileges, because a thread is already running"));
+            // Not fatal, because a preloaded library or an emulator may have started it.
+            warn!(
+                "a thread was started before this process dropped its privileges, and may keep its capabilities"
+            );
         }
         // The bounding set comes first, because changing it takes `CAP_SETPCAP`. Without that, `no_new_privs` suffices.
         for capability in caps::all().difference(keep) {

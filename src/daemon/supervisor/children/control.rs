@@ -63,7 +63,9 @@ impl WorkerKind for Kind {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) =
             (Role::Control(self.log.clone(), self.confinement), Stdio::from(OwnedFd::from(theirs)));
-        Ok(Child::spawn("Control", &role, stdout, &[heartbeat.share()?.as_fd()])?.with_heartbeat(heartbeat))
+        Ok(Child::spawn("Control", &role, stdout, &[heartbeat.share()?.as_fd()])?
+            .untrusted()
+            .with_heartbeat(heartbeat))
     }
 }
 

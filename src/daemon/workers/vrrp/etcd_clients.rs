@@ -62,7 +62,7 @@ impl WorkerKind for EtcdClient {
     const NAME: &'static str = "the etcd client process";
 
     fn spawn(&mut self) -> io::Result<Child<Request, FromClient>> {
-        Child::spawn("store", &Role::Etcd(self.0), Stdio::null(), &[])
+        Child::spawn("store", &Role::Etcd(self.0), Stdio::null(), &[]).map(Child::untrusted)
     }
 }
 
