@@ -6,16 +6,18 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::time::Duration;
 
+use nix::unistd::geteuid;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-/// Limits on concurrent connections: in total, and for each remote host or user other than root.
+/// Limit on concurrent connections in each [`Pool`].
 const MAX_CONNECTIONS: usize = 64;
+/// Limit on concurrent connections of each remote host or user in the shared pool.
 const MAX_PER_PEER: usize = 16;
 /// Limit on connections from the network, so that local clients can always connect.
 const MAX_REMOTE: usize = 32;
-/// Limit on long-lived `watch` and `wait` connections, so that short requests can always be served.
+/// Limit on long-lived `watch` and `wait` connections in each [`Pool`], so that short requests can always be served.
 const MAX_LONG_LIVED: usize = 48;
 /// Minimum time between warnings about too many connections.
 const WARNING_INTERVAL: Duration = Duration::from_secs(3600);
@@ -29,6 +31,25 @@ pub(crate) enum Peer {
     Host(IpAddr),
 }
 
+/// A group of peers whose connections count towards the same limits. No peer can use up the limits of another pool.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Pool {
+    Root,
+    /// The user of this process, who is the operator if the daemon does not run as root.
+    OwnUser,
+    Shared,
+}
+
+impl Pool {
+    fn of(peer: Peer, own_uid: u32) -> Self {
+        match peer {
+            Peer::User(0) => Self::Root,
+            Peer::User(uid) if uid == own_uid => Self::OwnUser,
+            Peer::User(_) | Peer::Host(_) => Self::Shared,
+        }
+    }
+}
+
 /// Counts the open connections of each peer.
 #[derive(Debug)]
 pub(crate) struct ConnectionLimits {
@@ -37,9 +58,10 @@ pub(crate) struct ConnectionLimits {
     idle_since: Cell<Instant>,
     became_idle: Notify,
     warned_at: Cell<Option<Instant>>,
-    /// Counts the long-lived (`watch` and `wait`) connections. Each holds a clone of this `Rc`, so their
-    /// number is the reference count minus one.
-    long_lived: Rc<()>,
+    /// Counts the long-lived (`watch` and `wait`) connections of each [`Pool`]. Each holds a clone of the pool's `Rc`, so
+    /// their number is the reference count minus one.
+    long_lived: [Rc<()>; 3],
+    own_uid: u32,
 }
 
 /// A guard for one client connection, which counts towards the connection limits until the guard is dropped.
@@ -56,7 +78,8 @@ impl Default for ConnectionLimits {
             idle_since: Cell::new(Instant::now()),
             became_idle: Notify::new(),
             warned_at: Cell::new(None),
-            long_lived: Rc::default(),
+            long_lived: Default::default(),
+            own_uid: geteuid().as_raw(),
         }
     }
 }
@@ -65,12 +88,17 @@ impl ConnectionLimits {
     /// Admits a connection, or returns `None` if that would exceed a limit.
     pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<ConnectionGuard> {
         let mut open = self.open.borrow_mut();
-        let all: usize = open.values().sum();
+        let pool = Pool::of(peer, self.own_uid);
+        let all: usize = open
+            .iter()
+            .filter(|(peer, _)| Pool::of(**peer, self.own_uid) == pool)
+            .map(|(_, count)| count)
+            .sum();
         let remote: usize =
             open.iter().filter(|(peer, _)| matches!(peer, Peer::Host(_))).map(|(_, count)| count).sum();
         let own = open.get(&peer).copied().unwrap_or(0);
         let is_within_limit = match peer {
-            Peer::User(0) => true,
+            Peer::User(_) if pool != Pool::Shared => true,
             Peer::User(_) => own < MAX_PER_PEER,
             Peer::Host(_) => own < MAX_PER_PEER && remote < MAX_REMOTE,
         };
@@ -89,12 +117,6 @@ impl ConnectionLimits {
         None
     }
 
-    /// Returns a token that a long-lived connection holds while it is open, or `None` if there are too many
-    /// long-lived connections.
-    pub(crate) fn admit_long_lived(&self) -> Option<Rc<()>> {
-        (Rc::strong_count(&self.long_lived) <= MAX_LONG_LIVED).then(|| self.long_lived.clone())
-    }
-
     /// Waits until there has been no connection for `span`. Cancel-safe.
     pub(crate) async fn idle_for(&self, span: Duration) {
         loop {
@@ -108,6 +130,15 @@ impl ConnectionLimits {
                 return;
             }
         }
+    }
+}
+
+impl ConnectionGuard {
+    /// Returns a token that a long-lived connection holds while it is open, or `None` if there are too many
+    /// long-lived connections.
+    pub(crate) fn admit_long_lived(&self) -> Option<Rc<()>> {
+        let count = &self.limits.long_lived[Pool::of(self.peer, self.limits.own_uid) as usize];
+        (Rc::strong_count(count) <= MAX_LONG_LIVED).then(|| count.clone())
     }
 }
 
@@ -146,14 +177,20 @@ mod tests {
     }
 
     #[tokio::test(flavor = "current_thread")]
-    async fn the_limit_per_user_does_not_apply_to_root() {
-        let limits = Rc::new(ConnectionLimits::default());
+    async fn other_clients_cannot_block_root_or_the_daemons_own_user() {
+        let limits = Rc::new(ConnectionLimits { own_uid: 5, ..ConnectionLimits::default() });
         let mut guards: Vec<ConnectionGuard> = (0..100).filter_map(|_| limits.admit(Peer::User(7))).collect();
         assert_eq!(guards.len(), MAX_PER_PEER);
-        guards.extend((0..100).filter_map(|_| limits.admit(Peer::User(0))));
+        guards.extend((8..108).filter_map(|uid| limits.admit(Peer::User(uid))));
         assert_eq!(guards.len(), MAX_CONNECTIONS);
-        assert!(limits.admit(Peer::User(8)).is_none());
         assert!(limits.admit(Peer::Host([192, 0, 2, 1].into())).is_none());
+        let watchers: Vec<_> = guards.iter().filter_map(ConnectionGuard::admit_long_lived).collect();
+        assert_eq!(watchers.len(), MAX_LONG_LIVED);
+        for uid in [5, 0] {
+            let own: Vec<_> = (0..100).filter_map(|_| limits.admit(Peer::User(uid))).collect();
+            assert_eq!(own.len(), MAX_CONNECTIONS, "uid {uid}");
+            assert!(own[0].admit_long_lived().is_some(), "uid {uid}");
+        }
         guards.pop();
         assert!(limits.admit(Peer::User(8)).is_some());
     }
@@ -161,12 +198,12 @@ mod tests {
     #[tokio::test(flavor = "current_thread")]
     async fn watchers_cannot_block_short_requests() {
         let limits = Rc::new(ConnectionLimits::default());
-        let mut watchers: Vec<_> =
-            (0..1000).filter_map(|_| limits.admit(Peer::User(0)).zip(limits.admit_long_lived())).collect();
+        let watch = || limits.admit(Peer::User(0)).and_then(|guard| Some((guard.admit_long_lived()?, guard)));
+        let mut watchers: Vec<_> = (0..1000).filter_map(|_| watch()).collect();
         assert_eq!(watchers.len(), MAX_LONG_LIVED);
         assert!(limits.admit(Peer::User(0)).is_some());
         watchers.pop();
-        assert!(limits.admit_long_lived().is_some());
+        assert!(watch().is_some());
     }
 
     #[tokio::test(flavor = "current_thread")]

@@ -15,7 +15,7 @@ use vrrpd_host::resources::shortage;
 use vrrpd_model::config::MetricNames;
 
 use super::http::{self, Response};
-use super::limits::Peer;
+use super::limits::{ConnectionGuard, Peer};
 use super::routes::{self, Route};
 use super::service::ControlService;
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
@@ -57,8 +57,8 @@ async fn accept_local(service: Rc<ControlService>, listener: UnixListener, refus
         let service = service.clone();
         // The task's result is dropped, because an error only means that the client has disconnected.
         spawn_local(async move {
-            let Some(_guard) = guard else { return http::write(&mut stream, &busy()).await };
-            serve_local_request(&service, &mut stream).await
+            let Some(guard) = guard else { return http::write(&mut stream, &busy()).await };
+            serve_local_request(&service, &guard, &mut stream).await
         });
     }
 }
@@ -93,7 +93,11 @@ fn busy() -> Response {
     http::error_response(429, "busy", "too many connections to vrrpd; try again later")
 }
 
-async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
+async fn serve_local_request(
+    service: &ControlService,
+    guard: &ConnectionGuard,
+    stream: &mut UnixStream,
+) -> io::Result<()> {
     let request = match http::read(stream, http::REQUEST_TIMEOUT).await {
         Ok(request) => request,
         Err(response) => return http::write(stream, &response).await,
@@ -101,12 +105,11 @@ async fn serve_local_request(service: &ControlService, stream: &mut UnixStream) 
     let is_head = request.method == "HEAD";
     let response = match routes::route(&request) {
         Err(response) => response,
-        Ok(Route::Events { with_health }) if !is_head => match service.connection_limits().admit_long_lived()
-        {
+        Ok(Route::Events { with_health }) if !is_head => match guard.admit_long_lived() {
             Some(_slot) => return stream_events(service, stream, with_health).await,
             None => busy(),
         },
-        Ok(Route::Wait(name, condition, limit)) => match service.connection_limits().admit_long_lived() {
+        Ok(Route::Wait(name, condition, limit)) => match guard.admit_long_lived() {
             Some(_slot) => {
                 let (mut reader, _) = stream.split();
                 tokio::select! {
