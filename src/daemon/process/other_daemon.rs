@@ -6,6 +6,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use nix::unistd::geteuid;
 use tracing::warn;
 
 use super::pid_file;
@@ -67,6 +68,12 @@ impl OtherDaemon {
         }
         // A child whose parent has exited releases its resources and exits by itself.
         if role != Role::Daemon && process.is_orphan() {
+            return None;
+        }
+        // Any user can give a program the name of a daemon, and fork until it has the pid in a stale file. The children
+        // of a real daemon may have dropped its user.
+        let daemon = if role == Role::Daemon { process.id } else { Stat::running(process.parent)?.id };
+        if daemon.uid().is_some_and(|uid| !could_have_written(uid, path)) {
             return None;
         }
         process.owns(path, role).then_some(Self { pid: process.id.pid, program })
@@ -149,6 +156,11 @@ impl Stat {
         let parent = |pid: &i32| Some(Self::running(*pid)?.parent);
         std::iter::successors(Some(std::process::id().cast_signed()), parent).any(|pid| pid == self.id.pid)
     }
+}
+
+/// Whether the user `uid` is root, the owner of the pid file at `path`, or the user of this daemon.
+fn could_have_written(uid: u32, path: &Path) -> bool {
+    uid == 0 || uid == geteuid().as_raw() || fs::metadata(path).is_ok_and(|file| file.uid() == uid)
 }
 
 /// Whether `name` is that of a keepalived or vrrpd binary. `keepalived.real` and `keepalived-2.2.7` match;

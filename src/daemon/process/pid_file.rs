@@ -1,15 +1,18 @@
 //! Pid files, which stay locked while the daemon runs.
+//!
+//! Only a write lock shows that a daemon runs. Every user may read a pid file, and can therefore take a read lock on it.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt};
+use std::os::unix::fs::{FileExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
+use nix::unistd::geteuid;
 use tracing::warn;
 
 /// Maximum number of bytes read from a pid file.
@@ -44,19 +47,27 @@ impl PidFile {
     pub(crate) fn acquire(path: &Path) -> Result<Self, PidFileError> {
         let unwritable = |error| PidFileError::Unwritable(path.to_owned(), error);
         loop {
-            let file = OpenOptions::new()
-                .read(true)
-                .write(true)
-                .create(true)
-                .truncate(false)
-                .mode(0o644)
-                .custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK)
-                .open(path)
-                .map_err(unwritable)?;
-            lock_within(&file, libc::F_WRLCK, LOCK_RELEASE_TIMEOUT).map_err(|error| match error {
+            let mut file = open_or_create(path, 0o644).map_err(unwritable)?;
+            // A read lock conflicts only with the lock of a daemon.
+            lock_within(&file, libc::F_RDLCK, LOCK_RELEASE_TIMEOUT).map_err(|error| match error {
                 Errno::EAGAIN | Errno::EACCES => PidFileError::AlreadyRunning(path.to_owned()),
                 _ => unwritable(error.into()),
             })?;
+            if lock_within(&file, libc::F_WRLCK, Duration::ZERO).is_err() {
+                match replace_with_locked(&file, path) {
+                    Ok(Some(new)) => file = new,
+                    Ok(None) => continue,
+                    Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                        return Err(PidFileError::AlreadyRunning(path.to_owned()));
+                    }
+                    // A second daemon still detects this one by the pid in the file.
+                    Err(error) => warn!(
+                        "another process has a read lock on pid file {}, which cannot be replaced: {error}; continuing \
+                         without the write lock, so `vrrpd --alive` will fail",
+                        path.display()
+                    ),
+                }
+            }
             // A daemon that exited between the open and the lock has unlinked the file.
             if is_linked_at(&file, path) {
                 return Ok(Self { path: path.to_owned(), file });
@@ -104,6 +115,45 @@ impl Drop for PidFile {
     }
 }
 
+fn open_or_create(path: &Path, mode: u32) -> io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.read(true).write(true).create(true).truncate(false).mode(mode);
+    options.custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(path)
+}
+
+/// Replaces the pid file `old`, on which another process has a read lock, with a copy that is locked before any other user
+/// can open it. Returns `None` if `old` has been replaced or removed meanwhile.
+///
+/// # Errors
+/// `WouldBlock` if another daemon is replacing the file at this moment.
+fn replace_with_locked(old: &File, path: &Path) -> io::Result<Option<File>> {
+    // The name is fixed, so that the lock on the copy admits one daemon at a time.
+    let mut temporary = path.to_owned();
+    temporary.as_mut_os_string().push(".new");
+    let new = open_or_create(&temporary, 0o600)?;
+    let metadata = new.metadata()?;
+    if metadata.uid() != geteuid().as_raw() || metadata.nlink() > 1 {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
+    lock_within(&new, libc::F_WRLCK, LOCK_RELEASE_TIMEOUT)?;
+    if !is_linked_at(&new, &temporary) {
+        return Ok(None);
+    }
+    if !is_linked_at(old, path) {
+        return fs::remove_file(&temporary).map(|()| None);
+    }
+    // The old pid is still needed to find an orphaned process.
+    new.set_len(0)?;
+    io::copy(&mut old.take(MAX_LENGTH), &mut &new)?;
+    fs::rename(&temporary, path).inspect_err(|_| drop(fs::remove_file(&temporary)))?;
+    // The file is in place, so a failure from here on only leaves it private.
+    if let Ok(metadata) = old.metadata() {
+        drop(new.set_permissions(metadata.permissions()));
+        drop(fchown(&new, Some(metadata.uid()), Some(metadata.gid())));
+    }
+    Ok(Some(new))
+}
+
 /// Returns the pid in a pid file, whether or not that process runs.
 pub(crate) fn read_pid(path: &Path) -> Option<i32> {
     let text = io::read_to_string(open(path)?.take(MAX_LENGTH)).ok()?;
@@ -115,9 +165,9 @@ pub(crate) fn locked_pid(path: &Path) -> Option<i32> {
     read_pid(path).filter(|_| is_locked(path))
 }
 
-/// Whether any process holds a lock on the file.
+/// Whether a process holds a write lock on the file, as a running daemon does.
 pub(crate) fn is_locked(path: &Path) -> bool {
-    let mut held = whole_file(libc::F_WRLCK);
+    let mut held = whole_file(libc::F_RDLCK);
     open(path).is_some_and(|file| fcntl(&file, FcntlArg::F_OFD_GETLK(&mut held)).is_ok())
         && i32::from(held.l_type) != libc::F_UNLCK
 }
@@ -166,6 +216,23 @@ mod tests {
         drop(first);
         assert!(!path.exists());
         PidFile::acquire(&path).unwrap();
+    }
+
+    #[test]
+    fn a_read_lock_neither_blocks_a_start_nor_counts_as_a_daemon() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("pid");
+        fs::write(&path, "42\n").unwrap();
+        let reader = File::open(&path).unwrap();
+        lock_within(&reader, libc::F_RDLCK, Duration::ZERO).unwrap();
+        assert_eq!(locked_pid(&path), None);
+        let _acquired = PidFile::acquire(&path).unwrap();
+        assert_eq!(locked_pid(&path), Some(42));
+        assert_eq!(fs::metadata(&path).unwrap().mode(), reader.metadata().unwrap().mode());
+        assert!(matches!(PidFile::acquire(&path), Err(PidFileError::AlreadyRunning(_))));
+        // A daemon that had opened the old file too must not replace the new one.
+        assert!(replace_with_locked(&reader, &path).unwrap().is_none());
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
     }
 
     #[test]

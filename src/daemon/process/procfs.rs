@@ -45,6 +45,13 @@ impl ProcessId {
         Some(uptime.saturating_sub(started))
     }
 
+    /// The effective user ID. The owner of `/proc/PID` would not do, because any process can make its files root's.
+    pub(crate) fn uid(self) -> Option<u32> {
+        let status = fs::read(format!("/proc/{}/status", self.pid)).ok()?;
+        let status = String::from_utf8_lossy(&status);
+        status.lines().find_map(|line| line.strip_prefix("Uid:"))?.split_whitespace().nth(1)?.parse().ok()
+    }
+
     /// The command line, including the program name.
     pub(crate) fn arguments(self) -> Vec<OsString> {
         self.strings("cmdline")

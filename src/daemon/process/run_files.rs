@@ -63,11 +63,6 @@ impl RunFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             opened => opened?,
         };
-        let metadata = file.metadata()?;
-        let ours = metadata.is_file() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o022 == 0;
-        if !ours || metadata.nlink() != 1 || metadata.len() > MAX_SIZE {
-            return Err(io::ErrorKind::PermissionDenied.into());
-        }
         let mut text = Vec::new();
         file.take(MAX_SIZE).read_to_end(&mut text)?;
         Ok(Some(text))
@@ -98,8 +93,16 @@ impl RunFile {
         Ok(file)
     }
 
+    /// Opens the runtime file for reading, unless another user could have written or write-locked it.
     fn open(&self) -> io::Result<File> {
-        OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&self.0)
+        let file =
+            OpenOptions::new().read(true).custom_flags(libc::O_NOFOLLOW | libc::O_NONBLOCK).open(&self.0)?;
+        let metadata = file.metadata()?;
+        let ours = metadata.is_file() && metadata.uid() == geteuid().as_raw() && metadata.mode() & 0o022 == 0;
+        if !ours || metadata.nlink() != 1 || metadata.len() > MAX_SIZE {
+            return Err(io::ErrorKind::PermissionDenied.into());
+        }
+        Ok(file)
     }
 
     pub(crate) fn open_for_append(&self) -> io::Result<File> {
@@ -134,7 +137,10 @@ mod tests {
         file.replace(b"second").unwrap();
         assert_eq!(file.read().unwrap().as_deref(), Some(&b"second"[..]));
 
+        let _locked = file.replace(b"locked").unwrap();
+        assert!(file.still_held_after(Duration::ZERO).is_some());
         fs::set_permissions(&file.0, fs::Permissions::from_mode(0o622)).unwrap();
+        assert!(file.still_held_after(Duration::ZERO).is_none(), "the lock may be another user's");
         assert!(file.read().is_err(), "others may write it");
         file.replace(b"third").unwrap();
         fs::hard_link(&file.0, directory.path().join("other")).unwrap();
