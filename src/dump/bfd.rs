@@ -10,11 +10,7 @@ use super::page::Page;
 use super::values::{date_time, micros};
 
 /// Renders `keepalived_bfd.data`. `discarded` counts the dropped packets by reason.
-pub(super) fn bfd_data(
-    snapshot: &Snapshot,
-    sessions: &[Session],
-    discarded: &BTreeMap<PacketError, u64>,
-) -> String {
+pub fn bfd_data(snapshot: &Snapshot, sessions: &[Session], discarded: &BTreeMap<PacketError, u64>) -> String {
     let mut page = Page::new(snapshot);
     write_global(&mut page);
     page.section("BFD Topology");

@@ -24,6 +24,7 @@ mod values;
 mod virtual_server;
 mod writer;
 
+pub use bfd::bfd_data;
 pub use data::configuration;
 pub use paths::DumpFile;
 pub use request::Dump;

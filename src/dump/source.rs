@@ -1,12 +1,8 @@
 //! Selects the renderer for each dump file, and defines the data from which dumps are rendered.
 
-use std::collections::BTreeMap;
-
 use vrrpd_proto::balancer::BalancerSnapshot;
-use vrrpd_proto::bfd::{PacketError, Session};
 use vrrpd_proto::engine::Snapshot;
 
-use super::bfd::bfd_data;
 use super::data::{parent_data, vrrp_data};
 use super::json::json;
 use super::paths::DumpFile;
@@ -20,10 +16,8 @@ pub struct DumpSource {
     pub snapshot: Snapshot,
     /// The state of the virtual servers, from the checker process.
     pub balancer: BalancerSnapshot,
-    /// The state of the BFD sessions, as reported by the BFD process.
-    pub sessions: Vec<Session>,
-    /// The number of BFD packets that were discarded, by reason.
-    pub discarded: BTreeMap<PacketError, u64>,
+    /// The text of the BFD dump, which the BFD process renders but has no permission to write.
+    pub bfd_data: String,
 }
 
 impl From<Snapshot> for DumpSource {
@@ -39,7 +33,7 @@ pub(super) fn render(file: DumpFile, source: &DumpSource) -> Option<String> {
         DumpFile::ParentData => Some(parent_data(snapshot)),
         DumpFile::Data => Some(vrrp_data(snapshot, true)),
         DumpFile::CheckData => Some(check_data(snapshot, &source.balancer)),
-        DumpFile::BfdData => Some(bfd_data(snapshot, &source.sessions, &source.discarded)),
+        DumpFile::BfdData => Some(source.bfd_data.clone()),
         DumpFile::Stats => Some(stats(snapshot)),
         DumpFile::Json => json(snapshot),
     }

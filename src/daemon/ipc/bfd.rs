@@ -7,6 +7,7 @@ use vrrpd_model::config::{BfdInstance, GlobalDefs, Model};
 use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::bfd::SessionStatus;
 
+use crate::daemon::process::confinement::Confinement;
 use crate::dump::Dump;
 
 /// The configuration of the BFD process.
@@ -18,16 +19,19 @@ pub(crate) struct Config {
     pub(crate) interfaces: BTreeMap<String, IfName>,
     /// The global settings, for scheduling options and the dump.
     pub(crate) global: GlobalDefs,
+    /// Only a new process applies this.
+    pub(crate) confinement: Confinement,
 }
 
 impl Config {
     /// Extracts the BFD configuration from `model`. Returns `None` if it has no sessions.
-    pub(crate) fn of(model: &Model) -> Option<Self> {
+    pub(crate) fn of(model: &Model, confinement: Confinement) -> Option<Self> {
         let Model { bfd_instances: sessions, bfd_interfaces: interfaces, global, .. } = model;
         (!sessions.is_empty()).then(|| Self {
             sessions: sessions.clone(),
             interfaces: interfaces.clone(),
             global: global.clone(),
+            confinement,
         })
     }
 }
@@ -37,17 +41,20 @@ impl Config {
 pub(crate) enum ToBfd {
     /// Tells the BFD process to apply this configuration. It is also the first message to a new process.
     Run(Box<Config>),
-    /// Tells the BFD process to write a dump file.
+    /// Requests a dump. The response is [`FromBfd::Dump`].
     Dump(Dump),
     /// Tells the BFD process to send AdminDown to all neighbours and exit.
     Stop,
 }
 
-/// The message from the BFD process to the supervisor: the current status of all sessions.
-pub(crate) type FromBfd = Vec<SessionStatus>;
+/// A message from the BFD process to the supervisor.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) enum FromBfd {
+    /// The current status of all sessions.
+    Sessions(Vec<SessionStatus>),
+    /// The text for the dump file, after [`ToBfd::Dump`] or a signal to the BFD process itself.
+    Dump(String),
+}
 
 /// The special heartbeat timestamp with which a standby BFD process signals that it is ready to take over.
 pub(crate) const STANDBY_HEARTBEAT: Instant = Instant::from_nanos(1);
-
-/// Number of file descriptors that the supervisor passes to the BFD process.
-pub(crate) const DESCRIPTOR_COUNT: usize = 5;

@@ -125,6 +125,11 @@ impl<W: WorkerKind> Supervised<W> {
         self.standby.is_some()
     }
 
+    /// Whether there is a standby process, and it has sent a heartbeat.
+    pub(crate) fn is_standby_ready(&self) -> bool {
+        self.standby.as_ref().is_some_and(|standby| standby.last_heartbeat().is_some())
+    }
+
     /// Whether the worker process is waiting for a delayed restart, which [`Event::RestartDue`] will announce.
     pub(crate) fn is_restart_pending(&self) -> bool {
         self.restarts.due_at().is_some()

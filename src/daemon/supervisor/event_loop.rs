@@ -112,7 +112,7 @@ impl<'a> Supervisor<'a> {
         let model = config.model.without_servers();
         let inherited_bfd = previous.and_then(InheritedState::bfd);
         let (bfd, sessions) =
-            BfdProcess::new(logs.bfd, model, options.without_bfd, inherited_bfd, pid_files.bfd())?;
+            BfdProcess::new(logs.bfd, &config, options.without_bfd, inherited_bfd, pid_files.bfd())?;
         let signals = Signals::new()?;
 
         let mut recovery = Recovery::new(&pid_files.paths().worker, !options.without_vrrp, model, handover)?;

@@ -37,7 +37,7 @@ mod timer;
 pub(crate) mod vrrp_socket;
 
 pub use address::{AddressError, Addresses, OwnRemovals};
-pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver};
+pub use bfd_socket::{BfdEndpoint, BfdReceiver, BfdSender, ScopeError, ScopeResolver, bfd_capabilities};
 pub use clock::{now, time_asleep, unix_time};
 pub use connections::Connections;
 pub use file_watch::{FileUpdate, FileWatch, write_initial_contents};

@@ -15,15 +15,19 @@ use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tokio::time::{sleep, timeout};
 use vrrpd_host::resources::blocking;
-use vrrpd_model::config::Model;
-use vrrpd_sys::log::LogSettings;
+use vrrpd_proto::bfd::SessionStatus;
+use vrrpd_sys::log::{LogRelay, LogSettings};
 
-use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, FromBfd, STANDBY_HEARTBEAT, ToBfd};
+use super::bfd_buffers;
+use super::bfd_reports::BfdReports;
+use crate::daemon::ipc::bfd::{Config, FromBfd, STANDBY_HEARTBEAT, ToBfd};
+use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::child::{Child, has_hung_up, heartbeat_file};
 use crate::daemon::process::exec::{self, InheritableFds};
 use crate::daemon::process::pid_files::ChildPidFile;
 use crate::daemon::process::respawn::Restart;
 use crate::daemon::process::role::Role;
+use crate::daemon::process::signals;
 use crate::daemon::process::supervised::{Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{InheritedBfd, OpenBfd};
 use crate::dump::Dump;
@@ -38,7 +42,9 @@ struct Kind {
     log: LogSettings,
     /// The descriptors that each BFD process receives: three for the saved sessions, then the sockets to the VRRP
     /// process and the checker process.
-    descriptors: [OwnedFd; DESCRIPTOR_COUNT],
+    descriptors: [OwnedFd; 5],
+    /// Writes the log file of the BFD processes, if they have one.
+    log_relay: Option<LogRelay>,
 }
 
 impl WorkerKind for Kind {
@@ -49,8 +55,13 @@ impl WorkerKind for Kind {
     fn spawn(&mut self) -> io::Result<Child<ToBfd, FromBfd>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Bfd(self.log.clone()), Stdio::from(heartbeat.share()?));
-        let descriptors = self.descriptors.each_ref().map(AsFd::as_fd);
-        Ok(Child::spawn("BFD", &role, stdout, &descriptors)?.with_heartbeat(heartbeat))
+        if let (Some(path), None) = (&self.log.file, &self.log_relay) {
+            self.log_relay = Some(signals::with_all_blocked(|| LogRelay::start(path))?);
+        }
+        let buffers = bfd_buffers::serve()?;
+        let required = self.descriptors.iter().chain([&buffers]).map(AsFd::as_fd);
+        let descriptors: Vec<_> = required.chain(self.log_relay.as_ref().map(AsFd::as_fd)).collect();
+        Ok(Child::spawn("BFD", &role, stdout, &descriptors)?.untrusted().with_heartbeat(heartbeat))
     }
 }
 
@@ -63,6 +74,18 @@ pub(crate) struct BfdProcess {
     config: Option<Config>,
     /// Pid and socket of the previous binary's BFD process, which runs until the new one is ready after an upgrade.
     previous: Option<(Pid, OwnedFd)>,
+    replacement: Replacement,
+    reports: BfdReports,
+}
+
+/// The progress of replacing an active BFD process whose confinement a reload has changed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Replacement {
+    NotNeeded,
+    /// The active process is killed as soon as a standby is ready, so that neighbors notice nothing.
+    AwaitingStandby,
+    /// The active process has been killed, so its exit is not a crash.
+    AwaitingExit,
 }
 
 /// The sockets on which the VRRP process and the checker process receive BFD session states.
@@ -72,10 +95,10 @@ pub(crate) struct SessionSockets {
 }
 
 impl BfdProcess {
-    /// Prepares to run the BFD sessions of `model`, without starting a process.
+    /// Prepares to run the BFD sessions of `config`, without starting a process.
     pub(crate) fn new(
         log: LogSettings,
-        model: &Model,
+        config: &WorkerConfig,
         is_disabled: bool,
         inherited: Option<InheritedBfd>,
         pid_file: ChildPidFile,
@@ -89,15 +112,35 @@ impl BfdProcess {
         };
         let (to_vrrp, vrrp) = UnixDatagram::pair()?;
         let (to_checker, checker) = UnixDatagram::pair()?;
-        let kind = Kind { log, descriptors: [memory, inlet, outlet, to_vrrp.into(), to_checker.into()] };
-        let config = Config::of(model).filter(|_| !is_disabled);
-        let bfd = Self { process: Supervised::new(kind, pid_file), is_disabled, config, previous };
+        let descriptors = [memory, inlet, outlet, to_vrrp.into(), to_checker.into()];
+        let mut bfd = Self {
+            process: Supervised::new(Kind { log, descriptors, log_relay: None }, pid_file),
+            is_disabled,
+            config: None,
+            previous,
+            replacement: Replacement::NotNeeded,
+            reports: BfdReports::default(),
+        };
+        bfd.set_config(config);
         Ok((bfd, SessionSockets { vrrp: vrrp.into(), checker: checker.into() }))
     }
 
+    fn set_config(&mut self, config: &WorkerConfig) {
+        let new =
+            Config::of(config.model.without_servers(), config.confinement).filter(|_| !self.is_disabled);
+        if let Some(new) = &new {
+            self.reports.configure(new);
+            let is_outdated = self.config.as_ref().is_some_and(|old| old.confinement != new.confinement);
+            if is_outdated && self.process.is_running() {
+                self.replacement = Replacement::AwaitingStandby;
+            }
+        }
+        self.config = new;
+    }
+
     /// Applies a reloaded configuration, starting or stopping the BFD process as needed.
-    pub(super) fn configure(&mut self, model: &Model) {
-        self.config = Config::of(model).filter(|_| !self.is_disabled);
+    pub(super) fn configure(&mut self, config: &WorkerConfig) {
+        self.set_config(config);
         // Sent even if the sessions are unchanged: an instance that has begun to track one needs its state.
         self.process.send(&self.run_message().unwrap_or(ToBfd::Stop));
         // A standby reads no messages, so it is replaced by one that starts with the new configuration.
@@ -115,6 +158,7 @@ impl BfdProcess {
             && let Some(message) = self.run_message()
             && self.process.start().is_ok()
         {
+            self.replacement = Replacement::NotNeeded;
             self.process.send(&message);
         }
     }
@@ -128,9 +172,13 @@ impl BfdProcess {
         config.is_some() && process.is_running() && !process.has_standby() && !process.is_restart_pending()
     }
 
+    fn awaits_standby(&self) -> bool {
+        self.replacement == Replacement::AwaitingStandby && self.process.has_standby()
+    }
+
     /// Supervises the BFD processes, and returns when the active one reports a new status of its sessions.
     /// Cancel-safe.
-    pub(super) async fn next(&mut self) -> FromBfd {
+    pub(super) async fn next(&mut self) -> Vec<SessionStatus> {
         loop {
             if let Some(sessions) = self.step().await {
                 return sessions;
@@ -140,12 +188,16 @@ impl BfdProcess {
 
     /// Handles one event of the BFD process. Returns the status of the sessions if the process has reported it.
     /// Cancel-safe.
-    async fn step(&mut self) -> Option<FromBfd> {
+    async fn step(&mut self) -> Option<Vec<SessionStatus>> {
         self.replace_previous();
         if self.needs_standby() && self.process.last_heartbeat() > Some(STANDBY_HEARTBEAT) {
             self.process.start_standby(&self.run_message()?);
         }
-        let must_poll = self.previous.is_some() || self.needs_standby();
+        if self.awaits_standby() && self.process.is_standby_ready() {
+            self.replacement = Replacement::AwaitingExit;
+            self.process.kill();
+        }
+        let must_poll = self.previous.is_some() || self.needs_standby() || self.awaits_standby();
         let event = tokio::select! {
             biased;
             event = self.process.next() => event,
@@ -153,8 +205,12 @@ impl BfdProcess {
         };
         match event {
             // A process that a reload is stopping may still report its removed sessions.
-            Event::Message(sessions) => return self.config.is_some().then_some(sessions),
+            Event::Message(message) => return self.reports.handle(message).filter(|_| self.config.is_some()),
             Event::RestartDue => self.start(),
+            Event::Exited(_) if self.replacement == Replacement::AwaitingExit => {
+                self.replacement = Replacement::NotNeeded;
+                self.start();
+            }
             Event::Exited(exit) if self.config.is_some() => {
                 Supervised::<Kind>::log_unexpected_exit(exit.status);
                 if self.process.schedule_restart(exit.lifetime) == Restart::Now {
@@ -222,5 +278,6 @@ impl BfdProcess {
         if timeout(STOP_TIMEOUT, exit).await.is_err() {
             self.process.force_stop(drop).await;
         }
+        self.reports.finish();
     }
 }

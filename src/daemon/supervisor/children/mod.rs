@@ -2,6 +2,8 @@
 
 mod agentx_socket;
 mod bfd;
+mod bfd_buffers;
+mod bfd_reports;
 mod bus_commands;
 mod checker;
 mod connections;

@@ -134,7 +134,7 @@ impl Children {
     /// Applies a reloaded configuration to all children except the VRRP process. `node` is the node's name if it has no
     /// `router_id`.
     pub(crate) fn configure(&mut self, config: &WorkerConfig, node: &str) {
-        self.bfd.configure(config.model.without_servers());
+        self.bfd.configure(config);
         if config.model.without_servers().bfd_instances.is_empty() {
             self.control.set_bfd_sessions(Vec::new());
         }

@@ -1,13 +1,14 @@
 //! Opens and closes the UDP sockets that the BFD sessions need.
 
 use std::collections::HashSet;
-use std::os::fd::{AsFd, BorrowedFd};
+use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 
 use tracing::{error, warn};
 use vrrpd_model::config::BfdInstance;
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::bfd::{Arrival, MULTIHOP_PORT, Packet, SINGLE_HOP_PORT, Scope, Session, Sessions};
 use vrrpd_sys::kernel::{BfdEndpoint, BfdReceiver, BfdSender};
+use vrrpd_sys::os;
 
 use super::session_store::SocketStore;
 
@@ -16,6 +17,8 @@ pub(super) struct Sockets {
     receivers: Vec<BfdReceiver>,
     senders: Vec<Sender>,
     store: SocketStore,
+    /// The supervisor enlarges the buffer of each receive socket that is sent over this socket.
+    buffers: OwnedFd,
     /// The current receive sockets are in the socket store, where a standby process would find them.
     is_stored: bool,
     /// A required receive socket could not be opened.
@@ -34,10 +37,10 @@ struct Sender {
 
 impl Sockets {
     /// Starts with the receive sockets that the previous BFD process left in `store`.
-    pub(super) fn new(store: SocketStore) -> Self {
+    pub(super) fn new(store: SocketStore, buffers: OwnedFd) -> Self {
         let receivers =
             store.take().into_iter().filter_map(|socket| BfdReceiver::adopt(socket).ok()).collect();
-        Self { receivers, senders: Vec::new(), store, is_stored: false, is_receiver_missing: false }
+        Self { receivers, senders: Vec::new(), store, buffers, is_stored: false, is_receiver_missing: false }
     }
 
     /// Prepares the send state of each BFD session, reusing sockets where possible. `port` returns the
@@ -72,6 +75,8 @@ impl Sockets {
             }
             match BfdReceiver::open(endpoint, &self.receivers) {
                 Ok(receiver) => {
+                    // On failure the socket still works, with a smaller buffer.
+                    drop(os::send_descriptors(&self.buffers, &[receiver.as_fd()]));
                     self.receivers.push(receiver);
                     changed = true;
                 }

@@ -8,6 +8,7 @@ use std::os::unix::net::UnixStream;
 use std::sync::Arc;
 use std::time::Duration;
 
+use caps::Capability;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::signal::SigSet;
@@ -18,8 +19,9 @@ use vrrpd_model::units::{Instant, LogLimit};
 use vrrpd_proto::bfd::{Action, Session, SessionAction, Sessions};
 use vrrpd_proto::engine::Snapshot;
 use vrrpd_sys::kernel;
-use vrrpd_sys::log::{LogHandle, LogSettings};
+use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::os;
+use vrrpd_sys::seccomp::Profile;
 
 use super::publisher::Publisher;
 use super::reporter::Reporter;
@@ -27,14 +29,14 @@ use super::scopes::Scopes;
 use super::session_store::{SavedSession, SessionStore, SocketStore};
 use super::sockets::Sockets;
 use crate::cli::ProgramName;
-use crate::daemon::ipc::bfd::{Config, DESCRIPTOR_COUNT, STANDBY_HEARTBEAT, ToBfd};
+use crate::daemon::ipc::bfd::{Config, STANDBY_HEARTBEAT, ToBfd};
 use crate::daemon::ipc::channel;
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::Signalled;
 use crate::daemon::process::{heartbeat, role};
-use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
+use crate::dump::{Dump, bfd_data};
 use crate::exit::Exit;
 
 /// Maximum number of packets read from a socket before timers are checked, so that a flood cannot stop
@@ -47,19 +49,22 @@ const DRAIN_TIMEOUT: Duration = Duration::from_millis(5);
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// Minimum interval between log messages about this process not being scheduled.
 const STALL_LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// How long a shutdown waits for dumps that are being written.
-const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
+/// Number of file descriptors that every BFD process receives. With a log file, the pipe to its relay follows.
+const DESCRIPTOR_COUNT: usize = 6;
 
 /// Runs the BFD process until it is stopped or the supervisor exits. Returns the exit status.
 pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
     run_child("BFD process", name, log, async |log| {
-        let descriptors = os::receive_descriptors(io::stdin())?;
+        let mut descriptors = os::receive_descriptors(io::stdin())?;
+        if descriptors.len() > DESCRIPTOR_COUNT
+            && let Some((log, relay)) = log.zip(descriptors.pop())
+        {
+            log.relay_file(relay);
+        }
         let mut socket = role::supervisor()?;
         let Ok(ToBfd::Run(config)) = channel::read(&mut socket) else { return Ok(()) };
-        os::apply_scheduling("bfd", &config.global.process.of_bfd());
-        // Write the log file on another thread, so that a hanging disk does not delay packets.
-        let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
-        let [memory, inlet, outlet, vrrp, checkers]: [OwnedFd; DESCRIPTOR_COUNT] =
+        confine(&config)?;
+        let [memory, inlet, outlet, vrrp, checkers, buffers]: [OwnedFd; DESCRIPTOR_COUNT] =
             descriptors.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
         let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
         // From here on, this process is a standby that can take over at any time.
@@ -74,14 +79,13 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
             ],
             sessions: Sessions::default(),
             scopes: Scopes::default(),
-            sockets: Sockets::new(SocketStore { inlet, outlet }),
+            sockets: Sockets::new(SocketStore { inlet, outlet }, buffers),
             store,
             reporter: Reporter::default(),
             supervisor: socket,
             signals: signals.map_err(io::Error::from).context("receive signals")?,
             heartbeat: heartbeat_file,
             global: GlobalDefs::default(),
-            dumps: DumpWriter::default(),
             listen_at: Instant::MAX,
             actions: Vec::new(),
             stall_log: LogLimit::new(STALL_LOG_INTERVAL),
@@ -92,6 +96,16 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
         }
         worker.run()
     })
+}
+
+/// Applies the scheduling settings, which need privileges, and then drops these.
+fn confine(config: &Config) -> io::Result<()> {
+    let scheduling = config.global.process.of_bfd();
+    os::apply_scheduling("bfd", &scheduling);
+    let mut keep = kernel::bfd_capabilities();
+    // `bfd_no_swap` locks future allocations, which would otherwise fail at `RLIMIT_MEMLOCK`.
+    keep.extend(scheduling.no_swap.then_some(Capability::CAP_IPC_LOCK));
+    config.confinement.apply(&keep, Profile::Bfd)
 }
 
 /// Reads the supervisor's messages that arrived while this BFD process was starting or on standby. Returns the
@@ -120,7 +134,6 @@ struct Worker {
     /// The shared memory for this process's heartbeat, from which the supervisor detects a hang.
     heartbeat: StateWriter,
     global: GlobalDefs,
-    dumps: DumpWriter,
     listen_at: Instant,
     actions: Vec<SessionAction>,
     /// Rate limit for log messages about this process not being scheduled.
@@ -140,7 +153,9 @@ impl Worker {
             let flags = |publisher: &Publisher| if publisher.is_behind { both } else { read };
             let publishers = self.publishers.iter().map(|publisher| (publisher.as_fd(), flags(publisher)));
             let receivers = self.sockets.receivers().map(|socket| (socket, read));
-            let ready = wait(others.into_iter().chain(publishers).chain(receivers), next.since(now))?;
+            let reports = self.reporter.is_sending().then(|| (self.supervisor.as_fd(), PollFlags::POLLOUT));
+            let ready =
+                wait(others.into_iter().chain(publishers).chain(receivers).chain(reports), next.since(now))?;
             self.receive(|index| ready[4 + index]);
             self.turn();
             if self.scopes.refresh(now, &mut self.sessions) {
@@ -276,7 +291,7 @@ impl Worker {
     /// Applies a BFD configuration. `saved` holds the sessions that the previous BFD process left, if any.
     fn reload(&mut self, config: Config, saved: Vec<SavedSession>) {
         let ports: HashMap<_, _> = saved.iter().map(|one| (one.session.discriminator(), one.port)).collect();
-        let Config { sessions, interfaces, global } = config;
+        let Config { sessions, interfaces, global, .. } = config;
         let now = kernel::now();
         self.sessions.end_removed(now, &sessions, &mut self.actions);
         self.publish_changes(now);
@@ -303,10 +318,11 @@ impl Worker {
         self.publish_changes(now);
         self.send_packets();
         drop(self.store.write(&[]));
-        self.dumps.finish(DUMP_TIMEOUT);
+        // An error means that the supervisor has exited or hangs.
+        drop(self.reporter.finish(&mut self.supervisor));
     }
 
-    fn dump(&self, dump: Dump) {
+    fn dump(&mut self, dump: Dump) {
         if dump != Dump::Data {
             return;
         }
@@ -316,8 +332,7 @@ impl Worker {
             unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
             ..Snapshot::default()
         };
-        let (sessions, discarded) = (self.sessions.all().to_vec(), self.sessions.discarded().clone());
-        self.dumps.write(DumpFile::BfdData, DumpSource { sessions, discarded, ..snapshot.into() });
+        self.reporter.queue_dump(bfd_data(&snapshot, self.sessions.all(), self.sessions.discarded()));
     }
 }
 

@@ -57,10 +57,8 @@ impl BfdReceiver {
                 setsockopt(&socket, sockopt::Ipv6RecvPacketInfo, &true)?;
             }
         }
-        // Without CAP_NET_ADMIN, `net.core.rmem_max` limits the size.
-        if setsockopt(&socket, sockopt::RcvBufForce, &BUFFER).is_err() {
-            socket.set_recv_buffer_size(BUFFER)?;
-        }
+        // `net.core.rmem_max` limits this size until `force_buffer_size` is called.
+        socket.set_recv_buffer_size(BUFFER)?;
         device::bind(&socket, vrf)?;
         // A socket in a VRF conflicts with an unbound one unless both have SO_REUSEADDR. The option is set only during the
         // bind, so that another program cannot take over the port later.
@@ -76,6 +74,14 @@ impl BfdReceiver {
         set_reuse(false)?;
         bound?;
         Ok(Self { socket, endpoint, buffer: [0; MAX_PACKET] })
+    }
+
+    /// Gives a receive socket its full buffer size, whatever `net.core.rmem_max` is.
+    ///
+    /// # Errors
+    /// The calling process lacks `CAP_NET_ADMIN`, or the descriptor is not a socket.
+    pub fn force_buffer_size(socket: &impl AsFd) -> io::Result<()> {
+        Ok(setsockopt(socket, sockopt::RcvBufForce, &BUFFER)?)
     }
 
     /// Adopts a receive socket inherited from the previous BFD process.
