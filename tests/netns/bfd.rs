@@ -2,6 +2,7 @@
 //! process, and invalid packets.
 
 mod drops;
+mod privileges;
 mod scopes;
 
 use std::fs;
@@ -97,7 +98,7 @@ pub(crate) fn restart_killed_peer(peer: &Node) {
 }
 
 /// Returns the PID of the active BFD process.
-fn bfd_process(node: &Node) -> Option<Pid> {
+pub(crate) fn bfd_process(node: &Node) -> Option<Pid> {
     let text = fs::read_to_string(node.directory().join("bfd.pid")).ok()?;
     text.trim().parse().ok().map(Pid::from_raw)
 }

@@ -19,7 +19,7 @@ fn configuration(priority: u8, more: &str) -> String {
 
 /// Runs a subcommand as an unprivileged user with one supplementary group. Returns its exit status and
 /// output.
-fn run_command_as(node: &Node, user: u32, group: u32, text: &[&str]) -> (Option<i32>, String) {
+pub(crate) fn run_command_as(node: &Node, user: u32, group: u32, text: &[&str]) -> (Option<i32>, String) {
     let mut command = Command::new("setpriv");
     command.args([&format!("--reuid={user}"), "--regid=65534", &format!("--groups={group}")]);
     command.arg(env!("CARGO_BIN_EXE_vrrpd")).arg("-r").arg(node.directory().join("vrrp.pid"));

@@ -16,6 +16,12 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("a_deleted_no_track_address_is_not_announced_until_it_returns", "it announces every configured address"),
     ("the_state_directory_can_be_entered_despite_the_daemons_umask", "it has no state directory"),
+    ("the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children", "its processes run as root"),
+    ("a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid", "its processes run as root"),
+    ("a_hanging_user_lookup_blocks_neither_the_start_nor_a_reload", "its processes run as root"),
+    ("the_bfd_process_works_without_privileges", "its processes run as root"),
+    ("the_bfd_process_keeps_the_capabilities_that_the_host_requires", "its processes run as root"),
+    ("another_user_cannot_imitate_a_running_daemon", "any lock on a pid file prevents its start"),
     ("a_reload_keeps_the_scheduling_settings", "it applies them at a reload"),
     (
         "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",

@@ -44,6 +44,7 @@ mod tap;
 mod wire;
 
 mod accept_mode;
+mod accounts;
 mod addresses;
 mod agent_adoption;
 mod announcements;

@@ -2,13 +2,17 @@
 //! removed.
 
 use std::fs;
+use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::Duration;
 
+use nix::fcntl::{FcntlArg, fcntl};
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
 use crate::cli::run_command;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::protocol::{HIGH, Protocol};
@@ -142,4 +146,35 @@ fn files_in_shared_memory_are_removed_once_their_daemon_cannot_be_restarted() {
 
     assert!(start_in(&lab, 2, restartable.path()).stop(LIMIT).success());
     assert_eq!(files_in_shared_memory(&restartable), [] as [PathBuf; 0]);
+}
+
+#[test]
+fn another_user_cannot_imitate_a_running_daemon() {
+    fails_in_keepalived("another_user_cannot_imitate_a_running_daemon", || {
+        let lab = Lab::new(1);
+        let node = lab.host(1).start_wrapped(&["env"], Program::Subject, &instance(&[]));
+        wait_for_startup(&lab, &node);
+        node.kill();
+        // A process of `nobody` that is named like a daemon has the stale pid, and read locks on both files.
+        let files = ["parent.pid", "vrrp.pid"].map(|name| node.directory().join(name));
+        let program = node.directory().join("keepalived");
+        assert!(Command::new("install").arg("/bin/sleep").arg(&program).status().unwrap().success());
+        let mut command = Command::new(program);
+        let mut imitation = node.host().namespace().inside(|| command.arg("60").uid(65_534).spawn()).unwrap();
+        let _locks = files.each_ref().map(|path| {
+            fs::write(path, format!("{}\n", imitation.id())).unwrap();
+            let file = fs::File::open(path).unwrap();
+            let l_type = libc::F_RDLCK as i16;
+            let whole = libc::flock { l_type, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
+            fcntl(&file, FcntlArg::F_OFD_SETLK(&whole)).unwrap();
+            file
+        });
+        let is_alive = || run_command(&node, &["-p", files[0].to_str().unwrap(), "--alive"]).0 == Some(0);
+        assert!(!is_alive());
+        node.restart();
+        node.assert_logged("Startup complete", 2);
+        assert!(is_alive());
+        imitation.kill().unwrap();
+        imitation.wait().unwrap();
+    });
 }

@@ -28,14 +28,14 @@ fn proc(pid: Pid, file: &str) -> String {
 }
 
 /// Returns the value after `key` in a file under `/proc/PID`, with single spaces.
-fn proc_field(pid: Pid, file: &str, key: &str) -> String {
+pub(crate) fn proc_field(pid: Pid, file: &str, key: &str) -> String {
     let text = proc(pid, file);
     let line = text.lines().find_map(|line| line.strip_prefix(key)).unwrap_or_default();
     line.trim_start_matches(':').split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Returns the nice value, real-time priority and scheduling policy of a process.
-fn scheduling(pid: Pid) -> [String; 3] {
+pub(crate) fn scheduling(pid: Pid) -> [String; 3] {
     scheduling_in(&proc(pid, "stat"))
 }
 

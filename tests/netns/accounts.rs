@@ -1,0 +1,86 @@
+//! The user that the unprivileged processes run as, on hosts with and without a `vrrpd` user.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt as _;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+use nix::sys::stat::Mode;
+use nix::unistd::mkfifo;
+use tempfile::TempDir;
+
+use crate::bfd::bfd_process;
+use crate::control_commands::run_command_as;
+use crate::known_differences::fails_in_keepalived;
+use crate::lab::Lab;
+use crate::node::Program;
+use crate::processes::proc_field;
+use crate::protocol::Protocol;
+
+const LIMIT: Duration = Duration::from_secs(20);
+const WARNING: &str = "there is no dedicated user `vrrpd`";
+const DEDICATED: &str = "vrrpd:x:4242:4242::/:/bin/false\n";
+
+/// Starts a daemon through `wrapper` with a private `/etc/passwd`, which has the line `entry` or else blocks every lookup.
+/// Asserts the BFD process's UID, which `uid` derives from the main process's PID, and the number of warnings.
+fn assert_account(entry: Option<&str>, wrapper: &[&str], uid: fn(u32) -> u32, warnings: usize) {
+    let directory = TempDir::new().unwrap();
+    let passwd = directory.path().join("passwd");
+    match entry {
+        Some(entry) => fs::write(&passwd, format!("root:x:0:0::/root:/bin/sh\n{entry}")).unwrap(),
+        None => mkfifo(&passwd, Mode::S_IRUSR).unwrap(),
+    }
+    let mount = r#"mount --bind "$0" /etc/passwd && exec "$@""#;
+    let by = [wrapper, &["unshare", "--mount", "sh", "-c", mount, passwd.to_str().unwrap()]].concat();
+    let text = Protocol::V3.configuration(1, 255, &[]) + "bfd_instance uplink {\nneighbor_ip 10.0.0.2\n}\n";
+    let lab = Lab::new(1);
+    let node = lab.host(1).start_wrapped(&by, Program::Subject, &text);
+    node.wait_for_log("Startup complete");
+    let is_confined = |pid: &_| proc_field(*pid, "status", "NoNewPrivs") == "1";
+    lab.wait(LIMIT, "the BFD process is confined", || bfd_process(&node).as_ref().is_some_and(is_confined));
+    let uid = uid(node.supervisor().as_raw().cast_unsigned());
+    let field = |name| proc_field(bfd_process(&node).unwrap(), "status", name);
+    for name in ["Uid", "Gid"] {
+        assert_eq!(field(name), format!("{uid} {uid} {uid} {uid}"), "{name}, {entry:?} {wrapper:?}");
+    }
+    assert_eq!(field("CapBnd"), field("CapPrm"), "{entry:?} {wrapper:?}");
+    if uid != 0 {
+        fs::set_permissions(node.directory(), fs::Permissions::from_mode(0o755)).unwrap();
+        assert_eq!(
+            run_command_as(&node, uid, uid, &["reload"]).0,
+            Some(4),
+            "UID {uid} may not send commands"
+        );
+    }
+    node.signal(Signal::SIGHUP);
+    node.wait_for_log("Reload complete");
+    assert_eq!(node.count_log(WARNING), warnings, "{entry:?} {wrapper:?}");
+}
+
+fn unassigned(pid: u32) -> u32 {
+    2_100_000_000 + pid
+}
+
+#[test]
+fn the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children() {
+    fails_in_keepalived("the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children", || {
+        assert_account(Some(DEDICATED), &[], |_| 4242, 0);
+        assert_account(Some(DEDICATED), &["setpriv", "--bounding-set=-kill"], |_| 0, 0);
+    });
+}
+
+#[test]
+fn a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid() {
+    fails_in_keepalived("a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid", || {
+        for entry in ["nobody:x:65534:65534::/:/bin/false\n", "vrrpd:x:65534:65534::/:/bin/false\n"] {
+            assert_account(Some(entry), &[], unassigned, 1);
+        }
+    });
+}
+
+#[test]
+fn a_hanging_user_lookup_blocks_neither_the_start_nor_a_reload() {
+    fails_in_keepalived("a_hanging_user_lookup_blocks_neither_the_start_nor_a_reload", || {
+        assert_account(None, &[], unassigned, 1);
+    });
+}
