@@ -76,7 +76,8 @@ impl Confinement {
     /// Confines this process permanently: switches the user, drops all capabilities except those in `keep`, sets
     /// `no_new_privs`, and installs the seccomp filter for `profile`.
     ///
-    /// Call it before starting a thread, because capabilities are per thread. To switch the user, the process needs `CAP_SETUID` and `CAP_SETGID`. Its parent then needs `CAP_KILL` to signal it.
+    /// Call it before starting a thread, because capabilities are per thread. To switch the user, the process needs
+    /// `CAP_SETUID` and `CAP_SETGID`. Its parent then needs `CAP_KILL` to signal it.
     ///
     /// # Errors
     /// The capabilities cannot be dropped, or the parent has exited.
