@@ -2,14 +2,13 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
-use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use tempfile::TempDir;
 
-use crate::bfd::bfd_process;
+use crate::bfd::{bfd_process, wait_until_listening};
 use crate::control_commands::run_command_as;
 use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
@@ -17,7 +16,6 @@ use crate::node::Program;
 use crate::processes::proc_field;
 use crate::protocol::Protocol;
 
-const LIMIT: Duration = Duration::from_secs(20);
 const WARNING: &str = "there is no dedicated user `vrrpd`";
 const DEDICATED: &str = "vrrpd:x:4242:4242::/:/bin/false\n";
 
@@ -36,8 +34,7 @@ fn assert_account(entry: Option<&str>, wrapper: &[&str], uid: fn(u32) -> u32, wa
     let lab = Lab::new(1);
     let node = lab.host(1).start_wrapped(&by, Program::Subject, &text);
     node.wait_for_log("Startup complete");
-    let is_confined = |pid: &_| proc_field(*pid, "status", "NoNewPrivs") == "1";
-    lab.wait(LIMIT, "the BFD process is confined", || bfd_process(&node).as_ref().is_some_and(is_confined));
+    wait_until_listening(&lab, &node);
     let uid = uid(node.supervisor().as_raw().cast_unsigned());
     let field = |name| proc_field(bfd_process(&node).unwrap(), "status", name);
     for name in ["Uid", "Gid"] {

@@ -97,6 +97,13 @@ pub(crate) fn restart_killed_peer(peer: &Node) {
     peer.restart();
 }
 
+/// Waits until the BFD process has opened a single-hop receive socket, which it does after dropping its privileges.
+pub(crate) fn wait_until_listening(lab: &Lab, node: &Node) {
+    lab.wait(UP_TIMEOUT, "the BFD process listens", || {
+        bfd_process(node).is_some() && node.host().output("ss -uan sport = :3784").contains(":3784")
+    });
+}
+
 /// Returns the PID of the active BFD process.
 pub(crate) fn bfd_process(node: &Node) -> Option<Pid> {
     let text = fs::read_to_string(node.directory().join("bfd.pid")).ok()?;

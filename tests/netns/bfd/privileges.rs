@@ -6,7 +6,7 @@ use std::os::unix::fs::MetadataExt as _;
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
-use super::{UP_TIMEOUT, bfd_process, block, wait_until_up};
+use super::{UP_TIMEOUT, bfd_process, block, wait_until_listening, wait_until_up};
 use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
@@ -66,16 +66,14 @@ fn the_bfd_process_keeps_the_capabilities_that_the_host_requires() {
         let raise_ports = r#"echo 5000 >/proc/sys/net/ipv4/ip_unprivileged_port_start && exec "$@""#;
         for (wrapper, global, capability) in [
             (&old_kernel[..], "", NET_RAW),
-            (&["sh", "-c", raise_ports, "sh"], "", NET_BIND_SERVICE),
-            (&["env"], "bfd_no_swap", IPC_LOCK),
+            (&["sh", "-c", raise_ports, "sh"][..], "", NET_BIND_SERVICE),
+            (&["env"][..], "bfd_no_swap", IPC_LOCK),
         ] {
             let lab = Lab::new(1);
             let text = format!("global_defs {{\n{global}\n}}\n{}", block("a", 2, false, ""));
             let node = lab.host(1).start_wrapped(wrapper, Program::Subject, &text);
             let field = |name| bfd_process(&node).map(|pid| proc_field(pid, "status", name));
-            lab.wait(UP_TIMEOUT, "the process listens", || {
-                node.host().output("ss -uan sport = :3784").contains(":3784")
-            });
+            wait_until_listening(&lab, &node);
             let kept = u64::from_str_radix(&field("CapEff").unwrap(), 16).unwrap();
             // The kernel that runs this test may itself require `CAP_NET_RAW`.
             assert!(
