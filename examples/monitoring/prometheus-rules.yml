@@ -354,6 +354,12 @@ groups:
           summary: "vrrpd's {{ $labels.object }} process is not responding on {{ $labels.instance }}"
           description: "Check the host for overload, swapping or a stopped process."
 
+      - alert: VrrpSyscallBlocked
+        expr: vrrpd_problem{code="syscall_blocked"}
+        annotations:
+          summary: "The seccomp filter blocked a system call in vrrpd's {{ $labels.object }} process on {{ $labels.instance }}"
+          description: "After an update of a system library, set `seccomp off` and reload. Otherwise, check the host for an intrusion."
+
       - alert: VrrpResetUnavailable
         expr: vrrpd_problem{code="reset_unavailable"}
         for: 15m

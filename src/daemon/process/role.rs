@@ -13,6 +13,7 @@ use nix::sys::socket::{MsgFlags, recv};
 use serde::{Deserialize, Serialize};
 use tokio::process::Command;
 use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::{os, seccomp};
 
 use super::confinement::Confinement;
 use super::signals;
@@ -50,7 +51,18 @@ impl Role {
     pub(crate) fn receive() -> io::Result<Self> {
         let mut stream = supervisor()?;
         stream.read_exact(&mut [0; MAGIC.len()])?;
-        channel::read(&mut stream)
+        let role: Self = channel::read(&mut stream)?;
+        if role.needs_report_socket()
+            && let Some(socket) = os::receive_descriptors(&stream)?.pop()
+        {
+            seccomp::set_report_socket(socket);
+        }
+        Ok(role)
+    }
+
+    /// Whether this kind of process, or a child of it, may have a seccomp filter whose blocked calls it must report.
+    fn needs_report_socket(&self) -> bool {
+        !matches!(self, Self::ConfigReader | Self::Rollback { .. })
     }
 
     /// Starts a child process of this kind. Returns the child and a socket connected to its standard input. The
@@ -62,6 +74,9 @@ impl Role {
         let (mut ours, theirs) = UnixStream::pair()?;
         ours.write_all(MAGIC)?;
         channel::write(&mut ours, self)?;
+        if self.needs_report_socket() {
+            os::send_descriptors(&ours, seccomp::report_socket().as_slice())?;
+        }
         let mut args = std::env::args_os();
         // This path leads to the running binary even after a package upgrade has replaced the file.
         let mut command = std::process::Command::new("/proc/self/exe");

@@ -61,7 +61,10 @@ pub fn block_all() {
 /// The child inherits the mask of this thread. Setting it in `pre_exec` would force a real `fork`, which
 /// copies the page tables.
 pub(crate) fn with_all_blocked<T>(start: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
-    let before = SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?;
+    let mut blocked = SigSet::all();
+    // A preloaded library may start a thread before the child installs its seccomp filter, which needs this signal.
+    blocked.remove(Number::SIGSYS);
+    let before = blocked.thread_swap_mask(SigmaskHow::SIG_SETMASK)?;
     let started = start();
     // This fails only for an invalid argument.
     let _ = before.thread_set_mask();

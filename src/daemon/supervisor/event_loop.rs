@@ -16,7 +16,8 @@ use vrrpd_sys::notify::{Alerts, Envelope, FifoFiles, Mailer, NotifyRunner};
 use vrrpd_sys::{kernel, os};
 
 use super::children::{
-    AfterExit, BfdProcess, CheckerProcess, Children, ChildrenEvent, ControlProcess, VrrpProcess,
+    AfterExit, BfdProcess, CheckerProcess, Children, ChildrenEvent, ControlProcess, SeccompMonitor,
+    VrrpProcess,
 };
 use super::commands::{Commands, Request};
 use super::global_script;
@@ -110,6 +111,7 @@ impl<'a> Supervisor<'a> {
         let previous = inherited.as_ref();
         let handover = previous.map(InheritedState::handover);
         let model = config.model.without_servers();
+        let seccomp = SeccompMonitor::new(model.global.seccomp)?;
         let inherited_bfd = previous.and_then(InheritedState::bfd);
         let (bfd, sessions) =
             BfdProcess::new(logs.bfd, &config, options.without_bfd, inherited_bfd, pid_files.bfd())?;
@@ -161,7 +163,7 @@ impl<'a> Supervisor<'a> {
             options,
             health: Collector::default(),
             service: ServiceStatus::new()?,
-            children: Children::new(vrrp, checker, bfd, control, node_alerts, is_table_filled),
+            children: Children::new(vrrp, checker, bfd, control, node_alerts, seccomp, is_table_filled),
             reload: Reload::new(model, handover),
             mailer: Mailer::start(envelope),
             alerts: Alerts::new(model.global.mail.faults),

@@ -63,6 +63,7 @@ pub enum Code {
     HistoryUnavailable,
     NoStandby,
     ConfigDrift,
+    SyscallBlocked,
 }
 
 /// The fixed properties of a [`Code`].
@@ -111,6 +112,7 @@ impl Code {
         Self::HistoryUnavailable,
         Self::NoStandby,
         Self::ConfigDrift,
+        Self::SyscallBlocked,
     ];
 
     /// Returns the name used in JSON, metric labels and alert rules. It never changes.
@@ -373,6 +375,13 @@ impl Code {
                 Warning,
                 "Configurations differ between nodes",
                 "Run `vrrpd nodes` to see the difference, correct the configuration, then run `vrrpd reload` on that node.",
+            ),
+            Self::SyscallBlocked => (
+                "syscall_blocked",
+                Warning,
+                "System call blocked",
+                "After an update of a system library, set `seccomp off` in `global_defs`, run `vrrpd reload`, and \
+                 report the call number as a bug. Otherwise, check the host for an intrusion.",
             ),
         };
         Definition { name, severity, title, remedy }

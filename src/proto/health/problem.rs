@@ -31,7 +31,7 @@ pub enum ObjectKind {
     RealServer,
     /// A configuration file, or the history file.
     File,
-    /// One of vrrpd's own processes: `vrrp`, `checker`, `bfd` or `control`.
+    /// One of vrrpd's own processes: `vrrp`, `checker`, `check_client`, `bfd`, `control` or `etcd`.
     Process,
 }
 

@@ -15,6 +15,7 @@ use vrrpd_sys::notify::Alert;
 use super::bfd::BfdProcess;
 use super::checker::{CheckerEvent, CheckerProcess};
 use super::control::{ControlEvent, ControlProcess};
+use super::seccomp_monitor::SeccompMonitor;
 use super::server_overrides::OverrideError;
 use super::vrrp::{AfterExit, VrrpProcess};
 use crate::daemon::ipc::control::ToControl;
@@ -32,6 +33,7 @@ pub(crate) struct Children {
     bfd: BfdProcess,
     control: ControlProcess,
     node_alerts: NodeAlerts,
+    seccomp: SeccompMonitor,
     /// Which virtual servers are in the IPVS table, as last sent to the VRRP process.
     balanced: IpvsStatus,
 }
@@ -72,10 +74,11 @@ impl Children {
         bfd: BfdProcess,
         control: ControlProcess,
         node_alerts: NodeAlerts,
+        seccomp: SeccompMonitor,
         is_table_filled: bool,
     ) -> Self {
         let balanced = if is_table_filled { IpvsStatus::All } else { IpvsStatus::NotYet };
-        Self { vrrp, checker, bfd, control, node_alerts, balanced }
+        Self { vrrp, checker, bfd, control, node_alerts, seccomp, balanced }
     }
 
     pub(crate) fn vrrp(&self) -> &VrrpProcess {
@@ -110,6 +113,10 @@ impl Children {
         &self.node_alerts
     }
 
+    pub(crate) fn seccomp(&self) -> &SeccompMonitor {
+        &self.seccomp
+    }
+
     /// Returns which virtual servers are in the IPVS table, for a new VRRP process.
     pub(crate) fn balanced(&self) -> IpvsStatus {
         self.balanced.clone()
@@ -142,6 +149,7 @@ impl Children {
         self.update_sync_role();
         self.control.configure(config, node);
         self.node_alerts.configure(config.model.without_servers());
+        self.seccomp.configure(config.model.global().seccomp);
     }
 
     /// Notifies the checker process if the instance that `lvs_sync_daemon` follows has entered or left MASTER.
@@ -201,6 +209,7 @@ impl Children {
                 Some(ChildrenEvent::Mails(delivery.mails))
             }
             event = self.control.next() => self.route_control(event),
+            () = self.seccomp.receive() => None,
         }
     }
 

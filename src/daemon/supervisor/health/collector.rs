@@ -93,6 +93,7 @@ impl Collector {
         problems.extend(self.vrrp.problems().iter().chain(self.checker.problems()).cloned());
         problems.extend(children.control().problems(now));
         problems.extend(children.node_alerts().problems());
+        problems.extend(children.seccomp().problems());
         problems.extend(config.errors.problems());
         problems.extend(reload.problem());
         Some((self.current.take()?, merge(problems)))
