@@ -1,6 +1,6 @@
 //! A host on the test network's bridge, and a daemon that runs on it.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::fs;
@@ -233,7 +233,8 @@ impl Host {
         let log = Lines::default();
         let started = Instant::now();
         let (child, _) = self.spawn(from, &log, &mut command);
-        Node { host: self.clone(), directory, child: RefCell::new(child), log, program, started }
+        let (child, allows_blocked_calls) = (RefCell::new(child), Cell::new(false));
+        Node { host: self.clone(), directory, child, log, program, started, allows_blocked_calls }
     }
 
     fn spawn(&self, from: &Namespace, log: &Lines, command: &mut Command) -> (Child, JoinHandle<()>) {
@@ -363,6 +364,7 @@ pub(crate) struct Node {
     log: Lines,
     program: Program,
     started: Instant,
+    allows_blocked_calls: Cell<bool>,
 }
 
 impl Node {
@@ -372,6 +374,11 @@ impl Node {
 
     pub(crate) fn has_address(&self, address: &str) -> bool {
         self.host.has_address(address)
+    }
+
+    /// Exempts this node from the rule that a system call which a seccomp filter blocks fails the test.
+    pub(crate) fn allow_blocked_calls(&self) {
+        self.allows_blocked_calls.set(true);
     }
 
     /// Returns the number of log lines so far that contain the given text.
@@ -494,6 +501,8 @@ impl Drop for Node {
                 self.host.namespace.addresses(),
                 self.log()
             );
+        } else if !self.allows_blocked_calls.get() {
+            assert_eq!(self.count_log("seccomp filter blocked"), 0, "{}", self.log());
         }
     }
 }

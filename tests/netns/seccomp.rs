@@ -13,10 +13,14 @@ pub(crate) const OLD_IPV6: &str =
 /// Seccomp rules that imitate a kernel without nftables by rejecting `NETLINK_NETFILTER` sockets.
 pub(crate) const NO_NFTABLES: &str = "[('socket', {0: 16, 2: 12}, 'EPROTONOSUPPORT')]";
 
+/// Seccomp rules that imitate a kernel without seccomp. 22 is `PR_SET_SECCOMP`.
+pub(crate) const NO_SECCOMP: &str = "[('seccomp', {}, 'ENOSYS'), ('prctl', {0: 22}, 'EINVAL')]";
+
 const FILTER: &str = r#"
 import ast, ctypes, errno, os, struct, sys
 LOAD, EQUAL, ANSWER = 0x20, 0x15, 0x06
-numbers = {"x86_64": {"socket": 41, "setsockopt": 54}}.get(os.uname().machine, {"socket": 198, "setsockopt": 208})
+numbers = {"x86_64": {"socket": 41, "setsockopt": 54, "prctl": 157, "seccomp": 317}}.get(
+    os.uname().machine, {"socket": 198, "setsockopt": 208, "prctl": 167, "seccomp": 277})
 steps = []
 for call, arguments, error in ast.literal_eval(sys.argv[1]):
     wanted = [(0, numbers[call])] + [(16 + 8 * place, value) for place, value in arguments.items()]

@@ -5,6 +5,7 @@ mod site;
 mod views;
 
 mod balancing;
+mod blocked_calls;
 mod daemon;
 mod network;
 mod takeover;

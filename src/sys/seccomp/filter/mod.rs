@@ -2,6 +2,8 @@
 #![allow(unsafe_code)]
 
 mod allowed;
+#[cfg(test)]
+mod tests;
 mod trap;
 
 use std::collections::BTreeMap;
