@@ -42,7 +42,7 @@ pub fn describe(error: &io::Error) -> String {
     cause(error).map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
 
-/// Logs `message` with the cause of `error`, at most once per [`LOG_INTERVAL`] for each call site.
+/// Logs `message` with the cause of `error`, at most once per `LOG_INTERVAL` for each call site.
 #[track_caller]
 pub fn report(message: impl Display, error: &io::Error) {
     static LOGGED: Mutex<BTreeMap<&Location<'_>, Instant>> = Mutex::new(BTreeMap::new());
