@@ -83,36 +83,45 @@ fn reading(file: &Path, level: Level) -> Reading {
     read(&request)
 }
 
-#[test]
-fn a_check_names_the_scripts_that_a_start_leaves_out() {
-    let directory = files();
-    let (here, there) =
-        (directory.path().display().to_string(), relative(directory.path()).display().to_string());
-    let file = directory.path().join("k.conf");
-    let instance = "interface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.100\n}\n}\n";
-    for (script, user, secure, runs) in CASES {
-        let path = script.replace('@', &here).replace('~', &there);
-        let security = if *secure { "enable_script_security" } else { "" };
-        let global = format!("global_defs {{\ndynamic_interfaces\n{security}\n}}\n");
-        for (what, text) in [
-            (
-                "check",
-                format!("vrrp_script s {{\nscript {path}\nuser {user}\n}}\nvrrp_instance V {{\n{instance}"),
-            ),
-            ("hook", format!("vrrp_instance V {{\nnotify {path} {user}\n{instance}")),
-        ] {
-            let text: Vec<u8> =
-                (global.clone() + &text).bytes().map(|byte| if byte == 0 { 0xe9 } else { byte }).collect();
-            fs::write(&file, text).unwrap();
-            // The offline level removes no scripts from the model, so the startup check sees every configured
-            // script.
-            let all = ScriptPermissions::of(&reading(&file, Level::Offline).model.unwrap());
-            let checked = reading(&file, Level::Host);
-            let named =
-                checked.problems.iter().any(|problem| ["script", "unknown-user"].contains(&problem.code));
-            let started = all.refusals().count() == 0 && all.run_anything();
-            let problems: Vec<String> = checked.problems.iter().map(ToString::to_string).collect();
-            assert_eq!((!named, started), (*runs, *runs), "{what} {script:?} as {user}: {problems:?}");
+/// `enable_script_security` accepts only files that root owns.
+mod as_root {
+    use super::*;
+
+    #[test]
+    fn a_check_names_the_scripts_that_a_start_leaves_out() {
+        let directory = files();
+        let (here, there) =
+            (directory.path().display().to_string(), relative(directory.path()).display().to_string());
+        let file = directory.path().join("k.conf");
+        let instance = "interface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n192.0.2.100\n}\n}\n";
+        for (script, user, secure, runs) in CASES {
+            let path = script.replace('@', &here).replace('~', &there);
+            let security = if *secure { "enable_script_security" } else { "" };
+            let global = format!("global_defs {{\ndynamic_interfaces\n{security}\n}}\n");
+            for (what, text) in [
+                (
+                    "check",
+                    format!(
+                        "vrrp_script s {{\nscript {path}\nuser {user}\n}}\nvrrp_instance V {{\n{instance}"
+                    ),
+                ),
+                ("hook", format!("vrrp_instance V {{\nnotify {path} {user}\n{instance}")),
+            ] {
+                let text: Vec<u8> = (global.clone() + &text)
+                    .bytes()
+                    .map(|byte| if byte == 0 { 0xe9 } else { byte })
+                    .collect();
+                fs::write(&file, text).unwrap();
+                // The offline level removes no scripts from the model, so the startup check sees every configured
+                // script.
+                let all = ScriptPermissions::of(&reading(&file, Level::Offline).model.unwrap());
+                let checked = reading(&file, Level::Host);
+                let named =
+                    checked.problems.iter().any(|problem| ["script", "unknown-user"].contains(&problem.code));
+                let started = all.refusals().count() == 0 && all.run_anything();
+                let problems: Vec<String> = checked.problems.iter().map(ToString::to_string).collect();
+                assert_eq!((!named, started), (*runs, *runs), "{what} {script:?} as {user}: {problems:?}");
+            }
         }
     }
 }
