@@ -1,0 +1,109 @@
+# Everyday commands; `just` lists them, and docs/CONTRIBUTING.md explains them. The workflows in .github run these
+# recipes, so that each of their checks can be repeated locally.
+
+set shell := ["bash", "-euo", "pipefail", "-c"]
+set positional-arguments
+
+# The tests that need no root and no peer. A test fails without what it needs, so the others are left out by name.
+quick_tests := "--lib --test balance --test command_line --test docs --test sim --test tidy"
+
+[private]
+default:
+    @just --list --unsorted
+
+# Build target/release/vrrpd
+[group('develop')]
+build *args:
+    cargo build --release --locked "$@"
+
+# Format the Rust code
+[group('develop')]
+fmt:
+    cargo fmt --all
+
+# Check the formatting and run clippy
+[group('develop')]
+lint: check-format clippy
+
+# Run the tests that need no root and no peer, or those of them that match FILTER
+[group('develop')]
+test *FILTER:
+    cargo test --release --locked --no-fail-fast {{ quick_tests }} -- --skip as_root:: "$@"
+
+# Run the network tests that match FILTER, such as failover::
+[group('as root')]
+test-network +FILTER:
+    cargo test --release --locked --test netns -- "$@"
+
+# Run the whole test suite, after installing the Debian packages that it needs
+[group('as root')]
+test-all:
+    tests/run.sh
+
+# Rewrite the generated reference pages, manual pages and shell completions
+[group('develop')]
+docs:
+    UPDATE=1 cargo test --release --locked --test docs generated
+
+# Fuzz one target of tests/fuzz/targets
+[group('develop')]
+fuzz TARGET *SECONDS:
+    tests/fuzz/run.sh "$@"
+
+# Run the benchmarks that docs/performance.md names, or a quick subset
+[group('as root')]
+bench *NAME='quick':
+    cargo bench --locked --bench performance -- "$@"
+
+# Run what every change must pass: formatting, clippy and the whole test suite
+[group('as root')]
+ci:
+    .ci/run
+
+# Check the formatting
+[group('check')]
+check-format:
+    cargo fmt --all --check
+
+# Run clippy on all code
+[group('check')]
+clippy:
+    cargo clippy --release --locked --workspace --all-targets -- -D warnings
+
+# Build the API documentation, and fail on a warning
+[group('check')]
+rustdoc:
+    RUSTDOCFLAGS='-D warnings' cargo doc --locked --workspace --no-deps
+
+# Check the code with the oldest supported Rust, which rustup installs
+[group('check')]
+msrv:
+    rustup run --install "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)" \
+        cargo check --locked --workspace --all-targets
+
+# Check the code for one release target, such as aarch64-unknown-linux-gnu
+[group('check')]
+cross-check TARGET:
+    PATH=$PWD/target/tools/bin:$PATH packaging/binary.sh --check "$1"
+
+# Check the dependencies for advisories, licenses, duplicates and sources
+[group('check')]
+deny *CHECK:
+    cargo deny --locked check "$@"
+
+# Run actionlint on the workflows, and shellcheck on the scripts that they run
+[group('check')]
+lint-scripts:
+    actionlint
+    shellcheck --external-sources .ci/run tests/run.sh packaging/*.sh packaging/*/build.sh
+
+# Build the Debian and RPM packages for this machine into target/packages
+[group('release')]
+packages:
+    packaging/debian/build.sh
+    packaging/rpm/build.sh
+
+# Build all artifacts of a release, with SBOMs and checksums
+[group('release')]
+release *TAG:
+    packaging/release.sh "$@"
