@@ -1,0 +1,118 @@
+# The checks for every change. The commands are in .justfile and tests/run.sh, so they also run locally.
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  # Advisories and Debian's packages change without a commit.
+  schedule:
+    - cron: "17 4 * * 1"
+  workflow_call:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+env:
+  CARGO_INCREMENTAL: "0"
+
+jobs:
+  check:
+    name: ${{ matrix.recipe }}
+    runs-on: ubuntu-24.04
+    # A fixed Rust version, so that a new clippy lint fails no unrelated change.
+    container: rust:1.95-bookworm
+    timeout-minutes: 30
+    strategy:
+      fail-fast: false
+      matrix:
+        recipe: [check-format, clippy, rustdoc, msrv, deny]
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
+        with:
+          tool: just,cargo-deny
+      - run: rustup component add clippy rustfmt
+      - run: just ${{ matrix.recipe }}
+
+  scripts:
+    name: actionlint and shellcheck
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
+        with:
+          tool: just,shellcheck
+      - run: GOBIN=$HOME/.cargo/bin go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
+      - run: just lint-scripts
+
+  cross-check:
+    name: ${{ matrix.target }}
+    runs-on: ubuntu-24.04
+    container: rust:1.95-bookworm
+    timeout-minutes: 45
+    strategy:
+      fail-fast: false
+      matrix:
+        target:
+          # With the system's OpenSSL and PCRE2, as in the Debian and RPM packages.
+          - x86_64-unknown-linux-gnu
+          - aarch64-unknown-linux-gnu
+          # With the `vendored` feature, as in the static binaries.
+          - x86_64-unknown-linux-musl
+          - aarch64-unknown-linux-musl
+          - armv7-unknown-linux-musleabihf
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
+        with:
+          tool: just
+      - run: packaging/install-tools.sh
+      - run: just cross-check ${{ matrix.target }}
+
+  test-without-root:
+    name: tests without root
+    runs-on: ubuntu-24.04
+    container:
+      image: rust:1.95-bookworm
+      options: --init
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: taiki-e/install-action@cb33e69fad06166ca28a42b2575e4dadabf62ee8 # v2.85.8
+        with:
+          tool: just
+      - run: useradd --create-home tester && chown -R tester . && runuser -u tester -- "$(command -v just)" test
+
+  test:
+    name: all tests
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+          # The upgrade tests build the released version from the history.
+          fetch-depth: 0
+      - name: Allow the user namespaces that some tests create without root
+        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      # The suite needs Debian's packages and root. `--init` reaps the daemons that the tests orphan, and user-mode Linux
+      # maps its memory from an executable /dev/shm. `--available` fails if the upgrade tests would be left out.
+      - name: Run the suite in a privileged Debian container
+        run: >-
+          docker run --rm --privileged --init --tmpfs /dev/shm:exec --env CARGO_INCREMENTAL
+          --volume "$PWD:/vrrpd" --workdir /vrrpd rust:1.95-bookworm
+          bash -c 'git config --global safe.directory /vrrpd && tests/upgrade/released.sh --available && tests/run.sh'
