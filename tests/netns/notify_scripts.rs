@@ -70,7 +70,7 @@ fn a_reload_that_replaces_the_vrrp_process_loses_no_notify_script() {
     let node = lab.host(1).start(Program::Subject, &text);
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
 
-    // `max_auto_priority` needs CAP_SYS_NICE, which the running process has dropped.
+    // The running process has set `no_new_privs`, and has dropped the CAP_SYS_NICE that `max_auto_priority` needs.
     text.insert_str(0, "global_defs {\nmax_auto_priority 5\n}\n");
     for number in 101..101 + ADDED {
         text += &format!(

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use caps::{Capability, CapsHashSet};
 use rustc_hash::FxHashMap;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
@@ -28,6 +27,7 @@ use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::split_model::{Instances, SplitModel};
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::packed::Packed;
+use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::run_files::RunFile;
 use crate::dump::Dump;
 
@@ -51,6 +51,8 @@ pub(crate) struct PackedServer {
     check_needs: CheckNeeds,
     /// What those of its health checks need that run in the check client.
     client_needs: CheckNeeds,
+    /// Whether it has a `MISC_CHECK` or a notify script.
+    has_scripts: bool,
 }
 
 impl PackedServer {
@@ -62,6 +64,7 @@ impl PackedServer {
             service: server.service.clone(),
             server: Packed::of(server),
             fingerprint,
+            has_scripts: server.commands().next().is_some(),
             check_needs: needs.fold(CheckNeeds::default(), CheckNeeds::merge),
             client_needs: client_needs.fold(CheckNeeds::default(), CheckNeeds::merge),
         }
@@ -82,33 +85,6 @@ pub(crate) struct WorkerConfig<S = PackedServer> {
     pub(crate) confinement: Confinement,
 }
 
-impl<S> WorkerConfig<S> {
-    /// The capabilities that the VRRP process needs for this configuration.
-    pub(crate) fn capabilities(&self) -> CapsHashSet {
-        let (model, permissions, fifos) = (self.model.without_servers(), &self.permissions, &self.fifos);
-        let (process, dumps) = (&model.global.process, &model.global.dumps);
-        let has_dump_path = [&dumps.state, &dumps.stats, &dumps.json].into_iter().any(Option::is_some);
-        let runs_agents = model.takeovers.iter().any(|one| !one.above.is_empty() || !one.below.is_empty());
-        let capabilities = [
-            // Addresses, routes and the firewall; adverts and ARP.
-            (Capability::CAP_NET_ADMIN, true),
-            (Capability::CAP_NET_RAW, true),
-            // To kill scripts of other users on a timeout.
-            (Capability::CAP_KILL, permissions.run_as_others() || runs_agents),
-            // FIFOs, dump files and dump directories may belong to other users.
-            (Capability::CAP_DAC_OVERRIDE, !fifos.is_empty() || has_dump_path),
-            (Capability::CAP_DAC_READ_SEARCH, !model.track_files.is_empty()),
-            // To see other users' processes when /proc is mounted with `hidepid`, and to read the environment of
-            // orphaned agents.
-            (Capability::CAP_SYS_PTRACE, !model.track_processes.is_empty() || runs_agents),
-            // `max_auto_priority` raises the priority at run time, and `vrrp_no_swap` locks future allocations.
-            (Capability::CAP_SYS_NICE, process.max_auto_priority.is_some()),
-            (Capability::CAP_IPC_LOCK, process.no_swap),
-        ];
-        capabilities.into_iter().filter_map(|(capability, needed)| needed.then_some(capability)).collect()
-    }
-}
-
 impl WorkerConfig {
     /// Builds a child process's configuration from `model`, serializing its virtual servers without their text hashes.
     pub(crate) fn from_model(
@@ -124,6 +100,11 @@ impl WorkerConfig {
     /// Returns the IPVS service (address and port, or firewall mark) of each virtual server.
     pub(crate) fn services(&self) -> impl Iterator<Item = &Service> {
         self.virtual_servers.iter().map(|one| &one.service)
+    }
+
+    /// Whether a virtual server has a `MISC_CHECK` or a notify script.
+    pub(crate) fn has_server_scripts(&self) -> bool {
+        self.virtual_servers.iter().any(|one| one.has_scripts)
     }
 
     /// Returns what the health checks of all real servers need.
@@ -217,9 +198,9 @@ impl PackedConfig {
         Model { instances, ..self.rest.unpack().model.into_without_servers() }
     }
 
-    /// The capabilities that the VRRP process needs for this configuration.
-    pub(crate) fn capabilities(&self) -> CapsHashSet {
-        self.rest.unpack().capabilities()
+    /// Deserializes everything except the VRRP instances.
+    pub(crate) fn without_instances(&self) -> WorkerConfig<Service> {
+        self.rest.unpack()
     }
 
     /// Deserializes the instances and everything else that the VRRP process configures, which excludes virtual servers.
@@ -274,6 +255,7 @@ impl StoredConfig {
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) config: PackedConfig,
+    pub(crate) privileges: Privileges,
     /// The instance states to resume from a previous VRRP process.
     pub(crate) resume_states: Vec<ResumeState>,
     /// Kernel settings that a previous VRRP process changed and did not restore.
@@ -334,6 +316,8 @@ pub(crate) enum ToVrrp {
     Stop,
     /// Alerts for the notify scripts and FIFOs. They are not passed to the engine.
     NodeAlerts(Vec<NodeAlertUpdate>),
+    /// Tells the VRRP process to exit without any cleanup, once its replacement would miss no notification.
+    Retire,
 }
 
 /// A message from the VRRP process to the supervisor.

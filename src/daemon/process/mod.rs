@@ -15,6 +15,7 @@ pub(super) mod packed;
 pub(super) mod pid_file;
 pub(super) mod pid_files;
 pub(super) mod pid_paths;
+pub(super) mod privileges;
 pub(super) mod procfs;
 pub(super) mod respawn;
 pub(super) mod role;

@@ -103,6 +103,11 @@ pub(crate) fn raise_sigterm() {
     let _ = raise(Number::SIGTERM);
 }
 
+/// Kills this process.
+pub(crate) fn raise_sigkill() {
+    os::send_signal(libc::SIGKILL, Pid::this());
+}
+
 /// Sends SIGHUP to this process. While signals are blocked it stays pending, even across `execve`.
 pub(crate) fn raise_sighup() {
     os::send_signal(libc::SIGHUP, Pid::this());

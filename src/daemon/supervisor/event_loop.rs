@@ -436,6 +436,7 @@ impl<'a> Supervisor<'a> {
         let (duties, unmanaged) = self.commands.admin_state().state();
         let start = Start {
             config: self.config.config.clone(),
+            privileges: self.children.vrrp_mut().grant_privileges(&self.config.config),
             resume_states: past,
             settings: self.recovery.changed_settings(),
             proven: self.recovery.proven_checks(),
@@ -462,7 +463,9 @@ impl<'a> Supervisor<'a> {
             inherited.complete();
             os::trim_heap();
         }
-        systemd::ready();
+        if self.reload.is_idle() {
+            systemd::ready();
+        }
         if !self.caller.report_status(Exit::Success) {
             signals::raise_sigterm();
         }
@@ -490,7 +493,9 @@ impl<'a> Supervisor<'a> {
     /// Starts a new VRRP process that resumes the instance states in `past`. If that fails, removes the VIPs and
     /// retries later. Returns `Err` with an exit status if the daemon must exit instead.
     fn restart_vrrp(&mut self, past: Vec<ResumeState>, is_stopping: bool) -> Result<(), Exit> {
-        if let Some(config) = self.reload.take_applying() {
+        if !self.children.vrrp().is_reload_held()
+            && let Some(config) = self.reload.take_applying()
+        {
             // The previous process may have applied any part of the reload, so the new configuration takes effect.
             let mut new = config.unpack();
             self.recovery.remove_difference(&self.config.config.vrrp_model(), new.model.without_servers());
@@ -585,7 +590,7 @@ impl<'a> Supervisor<'a> {
         let config = StoredConfig::new(model, servers, permissions, errors, confinement, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
-        self.children.vrrp_mut().send(&ToVrrp::Reload(config.config.clone()));
+        self.children.vrrp_mut().reload(config.config.clone());
         self.reload.set_applying(config);
     }
 
@@ -617,15 +622,10 @@ impl<'a> Supervisor<'a> {
     /// one.
     fn complete_reload(&mut self) {
         let Some(config) = self.reload.take_applying() else { return };
-        let old_privileges = self.config.config.capabilities();
         self.config = config;
         // Done first, so that only one configuration is unpacked at a time: this is the peak memory use of a reload.
         self.write_inventory();
         let mut config = self.config.unpack();
-        if !config.capabilities().is_subset(&old_privileges) {
-            // A process cannot regain the capabilities that it has dropped.
-            self.children.vrrp_mut().replace();
-        }
         self.configure(&mut config);
         self.children.control_mut().record_reload(true);
         info!("Reload complete");

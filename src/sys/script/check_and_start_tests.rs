@@ -118,7 +118,7 @@ mod as_root {
                 let checked = reading(&file, Level::Host);
                 let named =
                     checked.problems.iter().any(|problem| ["script", "unknown-user"].contains(&problem.code));
-                let started = all.refusals().count() == 0 && all.run_anything();
+                let started = all.refusals().count() == 0 && all.has_vrrp_scripts();
                 let problems: Vec<String> = checked.problems.iter().map(ToString::to_string).collect();
                 assert_eq!((!named, started), (*runs, *runs), "{what} {script:?} as {user}: {problems:?}");
             }

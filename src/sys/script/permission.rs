@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::path::PathBuf;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_host::{AccountError, BadProgram, Identity, Program, find_program};
@@ -57,6 +57,8 @@ pub struct ScriptPermissions {
     of_daemon: FxHashMap<Command, Result<ScriptPermission, BadProgram>>,
     /// The resolved users of commands and owners of FIFOs.
     accounts: FxHashMap<Account, Result<Identity, AccountError>>,
+    /// The users of the allowed track scripts and notify scripts of VRRP instances.
+    vrrp_users: FxHashSet<u32>,
 }
 
 impl ScriptPermissions {
@@ -75,12 +77,12 @@ impl ScriptPermissions {
         let checks = model.scripts.iter().filter_map(|script| executed(&script.test));
         let readers = model.global.fifos.iter().filter_map(|fifo| fifo.reader.as_ref());
         let balancing = servers.into_iter().flat_map(VirtualServer::commands);
-        for command in checks.chain(scripts.chain(readers).chain(balancing).map(Cow::Borrowed)) {
-            if !permissions.known.contains_key(&*command) {
-                permissions.resolve_account(command.account.as_ref());
-                let result = permissions.decide(&command);
-                permissions.known.insert(command.into_owned(), result);
-            }
+        for command in checks.chain(scripts.map(Cow::Borrowed)) {
+            permissions.add(command);
+        }
+        permissions.vrrp_users = permissions.known.values().flatten().map(|one| one.identity.uid).collect();
+        for command in readers.chain(balancing) {
+            permissions.add(Cow::Borrowed(command));
         }
         let process = &model.global.process;
         for TimedCommand { command, .. } in process.startup.iter().chain(&process.shutdown) {
@@ -92,6 +94,14 @@ impl ScriptPermissions {
             permissions.resolve_account(fifo.account.as_ref());
         }
         permissions
+    }
+
+    fn add(&mut self, command: Cow<'_, Command>) {
+        if !self.known.contains_key(&*command) {
+            self.resolve_account(command.account.as_ref());
+            let result = self.decide(&command);
+            self.known.insert(command.into_owned(), result);
+        }
     }
 
     /// Resolves an account once, however many commands name it, since each lookup may take seconds.
@@ -118,6 +128,7 @@ impl ScriptPermissions {
             known,
             of_daemon,
             accounts,
+            vrrp_users: FxHashSet::default(),
         }
     }
 
@@ -167,15 +178,15 @@ impl ScriptPermissions {
         !self.script_security && self.known.iter().any(as_root)
     }
 
-    /// Whether any configured script is allowed to run.
-    pub fn run_anything(&self) -> bool {
-        self.known.values().any(Result::is_ok)
+    /// Whether any track script or notify script of a VRRP instance is allowed to run.
+    pub fn has_vrrp_scripts(&self) -> bool {
+        !self.vrrp_users.is_empty()
     }
 
-    /// Whether any command runs as a user other than that of this process.
-    pub fn run_as_others(&self) -> bool {
+    /// Whether any of those scripts runs as a user other than that of this process.
+    pub fn has_vrrp_scripts_of_others(&self) -> bool {
         let own = Identity::own().uid;
-        self.known.values().flatten().any(|permission| permission.identity.uid != own)
+        self.vrrp_users.iter().any(|uid| *uid != own)
     }
 
     /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.

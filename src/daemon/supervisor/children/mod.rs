@@ -9,6 +9,7 @@ mod checker;
 mod connections;
 mod control;
 mod listeners;
+mod needs;
 mod probe_checks;
 mod router;
 mod seccomp_monitor;

@@ -13,11 +13,13 @@ use vrrpd_model::units::Instant;
 use vrrpd_sys::kernel::DeadlineTimer;
 use vrrpd_sys::log::LogSettings;
 
+use super::needs;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp};
+use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, ToVrrp};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
+use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
 use crate::daemon::process::role::Role;
 use crate::daemon::process::supervised::{ChildExit, Condition, Event, KILL_TIMEOUT, Supervised, WorkerKind};
@@ -70,8 +72,13 @@ impl WorkerKind for Kind {
 /// The supervised VRRP process.
 pub(crate) struct VrrpProcess {
     process: Supervised<Kind>,
-    /// The VRRP process has been killed on purpose, so its exit is not a crash.
+    /// What the configurations since the start or upgrade have needed. The services of an earlier one may still have to
+    /// be stopped.
+    privileges: Privileges,
+    /// The VRRP process has been told to exit, so its exit is not a crash.
     is_being_replaced: bool,
+    /// A reloaded configuration that waits for a process with more privileges.
+    held_reload: Option<PackedConfig>,
     /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
     has_been_ready: bool,
 }
@@ -101,7 +108,8 @@ impl VrrpProcess {
             Kind { log, states, sessions, probe_results, check_timer: DeadlineTimer::new()?, rollback };
         let mut process = Supervised::new(kind, pid_file);
         process.try_start()?;
-        Ok(Self { process, is_being_replaced: false, has_been_ready: false })
+        let privileges = Privileges::default();
+        Ok(Self { process, privileges, is_being_replaced: false, held_reload: None, has_been_ready: false })
     }
 
     /// Starts a new VRRP process after the previous one has exited. On failure, returns the action that the
@@ -125,6 +133,8 @@ impl VrrpProcess {
             return AfterExit::Resume;
         }
         Supervised::<Kind>::log_unexpected_exit(status);
+        // The next process starts with the new configuration, in case the old one has caused the crash.
+        self.held_reload = None;
         match status.code().and_then(Exit::from_code) {
             // The first process could not start and has logged why.
             Some(exit @ (Exit::Failure | Exit::Usage | Exit::Permission)) if !self.has_been_ready => {
@@ -157,12 +167,28 @@ impl VrrpProcess {
         AfterExit::Release(Ok(()))
     }
 
-    /// Kills the VRRP process after a reload that needs capabilities which it has dropped. Its replacement
-    /// keeps them.
-    pub(crate) fn replace(&mut self) {
-        info!("Replacing the VRRP process, because the new configuration needs more capabilities");
+    /// Adds what `config` needs to the privileges of the next VRRP process, and returns them.
+    pub(crate) fn grant_privileges(&mut self, config: &PackedConfig) -> Privileges {
+        self.privileges = self.privileges.union(needs::of_vrrp(&config.without_instances()));
+        self.privileges
+    }
+
+    /// Sends a reloaded configuration to the VRRP process. A process that has dropped a privilege which the configuration
+    /// needs is replaced first, so that no script starts with too few.
+    pub(crate) fn reload(&mut self, config: PackedConfig) {
+        let before = self.privileges;
+        if before.covers(self.grant_privileges(&config)) || !self.is_running() {
+            return self.process.send(&ToVrrp::Reload(config));
+        }
+        info!("Replacing the VRRP process, because the new configuration needs more privileges");
         self.is_being_replaced = true;
-        self.process.kill();
+        self.held_reload = Some(config);
+        self.process.send(&ToVrrp::Retire);
+    }
+
+    /// Whether the configuration of the reload in progress has yet to be sent to a VRRP process.
+    pub(crate) fn is_reload_held(&self) -> bool {
+        self.held_reload.is_some()
     }
 
     /// Confirms an upgrade: the VRRP process no longer leaves the VIPs to the rollback process if the
@@ -207,7 +233,12 @@ impl VrrpProcess {
     /// Waits for a message from the VRRP process, its exit, or the end of its restart delay. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
-        self.has_been_ready |= matches!(event, Event::Message(FromVrrp::Ready));
+        if matches!(event, Event::Message(FromVrrp::Ready)) {
+            self.has_been_ready = true;
+            if let Some(config) = self.held_reload.take_if(|_| !self.is_being_replaced) {
+                self.process.send(&ToVrrp::Reload(config));
+            }
+        }
         event
     }
 

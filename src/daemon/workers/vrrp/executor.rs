@@ -533,9 +533,11 @@ impl Executor {
         self.notify_scripts.has_unstarted(id) || self.backlog.has_notice(id)
     }
 
-    /// Whether any notify script is ready to start or is being spawned.
-    pub(super) fn is_starting_notify_scripts(&self) -> bool {
-        self.notify_scripts.is_starting()
+    /// Whether no change is queued and no notify script is being spawned, so that killing the process loses neither.
+    pub(super) fn is_settled(&mut self) -> bool {
+        // A FIFO that is full may never be read, so its lines are not waited for.
+        self.fifos.flush();
+        self.is_backlog_empty() && !self.notify_scripts.is_starting()
     }
 
     /// Starts the notify scripts that are due. That is recorded first: a script's effect may get this process killed, and its

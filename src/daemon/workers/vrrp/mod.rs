@@ -12,7 +12,6 @@ mod executor;
 mod job;
 mod orphans;
 mod outbox;
-mod privileges;
 mod probe_results;
 mod rejected;
 mod reload;

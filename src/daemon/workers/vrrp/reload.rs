@@ -3,7 +3,6 @@
 use std::future::pending;
 use std::time::Duration;
 
-use caps::CapsHashSet;
 use vrrpd_control::Identity;
 use vrrpd_host::resources::blocking::{self, Task};
 use vrrpd_model::config::Model;
@@ -36,10 +35,6 @@ pub(super) struct Reloader {
     staged: Option<Staged>,
     /// A configuration has been applied, and the supervisor has yet to receive the confirmation.
     is_unconfirmed: bool,
-    /// The capabilities that the running configuration needs.
-    capabilities: CapsHashSet,
-    /// The running configuration needs a capability that the previous one did not.
-    needs_new_process: bool,
 }
 
 /// A configuration that waits for the firewall rules of its VMACs.
@@ -50,15 +45,8 @@ struct Staged {
 }
 
 impl Reloader {
-    pub(super) fn new(fingerprints: Vec<u64>, capabilities: CapsHashSet) -> Self {
-        Self {
-            fingerprints,
-            unpacking: None,
-            staged: None,
-            is_unconfirmed: false,
-            capabilities,
-            needs_new_process: false,
-        }
+    pub(super) fn new(fingerprints: Vec<u64>) -> Self {
+        Self { fingerprints, unpacking: None, staged: None, is_unconfirmed: false }
     }
 
     /// Starts deserializing `packed` and reading its tracked files on a pool thread. Both can take longer than an advert interval.
@@ -102,9 +90,6 @@ impl Reloader {
         let is_ready = |staged: &mut Staged| is_installed(staged.rules) || staged.timeout_at <= kernel::now();
         let mut unpacked = self.staged.take_if(is_ready)?.unpacked;
         self.fingerprints = std::mem::take(&mut unpacked.fingerprints);
-        let capabilities = unpacked.config.capabilities();
-        self.needs_new_process = !capabilities.is_subset(&self.capabilities);
-        self.capabilities = capabilities;
         self.is_unconfirmed = true;
         Some(unpacked)
     }
@@ -112,11 +97,6 @@ impl Reloader {
     /// Whether a configuration has been applied but not yet confirmed to the supervisor.
     pub(super) fn is_unconfirmed(&self) -> bool {
         self.is_unconfirmed
-    }
-
-    /// Whether the supervisor replaces this process when the reload is confirmed, to regain dropped capabilities.
-    pub(super) fn needs_new_process(&self) -> bool {
-        self.needs_new_process
     }
 
     pub(super) fn confirm(&mut self) {

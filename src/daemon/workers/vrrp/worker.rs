@@ -23,7 +23,6 @@ use vrrpd_sys::script::release_units;
 
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
-use super::privileges;
 use super::probe_results::ProbeResults;
 use super::reload::{self, Reloader, Unpacked};
 use super::reporter::Reporter;
@@ -39,7 +38,7 @@ use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, Start, ToVrrp, WorkerC
 use crate::daemon::process::context::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
-use crate::daemon::process::signals::{Signalled, Signals};
+use crate::daemon::process::signals::{self, Signalled, Signals};
 use crate::dump::{Dump, DumpWriter};
 use crate::exit::Exit;
 
@@ -108,10 +107,12 @@ struct Worker {
     rollback: Option<Rollback>,
     /// The supervisor has exited.
     is_orphaned: bool,
+    /// The supervisor has sent [`ToVrrp::Retire`].
+    is_retiring: bool,
     /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
     has_log_backlog: bool,
     /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
-    _log_thread: Option<LogThread>,
+    log_thread: Option<LogThread>,
 }
 
 /// What ended a wait of the event loop.
@@ -145,8 +146,8 @@ impl Worker {
         drop(start.config);
         config.model.without_servers_mut().trust(&start.proven);
         os::apply_scheduling("vrrp", &config.model.global().process.of_worker());
-        privileges::drop_unneeded(&config);
-        let reloader = Reloader::new(fingerprints, config.capabilities());
+        start.privileges.apply();
+        let reloader = Reloader::new(fingerprints);
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);
         let WorkerConfig { model, virtual_servers, permissions, fifos, confinement } = config;
         let model = model.into_without_servers();
@@ -178,8 +179,9 @@ impl Worker {
             dumps: DumpWriter::default(),
             rollback: None,
             is_orphaned: false,
+            is_retiring: false,
             has_log_backlog: true,
-            _log_thread: log_thread,
+            log_thread,
         };
         worker.handle_all(worker.saved.resume_left_running(worker.driver.engine()));
         worker.handle(worker.saved.resume_checks(worker.driver.engine()));
@@ -368,6 +370,7 @@ impl Worker {
             }
             ToVrrp::Command(command) => self.handle(Event::Command(command)),
             ToVrrp::NodeAlerts(updates) => self.notify_node_alerts(&updates),
+            ToVrrp::Retire => self.is_retiring = true,
             ToVrrp::Stop => self.stop("requested by the supervisor"),
             ToVrrp::ConfirmUpgrade => {
                 if let Some(rollback) = self.rollback.take() {
@@ -438,7 +441,7 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
-        // The supervisor may replace this process as soon as the reload is confirmed, and unwritten log messages would be lost.
+        // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
             self.driver.forget_send_errors();
@@ -449,6 +452,12 @@ impl Worker {
         self.report();
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
+        if self.is_retiring && !self.has_log_backlog && !self.reporter.is_blocked() && self.executor.is_settled() {
+            // Flushes the log file.
+            self.log_thread = None;
+            // Any other exit would tell a supervisor that is stopping that the VIPs have been released.
+            signals::raise_sigkill();
+        }
     }
 
     fn handle_packets_and_timers(&mut self) {
@@ -524,10 +533,8 @@ impl Worker {
     }
 
     /// Whether a reload can now be confirmed: every instance has applied it, and no kernel change is still queued.
-    /// If the supervisor will then replace this process, the notify scripts that are due must have been spawned too.
     fn is_reload_complete(&self) -> bool {
         self.reloader.is_unconfirmed()
-            && !(self.reloader.needs_new_process() && self.executor.is_starting_notify_scripts())
             && !self.driver.engine().is_reloading()
             && self.executor.is_backlog_empty()
     }
@@ -557,6 +564,7 @@ impl Worker {
 
     fn stop(&mut self, reason: &str) {
         debug!(reason, "stopping the VRRP instances");
+        self.is_retiring = false;
         if self.driver.engine().model().global.process.keep_at_stop {
             self.executor.leave_everything();
         }
