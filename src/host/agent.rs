@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 
+use super::access::request_agent;
 use super::files::{code_lines, source_of};
 use super::init_script::is_init_script;
 use crate::resources::shortage;
@@ -91,6 +92,9 @@ impl AgentMetadata {
 
 /// Runs `command` with `input` on stdin and returns its stdout, or `None` on timeout.
 pub(super) fn run_for_output(mut command: Command, input: &str) -> Result<Option<String>, AgentError> {
+    if !request_agent() {
+        return Err(AgentError::NotExecutable);
+    }
     command.process_group(0).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
     let mut child = command.spawn().map_err(spawn_error)?;
     // The input fits in the pipe buffer. A write error only means that the agent does not read it.

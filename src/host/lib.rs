@@ -4,6 +4,7 @@
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
+mod access;
 mod account;
 mod addresses;
 mod agent;
@@ -21,6 +22,7 @@ pub mod resources;
 mod systemd;
 mod this_host;
 
+pub use self::access::Access;
 pub use self::account::{AccountError, Identity};
 pub use self::addresses::OwnAddresses;
 pub use self::agent::{AgentError, AgentMetadata};

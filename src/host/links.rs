@@ -8,6 +8,7 @@ use nix::sched::{CloneFlags, setns};
 use rustc_hash::FxHashMap;
 use vrrpd_model::units::IfName;
 
+use crate::access::request_namespace;
 use crate::netlink::{Kind, RequestSocket, RouteNetlinkMessage, name_of, parent_of, request_links};
 use crate::resources::shortage;
 
@@ -49,6 +50,9 @@ pub(super) fn in_current_namespace() -> Links {
 /// Lists the interfaces of the `ip netns` namespace `name`. Returns `None` if it cannot be entered.
 pub(super) fn in_namespace(name: &str) -> Option<Links> {
     let file = crate::files::open_regular(&Path::new("/run/netns").join(name)).ok()?;
+    if !request_namespace() {
+        return None;
+    }
     // Enter the namespace on a temporary thread, so that the calling thread stays in its own.
     let thread = std::thread::Builder::new()
         .spawn(move || setns(file, CloneFlags::CLONE_NEWNET).ok().map(|()| in_current_namespace()));

@@ -45,6 +45,7 @@ impl ReadError {
 
 /// A running configuration reader process, which is killed when this is dropped.
 pub(crate) struct Reader {
+    request: ReadRequest,
     child: Child,
     receiver: Receiver<FromReader>,
     /// Sends the request to the configuration reader process, buffering what the socket does not accept at once.
@@ -68,7 +69,8 @@ impl Reader {
         let time_limit = request.time_limit();
         systemd::extend_timeout(time_limit);
         let deadline = Instant::now() + time_limit;
-        Ok(Self { child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
+        let request = request.clone();
+        Ok(Self { request, child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
     }
 
     /// Whether the child process has begun to read the configuration file, and may therefore miss an edit made now.
@@ -97,6 +99,11 @@ impl Reader {
                 Ok(Ok(Some(FromReader::Progress(step)))) => self.progress = Some(step),
                 // The exit is not awaited, because a cancellation during that wait would lose the result.
                 Ok(Ok(Some(FromReader::Done(result)))) => return Ok(*result),
+                Ok(Ok(Some(FromReader::Needs(privileges)))) => {
+                    self.request.grant(privileges);
+                    let Self { deadline, is_superseded, progress, .. } = *self;
+                    *self = Self { deadline, is_superseded, progress, ..Self::start(&self.request)? };
+                }
                 Ok(Ok(None) | Err(_)) => return Err(ReadError::Exited(self.describe_exit().await)),
                 Err(_) if self.is_superseded => return Err(ReadError::Superseded(activity)),
                 Err(_) => return Err(ReadError::TimedOut(activity, self.time_limit)),

@@ -9,9 +9,11 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant, SystemTime};
 
+use caps::Capability::{CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH, CAP_KILL, CAP_SYS_ADMIN};
 use nix::unistd::Group;
 use serde::{Deserialize, Serialize};
 use vrrpd_config::{Fingerprint, ModelUpdate, Problem, Reading, read_update};
+use vrrpd_host::Access;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::IfName;
@@ -23,6 +25,7 @@ use super::result::{ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, render_problems};
 use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::vrrp::StoredConfig;
+use crate::daemon::process::privileges::Privileges;
 use crate::exit::Exit;
 
 /// Timeout for reading the configuration in a reload. 50,000 instances take a few seconds, an unresponsive
@@ -51,12 +54,23 @@ pub(crate) struct ReadRequest {
     fingerprints: Vec<Option<Fingerprint>>,
     /// Interfaces that the configuration may name even if they have been deleted.
     interfaces: Vec<IfName>,
+    /// What the reader process keeps. It asks for more if the configuration turns out to need them.
+    privileges: Privileges,
 }
+
+/// The parsed configuration, and the resource shortage that may have falsified it.
+type Parsed = (Reading<ModelUpdate>, Option<&'static str>);
 
 impl ReadRequest {
     pub(crate) fn for_start(options: &Options) -> Self {
-        let command_line = CommandLine::of(options);
-        Self { command_line, reload: None, report: None, fingerprints: Vec::new(), interfaces: Vec::new() }
+        Self {
+            command_line: CommandLine::of(options),
+            reload: None,
+            report: None,
+            fingerprints: Vec::new(),
+            interfaces: Vec::new(),
+            privileges: needs(&CommandLine::global_defs(options), Access::default()),
+        }
     }
 
     /// Creates the request to read the configuration for a reload. Virtual servers whose text is unchanged from
@@ -72,13 +86,23 @@ impl ReadRequest {
         let running = current.filter(|current| current.global.reload.copies.is_none());
         let fingerprints =
             running.iter().flat_map(|running| running.servers()).map(|one| one.fingerprint).collect();
+        // The new configuration most likely needs what the running one does.
+        let privileges = current.map_or(Self::for_start(options).privileges, |current| {
+            needs(&current.global, Access { agents: !current.longest_stop.is_zero(), namespaces: false })
+        });
         Self {
             command_line: CommandLine::of(options),
             reload: Some(number),
             report,
             fingerprints,
             interfaces,
+            privileges,
         }
+    }
+
+    /// Adds the privileges that [`Self::read_restricted`] has asked for.
+    pub(crate) fn grant(&mut self, privileges: Privileges) {
+        self.privileges = self.privileges.union(privileges);
     }
 
     /// Returns how long reading the configuration may take.
@@ -104,9 +128,31 @@ impl ReadRequest {
 
     /// Reads the configuration. Calls `before_lookups` after parsing it and before looking up its users and paths.
     pub(crate) fn read(self, before_lookups: impl FnOnce()) -> ReadResult {
-        let (reading, shortage) = shortage::detect(|| {
-            read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces)
-        });
+        let parsed = self.parse();
+        self.evaluate(parsed, before_lookups)
+    }
+
+    /// Drops this process's privileges, then reads the configuration like [`Self::read`].
+    ///
+    /// # Errors
+    /// The configuration needs these privileges, so another process must read it.
+    pub(super) fn read_restricted(self, before_lookups: impl FnOnce()) -> Result<ReadResult, Privileges> {
+        let granted = self.privileges;
+        granted.apply();
+        let allowed = Access { agents: granted.starts_scripts(), namespaces: granted.has(CAP_SYS_ADMIN) };
+        let (parsed, requested) = allowed.restrict(|| self.parse());
+        let needed = match &parsed.0.model {
+            Some(update) => needs(update.base.global(), requested),
+            None => needs(&GlobalDefs::default(), requested),
+        };
+        if granted.covers(needed) { Ok(self.evaluate(parsed, before_lookups)) } else { Err(needed) }
+    }
+
+    fn parse(&self) -> Parsed {
+        shortage::detect(|| read_update(&self.command_line.request(), &self.fingerprints, &self.interfaces))
+    }
+
+    fn evaluate(self, (reading, shortage): Parsed, before_lookups: impl FnOnce()) -> ReadResult {
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
         let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
         let errors = ConfigErrors::of(&reading, kernel::now());
@@ -155,6 +201,17 @@ impl ReadRequest {
             }
         }
     }
+}
+
+/// Returns what the reader process needs for a configuration with these global settings and queries.
+fn needs(global: &GlobalDefs, queries: Access) -> Privileges {
+    Privileges::default()
+        // The configuration, its keys and its scripts may belong to other users.
+        .with(true, [CAP_DAC_READ_SEARCH])
+        .with(global.reload.copies.is_some() || global.reload.report.is_some(), [CAP_DAC_OVERRIDE])
+        .with(queries.namespaces || global.place.net_namespace.is_some(), [CAP_SYS_ADMIN])
+        .with_scripts(queries.agents)
+        .with(queries.agents, [CAP_KILL])
 }
 
 /// Looks up the gid of `control_group`, which the supervisor cannot do because a name service may block. Returns a warning if

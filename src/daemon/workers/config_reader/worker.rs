@@ -13,6 +13,7 @@ use vrrpd_sys::script::disable_huge_pages;
 use super::request::ReadRequest;
 use super::result::ReadResult;
 use crate::daemon::ipc::channel;
+use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::role;
 use crate::exit::Exit;
 
@@ -24,6 +25,8 @@ const MAX_MEMORY: u64 = 2 << 30;
 pub(crate) enum FromReader {
     Progress(ReadStep),
     Done(Box<ReadResult>),
+    /// The configuration needs these privileges, some of which the process has dropped.
+    Needs(Privileges),
 }
 
 /// How far the child process that reads a configuration has progressed.
@@ -50,9 +53,9 @@ fn serve() -> io::Result<()> {
     channel::write(&mut supervisor, &FromReader::Progress(ReadStep::Parsing))?;
     let mut sent = Ok(());
     let result =
-        request.read(|| sent = channel::write(&mut supervisor, &FromReader::Progress(ReadStep::LookingUp)));
+        request.read_restricted(|| sent = channel::write(&mut supervisor, &FromReader::Progress(ReadStep::LookingUp)));
     sent?;
-    channel::write(&mut supervisor, &FromReader::Done(Box::new(result)))
+    channel::write(&mut supervisor, &result.map_or_else(FromReader::Needs, |read| FromReader::Done(Box::new(read))))
 }
 
 /// Limits the memory and CPU time of this process and ties it to its parent, so that a huge configuration kills only the
