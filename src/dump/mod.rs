@@ -27,6 +27,7 @@ mod writer;
 pub use bfd::bfd_data;
 pub use data::configuration;
 pub use paths::DumpFile;
+pub(crate) use paths::default_directory;
 pub use request::Dump;
 pub use source::DumpSource;
 pub use writer::DumpWriter;

@@ -41,7 +41,7 @@ impl DumpFile {
 }
 
 /// Returns `$TMPDIR` if it is an absolute path, else `/tmp`, as keepalived does.
-pub(super) fn default_directory() -> PathBuf {
+pub(crate) fn default_directory() -> PathBuf {
     let set = std::env::var_os("TMPDIR").map(PathBuf::from);
     set.filter(|directory| directory.is_absolute()).unwrap_or_else(|| "/tmp".into())
 }

@@ -9,13 +9,16 @@ use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
 
 use crate::daemon::ipc::vrrp::WorkerConfig;
+use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::packed::Packed;
+use crate::daemon::process::privileges::Privileges;
 use crate::dump::Dump;
 
 /// The state with which a checker process begins to manage IPVS.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Start {
     pub(crate) config: Packed<WorkerConfig>,
+    pub(crate) privileges: Privileges,
     /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
     /// IPVS table instead.
     pub(crate) is_first: bool,
@@ -35,6 +38,17 @@ pub(crate) struct Start {
     pub(crate) proven: Vec<Command>,
     /// The checks whose probes must be run.
     pub(crate) probes: Vec<VrrpScript>,
+}
+
+/// The settings of a checker process that only runs probes.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct ProbeSetup {
+    pub(crate) scheduling: Scheduling,
+    pub(crate) confinement: Confinement,
+    /// The capabilities that the process keeps under its confinement.
+    pub(crate) privileges: Privileges,
+    /// Whether a probe has a `ca_file`, which the process reads before it drops root.
+    pub(crate) has_ca_files: bool,
 }
 
 /// Changes to IPVS settings outside the table, recorded so that a replacement checker process can undo them.
@@ -57,8 +71,7 @@ pub(crate) enum ToChecker {
     /// The first message to a new checker process, with its initial state.
     Run(Start),
     /// The first message to a checker process that only runs the probes of these checks and leaves IPVS alone.
-    /// [`Self::Run`] follows if a reload needs IPVS.
-    RunProbes(Scheduling, Vec<VrrpScript>),
+    RunProbes(ProbeSetup, Vec<VrrpScript>),
     /// Replaces the checks whose probes must be run.
     SetProbes(Vec<VrrpScript>),
     /// Tells the checker process to apply a reloaded configuration.
@@ -83,6 +96,9 @@ pub(crate) enum ToChecker {
     RemoveAll,
     /// Tells the checker process to exit and leave the IPVS table in place (`-I`).
     Leave,
+    /// Tells the checker process to start its queued notify scripts and exit, leaving them and the IPVS table to a
+    /// replacement with more privileges.
+    Retire,
 }
 
 /// A message from the checker process to the supervisor.
@@ -115,4 +131,6 @@ pub(crate) enum FromChecker {
     QuorumReported,
     /// The probes in the last message have been scheduled.
     Probing,
+    /// IPVS cannot be opened, and the checker process lacks the capability to load its kernel module.
+    LoadModule,
 }

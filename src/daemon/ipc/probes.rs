@@ -9,9 +9,11 @@ use std::os::unix::net::UnixDatagram;
 
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{Model, VrrpScript};
+use vrrpd_model::text::visible_within;
 use vrrpd_model::units::stable_hash;
 use vrrpd_proto::track::{ProbeKey, RunResult};
 use vrrpd_sys::checker::ProbeFailure;
+use vrrpd_sys::kernel;
 
 use super::subscriber::Subscriber;
 
@@ -54,13 +56,21 @@ impl ResultListener {
 
     /// Waits for the next batch of results. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Vec<ProbeResult> {
-        self.0.next().await
+        let results = self.0.next().await.into_iter().take(MAX_RESULTS_PER_MESSAGE);
+        results.map(|(key, result)| (key, sanitized(&result))).collect()
     }
+}
+
+/// Rebuilds a result that an unprivileged process has sent: it is not from the future, and its text is bounded and escaped.
+fn sanitized(result: &RunResult) -> RunResult {
+    let cause = || visible_within(result.output.as_deref().unwrap_or_default(), ProbeFailure::MAX_LEN).into();
+    RunResult::of_probes(result.at.min(kernel::now()), (!result.is_success()).then(cause))
 }
 
 #[cfg(test)]
 mod tests {
     use vrrpd_config::{Request, read};
+    use vrrpd_model::units::Instant;
 
     use super::*;
 
@@ -79,6 +89,16 @@ mod tests {
         assert_eq!(checks(&format!("{unused}vrrp_script port {{\nscript /bin/true\n}}\n")), []);
         let found = checks(&format!("{unused}vrrp_script port {{\nprobe tcp 127.0.0.1:80\n}}\n"));
         assert_eq!(found.iter().map(|check| &*check.name).collect::<Vec<_>>(), ["port"]);
+    }
+
+    #[tokio::test]
+    async fn a_forged_result_is_bounded_and_escaped() {
+        let (sender, receiver) = UnixDatagram::pair().unwrap();
+        let forged = RunResult::of_probes(Instant::MAX, Some("\n".repeat(1_000).into()));
+        sender.send(&postcard::to_stdvec(&vec![(ProbeKey(1), forged)]).unwrap()).unwrap();
+        let (_, result) = ResultListener::new(receiver.into()).unwrap().next().await.remove(0);
+        let cause = result.output.unwrap();
+        assert!(result.at <= kernel::now() && cause.len() < 500 && !cause.contains('\n'), "{cause}");
     }
 
     #[test]

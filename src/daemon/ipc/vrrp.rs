@@ -302,7 +302,7 @@ pub(crate) enum ToVrrp {
     Balanced(IpvsStatus),
     /// The checker process runs the configured probes, or has failed to. A check without results now fails.
     ProbesExpected,
-    /// The checker process has been stopped for an upgrade, so missing probe results must not fail a check.
+    /// The checker process is being replaced or upgraded, so missing probe results must not fail a check.
     ProbesSuspended,
     /// Tells the VRRP process to write a dump file.
     Dump(Dump),

@@ -34,7 +34,8 @@ impl Privileges {
 
     #[must_use]
     pub(crate) fn union(self, other: Self) -> Self {
-        Self { capabilities: self.capabilities | other.capabilities, ..self }.with_scripts(other.starts_scripts)
+        Self { capabilities: self.capabilities | other.capabilities, ..self }
+            .with_scripts(other.starts_scripts)
     }
 
     /// Whether a process with these privileges has everything that `other` needs.

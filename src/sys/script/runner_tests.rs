@@ -282,7 +282,11 @@ fn network_path_is_resolved_before_privileges_are_dropped() {
     {
         model.scripts = vec![check(Test::Readable(path.to_owned()))];
         let cleared = ScriptPermissions::of(&model);
-        assert_eq!([cleared.has_vrrp_scripts(), cleared.has_vrrp_scripts_of_others()], [executes; 2], "{path}");
+        assert_eq!(
+            [cleared.has_vrrp_scripts(), cleared.has_vrrp_scripts_of_others()],
+            [executes; 2],
+            "{path}"
+        );
     }
 }
 

@@ -3,36 +3,37 @@
 //! the configuration has probes.
 
 use std::collections::HashSet;
-use std::io;
-use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
-use std::process::Stdio;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::time::Duration;
 
 use tracing::info;
 use vrrpd_control::{RealServerAction, RealServerCommand};
+use vrrpd_host::resources::blocking;
 use vrrpd_model::config::{Balancing, Command, FirewallMarks, GlobalDefs, InstanceKey, Model};
 use vrrpd_proto::balancer::{OverrideKind, RealServerOverride, StatusCursor, StatusPage};
 use vrrpd_proto::engine::{FailedVirtualServers, IpvsStatus};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::State;
-use vrrpd_sys::kernel;
+use vrrpd_sys::kernel::{self, Ipvs};
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::notify::Alert;
 
+use super::checker_child::{Kind, Mode, Retirement};
+use super::checker_config::{checker_part, is_needed};
+use super::needs;
 use super::probe_checks::ProbeChecks;
 use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
 use crate::daemon::ipc::control::ToControl;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{WorkerConfig, select_fifos};
-use crate::daemon::process::child::{Child, heartbeat_file};
+use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::other_daemon::orphan_named_in;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::pid_files::PidFiles;
+use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::respawn::{Restart, RestartPolicy};
-use crate::daemon::process::role::Role;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::process::supervised::{ChildExit, Condition, Event, Supervised, WorkerKind};
 use crate::daemon::supervisor::upgrade::{CheckerState, Handover};
@@ -47,36 +48,14 @@ const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The log settings and the sockets with which the supervisor starts each checker process.
-struct Kind {
-    log: LogSettings,
-    /// The socket on which the BFD process publishes session states.
-    sessions: OwnedFd,
-    /// The socket on which the VRRP process receives the results of probes.
-    probe_results: OwnedFd,
-}
-
-impl WorkerKind for Kind {
-    type ToWorker = ToChecker;
-    type FromWorker = FromChecker;
-    const NAME: &'static str = "the checker process";
-
-    fn spawn(&mut self) -> io::Result<Child<ToChecker, FromChecker>> {
-        let heartbeat = heartbeat_file()?;
-        let (role, stdout) = (Role::Checker(self.log.clone()), Stdio::from(heartbeat.share()?));
-        let descriptors = [self.sessions.as_fd(), self.probe_results.as_fd()];
-        Ok(Child::spawn("Healthcheck", &role, stdout, &descriptors)?.with_heartbeat(heartbeat))
-    }
-}
-
 /// The supervised checker process, and the state that a restarted one needs.
 pub(crate) struct CheckerProcess {
     process: Supervised<Kind>,
     /// The checker process's part of the configuration; `None` while no configuration has needed IPVS.
     config: Option<Packed<WorkerConfig>>,
     probes: ProbeChecks,
-    /// Whether the latest process has been sent [`ToChecker::Run`]. Otherwise it only runs probes.
-    manages_ipvs: bool,
+    /// Set while the process is exiting in favor of one with more privileges.
+    retirement: Option<Retirement>,
     /// The configuration has neither virtual servers nor `lvs_sync_daemon`, so the process has no status to report.
     is_idle: bool,
     /// The configuration that the IPVS table was last filled from. A restarted checker process starts with
@@ -149,10 +128,10 @@ impl CheckerProcess {
         let (undo_log, undo) = UndoLogFile::open(RunFile::beside(&paths.worker, "balancing"));
         let needs_undo = undo != UndoLog::default();
         let mut checker = Self {
-            process: Supervised::new(Kind { log, sessions, probe_results }, pid_files.take_checker()),
+            process: Supervised::new(Kind::new(log, sessions, probe_results), pid_files.take_checker()),
             config: None,
             probes: ProbeChecks::default(),
-            manages_ipvs: false,
+            retirement: None,
             is_idle: true,
             applied: None,
             keeps_table: config.model.global().process.keep_table,
@@ -187,7 +166,7 @@ impl CheckerProcess {
     fn set_config(&mut self, config: &WorkerConfig) -> bool {
         let Model { global, instances, .. } = config.model.without_servers();
         let Balancing { sync_daemon, marks, .. } = &global.balancing;
-        self.probes = ProbeChecks::of(config.model.without_servers());
+        self.probes = ProbeChecks::of(config);
         let name = sync_daemon.as_ref().and_then(|daemon| daemon.instance.as_ref());
         self.sync_instance = instances.iter().find(|one| Some(&one.name) == name).map(|one| one.key());
         let old_marks = std::mem::replace(&mut self.marks, marks.clone());
@@ -272,19 +251,37 @@ impl CheckerProcess {
         !self.pending_commands.is_empty() || !self.lost_commands.is_empty()
     }
 
-    /// Applies a reloaded configuration, starting or stopping the checker process as needed.
-    pub(super) fn configure(&mut self, config: &WorkerConfig) {
-        let had_probes = !self.probes.is_empty();
+    /// Applies a reloaded configuration, starting, replacing or stopping the checker process as needed. Returns whether
+    /// the probes pause until [`CheckerEvent::ProbesExpected`].
+    pub(super) fn configure(&mut self, config: &WorkerConfig) -> bool {
+        let (had_probes, before) = (!self.probes.is_empty(), self.config.clone());
         let dropped_overrides = self.set_config(config);
-        if had_probes && self.probes.is_empty() && !self.manages_ipvs && self.config.is_none() {
+        if self.retirement.is_some() {
+            return true;
+        }
+        let wanted = self.wanted_mode();
+        let is_outdated = match &wanted {
+            Some(mode) => self.process.is_running() && !self.process.kind().can_serve(mode),
+            None => had_probes && !self.manages_ipvs(),
+        };
+        if is_outdated && wanted.is_some() {
+            info!("Replacing the checker process, because the new configuration needs other privileges");
+        }
+        if is_outdated && self.manages_ipvs() {
+            self.process.send(&ToChecker::Retire);
+            self.retirement = Some(Retirement { config: before, status_query: None });
+        } else if is_outdated {
             self.process.reset();
+            self.start();
+        } else if self.process.is_running() {
+            self.send_reload(had_probes, dropped_overrides);
+        } else {
+            self.start();
         }
-        if !self.process.is_running() {
-            return self.start();
-        }
-        if !self.manages_ipvs && self.config.is_some() {
-            return self.start_balancing();
-        }
+        is_outdated
+    }
+
+    fn send_reload(&mut self, had_probes: bool, dropped_overrides: bool) {
         if had_probes || !self.probes.is_empty() {
             // Sent before the virtual servers, which can take long to reload.
             self.process.send(&ToChecker::SetProbes(self.probes.to_vec()));
@@ -310,32 +307,45 @@ impl CheckerProcess {
         }
     }
 
-    /// Starts the checker process if none is running and there is something to balance, to probe or to clean up.
+    /// Whether the latest process has been sent [`ToChecker::Run`]. Otherwise it only runs probes.
+    fn manages_ipvs(&self) -> bool {
+        self.process.kind().manages_ipvs()
+    }
+
+    /// Returns the mode for a new process, or `None` if there is nothing to balance, to probe or to clean up.
+    fn wanted_mode(&self) -> Option<Mode> {
+        // The process starts with the applied configuration, whose notify scripts may run for the removed servers.
+        let configs = self.applied.iter().chain(&self.config);
+        let needed = configs.map(|config| needs::of_balancer(&config.unpack(), self.probes.as_slice()));
+        needed.reduce(Privileges::union).map(Mode::Ipvs).or_else(|| self.probes.setup().map(Mode::Probes))
+    }
+
+    /// Starts the checker process if none is running and one is needed.
     pub(super) fn start(&mut self) {
-        let needs_ipvs = self.applied.is_some() || self.config.is_some();
-        if self.process.is_running() || !needs_ipvs && self.probes.is_empty() {
+        if self.process.is_running() {
             return;
         }
-        if self.process.start().is_err() {
-            self.has_failed = true;
-        } else if needs_ipvs {
-            self.start_balancing();
-        } else {
-            self.manages_ipvs = false;
-            self.process.send(&self.probes.run_message());
+        let Some(mode) = self.wanted_mode() else { return };
+        self.process.kind_mut().set_mode(mode.clone());
+        match (self.process.start(), mode) {
+            (Err(_), _) => self.has_failed = true,
+            (Ok(()), Mode::Ipvs(privileges)) => self.start_balancing(privileges),
+            (Ok(()), Mode::Probes(setup)) => {
+                self.process.send(&ToChecker::RunProbes(setup, self.probes.to_vec()))
+            }
         }
     }
 
-    /// Tells the running process to take over the IPVS table.
-    fn start_balancing(&mut self) {
+    /// Tells a new process to take over the IPVS table.
+    fn start_balancing(&mut self, privileges: Privileges) {
         let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
-        self.manages_ipvs = true;
         // Used only once, because that configuration may be what crashed the previous process.
         let applied = self.applied.take();
         let is_first = !self.has_filled_table;
         self.quorum_pending |= is_first;
         self.process.send(&ToChecker::Run(Start {
             config,
+            privileges,
             is_first,
             quorum_pending: self.quorum_pending,
             orphan: self.orphan.take(),
@@ -382,9 +392,16 @@ impl CheckerProcess {
 
     fn handle_message(&mut self, message: FromChecker) -> Option<CheckerEvent> {
         match message {
+            FromChecker::Probing => self.probes.expect_results(),
+            // A process that only runs probes is not trusted, and has nothing else to report.
+            FromChecker::Problems { .. } if !self.manages_ipvs() => {
+                return Some(CheckerEvent::Problems(Vec::new(), None));
+            }
+            _ if !self.manages_ipvs() => {}
             FromChecker::Applied(unserved) => {
                 self.has_filled_table = true;
-                self.applied = self.config.clone().or(self.applied.take());
+                let sent = self.retirement.as_ref().map_or(&self.config, |retirement| &retirement.config);
+                self.applied = sent.clone().or(self.applied.take());
                 self.error = None;
                 return Some(CheckerEvent::Balanced(unserved.into()));
             }
@@ -413,7 +430,8 @@ impl CheckerProcess {
             FromChecker::Problems { problems, next, .. } => {
                 return Some(CheckerEvent::Problems(problems, next));
             }
-            FromChecker::Probing => self.probes.expect_results(),
+            // The checker process retries, and reports if IPVS stays unavailable.
+            FromChecker::LoadModule => drop(blocking::try_spawn(Ipvs::load_module)),
             FromChecker::QuorumReported => self.quorum_pending = false,
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
@@ -424,13 +442,20 @@ impl CheckerProcess {
 
     fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
         self.lost_commands.append(&mut self.pending_commands);
+        if let Some(Retirement { status_query, .. }) = self.retirement.take() {
+            self.start();
+            if let Some(from) = status_query {
+                self.process.send(&ToChecker::QueryServers(from));
+            }
+            return;
+        }
         // `-I` keeps the table only at shutdown, not after `ToChecker::RemoveAll`.
-        if self.manages_ipvs && status.success() && (!self.keeps_table || self.config.is_none()) {
+        if self.manages_ipvs() && status.success() && (!self.keeps_table || self.config.is_none()) {
             self.has_filled_table = false;
             self.applied = None;
             self.clear_undo_log();
         }
-        if self.manages_ipvs && self.config.is_none() && (status.success() || self.applied.is_none()) {
+        if self.manages_ipvs() && self.config.is_none() && (status.success() || self.applied.is_none()) {
             // The process has only undone what a killed daemon left. Probes get a process of their own.
             return self.start();
         }
@@ -453,7 +478,10 @@ impl CheckerProcess {
         let error = match (self.process.is_running(), &self.error) {
             _ if self.is_idle => None,
             (true, None) => {
-                self.process.send(&ToChecker::QueryServers(from));
+                match &mut self.retirement {
+                    Some(retirement) => retirement.status_query = Some(from),
+                    None => self.process.send(&ToChecker::QueryServers(from)),
+                }
                 return None;
             }
             (true, Some(error)) => Some(error.clone()),
@@ -483,6 +511,10 @@ impl CheckerProcess {
     /// Tells the checker process to exit, and to empty the IPVS table unless `keep_table` is set.
     pub(super) fn begin_stop(&mut self, keep_table: bool) {
         self.probes = ProbeChecks::default();
+        if self.retirement.take().is_some() {
+            // Its exit would be taken for the end of a cleanup.
+            self.process.reset();
+        }
         if keep_table {
             self.config = None;
             self.applied = None;
@@ -499,7 +531,7 @@ impl CheckerProcess {
     ///
     /// Returns the status that the virtual servers had before their removal, if SNMP traps need it.
     pub(super) async fn finish_stop(&mut self, mut send_mail: impl FnMut(Alert)) -> Option<StatusPage> {
-        if !self.manages_ipvs {
+        if !self.manages_ipvs() {
             // There is nothing to clean up.
             self.process.kill_and_wait(drop).await;
         } else if !self.wait_for_stop(&mut send_mail).await {
@@ -542,8 +574,9 @@ impl CheckerProcess {
     /// over.
     pub(super) async fn kill(&mut self) {
         self.process.kill_and_wait(drop).await;
+        self.retirement = None;
         self.probes.suspend();
-        if !self.manages_ipvs {
+        if !self.manages_ipvs() {
             // The next binary would take an inherited pid file for a process that manages IPVS.
             self.process.update_pid_file();
         }
@@ -597,54 +630,5 @@ impl CheckerProcess {
             );
             self.applied = Some(checker_part(&old_config, &old_marks));
         }
-    }
-}
-
-/// Whether this configuration needs a checker process that manages IPVS.
-fn is_needed(config: &WorkerConfig) -> bool {
-    let GlobalDefs { balancing, process, .. } = config.model.global();
-    let follows_instance = balancing.sync_daemon.as_ref().is_some_and(|daemon| daemon.instance.is_some());
-    process.runs_checker || !config.virtual_servers.is_empty() || follows_instance
-}
-
-/// Extracts the part of the configuration that the checker process uses.
-fn checker_part(config: &WorkerConfig, marks: &FirewallMarks) -> Packed<WorkerConfig> {
-    let full = config.model.without_servers();
-    let mut part = Model { global: full.global.clone(), ..Model::default() };
-    part.virtual_server_groups.clone_from(&full.virtual_server_groups);
-    part.track_files.clone_from(&full.track_files);
-    part.global.balancing.marks = marks.clone();
-    let vips = full.instances.iter().flat_map(|instance| instance.all_addresses());
-    part.global.balancing.instance_vips = vips.map(|vip| vip.prefix.address()).collect();
-    let fifos = select_fifos(&full.global, &config.fifos, |fifo| !fifo.instances_only);
-    let part = WorkerConfig::from_model(part, config.permissions.clone(), fifos, config.confinement);
-    Packed::of(&WorkerConfig { virtual_servers: config.virtual_servers.clone(), ..part })
-}
-
-#[cfg(test)]
-mod tests {
-    use vrrpd_config::{Request, read};
-
-    use super::*;
-
-    #[test]
-    fn the_checker_process_does_not_write_to_the_vrrp_fifo() {
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("k.conf");
-        let part = |servers: &str| {
-            let text = format!(
-                "global_defs {{\nnotify_fifo /a\nvrrp_notify_fifo /b\nlvs_notify_fifo /c\n}}\n{servers}"
-            );
-            std::fs::write(&file, text).unwrap();
-            let model = read(&Request::offline(&file)).for_start().unwrap();
-            let fifos = model.global.fifos.iter().map(|fifo| fifo.path.clone()).collect();
-            let (marks, permissions) = Default::default();
-            let config = WorkerConfig::from_model(model, permissions, fifos, Default::default());
-            is_needed(&config).then(|| checker_part(&config, &marks))
-        };
-        assert!(part("").is_none(), "no checker process is needed");
-        let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\
-                      real_server 192.0.2.2 80 {\nweight 1\n}\n}\n";
-        assert_eq!(part(server).unwrap().unpack().fifos, ["/a", "/c"]);
     }
 }

@@ -6,6 +6,8 @@ mod bfd_buffers;
 mod bfd_reports;
 mod bus_commands;
 mod checker;
+mod checker_child;
+mod checker_config;
 mod connections;
 mod control;
 mod listeners;

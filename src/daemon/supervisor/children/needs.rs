@@ -22,7 +22,8 @@ const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
 pub(super) fn of_vrrp<S>(config: &WorkerConfig<S>) -> Privileges {
     let model = config.model.without_servers();
     let process = &model.global.process;
-    let runs_agents = model.takeovers.iter().any(|one| one.services().next().is_some() || one.fence.is_some());
+    let runs_agents =
+        model.takeovers.iter().any(|one| one.services().next().is_some() || one.fence.is_some());
     let starts_scripts = runs_agents || config.permissions.has_vrrp_scripts();
     let leases = || model.takeovers.iter().filter_map(|one| one.lease.as_ref());
     let has_lease = leases().next().is_some();
@@ -79,7 +80,9 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
 
 /// Returns what a checker process needs that only runs the probes of `checks`.
 pub(super) fn of_prober(scheduling: &Scheduling, checks: &[VrrpScript]) -> Privileges {
-    Privileges::default().with(true, probe_needs(checks).capabilities()).with(scheduling.no_swap, [CAP_IPC_LOCK])
+    Privileges::default()
+        .with(true, probe_needs(checks).capabilities())
+        .with(scheduling.no_swap, [CAP_IPC_LOCK])
 }
 
 fn probe_needs(checks: &[VrrpScript]) -> CheckNeeds {
@@ -108,7 +111,7 @@ mod tests {
         std::fs::write(&file, text).unwrap();
         let model = read(&Request::offline(&file)).for_start().unwrap();
         let permissions = ScriptPermissions::of(&model);
-        WorkerConfig::from_model(model, permissions, Vec::new())
+        WorkerConfig::from_model(model, permissions, Vec::new(), Default::default())
     }
 
     #[test]

@@ -1,17 +1,19 @@
 //! What the supervisor knows about the probes of `vrrp_script` blocks: which ones the checker process must run, and
 //! whether the VRRP process can expect their results.
 
-use vrrpd_model::config::{Model, Scheduling, VrrpScript};
+use vrrpd_model::config::{Probe, VrrpScript};
 
-use crate::daemon::ipc::checker::ToChecker;
+use super::needs;
+use crate::daemon::ipc::checker::ProbeSetup;
 use crate::daemon::ipc::probes::tracked_checks;
+use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// The checks with probes that instances track.
 #[derive(Debug, Default)]
 pub(super) struct ProbeChecks {
     checks: Vec<VrrpScript>,
-    /// The settings of a checker process that is started only for the probes.
-    scheduling: Scheduling,
+    /// The settings of a checker process that is started only for the probes; `None` without checks.
+    setup: Option<ProbeSetup>,
     /// Whether a checker process has scheduled the checks, or has failed to. Until then no result is overdue, however
     /// long a start or a reload takes.
     are_results_due: bool,
@@ -20,12 +22,21 @@ pub(super) struct ProbeChecks {
 }
 
 impl ProbeChecks {
-    pub(super) fn of(model: &Model) -> Self {
-        Self {
-            checks: tracked_checks(model),
-            scheduling: model.global.process.of_checkers(),
-            ..Self::default()
-        }
+    pub(super) fn of(config: &WorkerConfig) -> Self {
+        let checks = tracked_checks(config.model.without_servers());
+        let scheduling = config.model.global().process.of_checkers();
+        let has_ca_file = |probe: &Probe| matches!(probe, Probe::Http(http) if http.ca_file.is_some());
+        let setup = (!checks.is_empty()).then(|| ProbeSetup {
+            privileges: needs::of_prober(&scheduling, &checks),
+            scheduling,
+            confinement: config.confinement,
+            has_ca_files: checks.iter().flat_map(VrrpScript::probes).any(has_ca_file),
+        });
+        Self { checks, setup, ..Self::default() }
+    }
+
+    pub(super) fn as_slice(&self) -> &[VrrpScript] {
+        &self.checks
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -36,9 +47,8 @@ impl ProbeChecks {
         self.checks.clone()
     }
 
-    /// Returns the first message for a checker process that only runs the probes.
-    pub(super) fn run_message(&self) -> ToChecker {
-        ToChecker::RunProbes(self.scheduling.clone(), self.to_vec())
+    pub(super) fn setup(&self) -> Option<ProbeSetup> {
+        self.setup.clone()
     }
 
     /// Records that a checker process has scheduled the checks, or has crashed or could not be started.

@@ -145,7 +145,9 @@ impl Children {
         if config.model.without_servers().bfd_instances.is_empty() {
             self.control.set_bfd_sessions(Vec::new());
         }
-        self.checker.configure(config);
+        if self.checker.configure(config) {
+            self.vrrp.send(&ToVrrp::ProbesSuspended);
+        }
         self.update_sync_role();
         self.control.configure(config, node);
         self.node_alerts.configure(config.model.without_servers());

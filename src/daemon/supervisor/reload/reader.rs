@@ -70,7 +70,16 @@ impl Reader {
         systemd::extend_timeout(time_limit);
         let deadline = Instant::now() + time_limit;
         let request = request.clone();
-        Ok(Self { request, child, receiver, sender, time_limit, deadline, is_superseded: false, progress: None })
+        Ok(Self {
+            request,
+            child,
+            receiver,
+            sender,
+            time_limit,
+            deadline,
+            is_superseded: false,
+            progress: None,
+        })
     }
 
     /// Whether the child process has begun to read the configuration file, and may therefore miss an edit made now.

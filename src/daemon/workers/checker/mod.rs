@@ -6,6 +6,7 @@
 
 mod lasting_error;
 mod namespace;
+mod privileges;
 mod prober;
 mod probes;
 mod probes_only;

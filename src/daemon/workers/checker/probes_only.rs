@@ -1,25 +1,32 @@
-//! The main loop of a checker process that only runs probes. It never opens IPVS, which would load the kernel module.
+//! A checker process that only runs probes. It is unprivileged, so the supervisor replaces it when a reload needs IPVS.
 
 use std::io;
 
 use vrrpd_sys::kernel::{self, DeadlineTimer};
+use vrrpd_sys::os;
+use vrrpd_sys::seccomp::Profile;
 
 use super::prober::Prober;
 use crate::daemon::ipc::channel::{Receiver, Sender};
-use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker};
+use crate::daemon::ipc::checker::{FromChecker, ProbeSetup, ToChecker};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::heartbeat;
-use crate::daemon::process::signals::{self, Signalled, Signals};
+use crate::daemon::process::signals::{Signalled, Signals};
 
-/// Answers the supervisor until the process must exit, or until a reload needs IPVS. Then returns the initial state
-/// for load balancing, with all signals blocked as at the start of the process.
+/// Applies the scheduling settings, then drops root. Must run before any thread starts.
+pub(super) fn confine(setup: &ProbeSetup) -> io::Result<()> {
+    os::apply_scheduling("checker", &setup.scheduling);
+    setup.confinement.apply(&setup.privileges.capabilities(), Profile::Probes)
+}
+
+/// Answers the supervisor until the process must exit.
 pub(super) async fn run(
     prober: &mut Prober,
     receiver: &mut Receiver<ToChecker>,
     sender: &mut Sender<FromChecker>,
     heartbeat_file: &StateWriter,
-) -> io::Result<Option<Start>> {
+) -> io::Result<()> {
     let mut signals = Signals::new().context("receive signals")?;
     let mut timer = DeadlineTimer::new().context("create a timer")?;
     loop {
@@ -41,15 +48,11 @@ pub(super) async fn run(
             }
         };
         match message {
-            Some(ToChecker::Run(start)) => {
-                signals::block_all();
-                return Ok(Some(start));
-            }
             Some(ToChecker::SetProbes(checks)) => prober.configure(checks, sender)?,
             Some(ToChecker::QueryProblems(first)) => {
                 sender.report(&FromChecker::Problems { first, problems: Vec::new(), next: None });
             }
-            None | Some(ToChecker::Stop | ToChecker::Leave | ToChecker::RemoveAll) => return Ok(None),
+            None | Some(ToChecker::Stop | ToChecker::Leave | ToChecker::RemoveAll) => return Ok(()),
             // The other messages concern virtual servers.
             Some(_) => {}
         }

@@ -16,6 +16,10 @@ use crate::daemon::process::supervised::sleep_until;
 
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a process that is being replaced waits for its queued notify scripts to start.
+const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time after which a notify script is assumed to have been spawned.
+const SPAWN_TIME: Duration = Duration::from_secs(1);
 
 /// The running and the queued notify scripts of real servers and quorums.
 #[derive(Default)]
@@ -26,6 +30,8 @@ pub(super) struct Scripts {
     tasks: JoinSet<()>,
     running: HashMap<Id, Running>,
     is_stopping: bool,
+    /// The process is being replaced, so its exit must not end any script.
+    leaves_running: bool,
 }
 
 struct Running {
@@ -114,10 +120,28 @@ impl Scripts {
         self.is_stopping = true;
     }
 
+    /// Makes [`Self::finish`] wait only until the remaining scripts have started.
+    pub(super) fn leave_running(&mut self) {
+        self.leaves_running = true;
+    }
+
+    async fn start_remaining(&mut self, heartbeat: impl Fn()) {
+        let deadline = kernel::now() + HANDOVER_TIMEOUT;
+        let is_spawning = |script: &Running| kernel::now().since(script.started) < SPAWN_TIME;
+        self.queue.stop(kernel::now());
+        while kernel::now() < deadline && (!self.queue.is_empty() || self.running.values().any(is_spawning)) {
+            heartbeat();
+            let _ = tokio::time::timeout(STOP_POLL_INTERVAL, self.next()).await;
+        }
+    }
+
     /// Runs all remaining scripts at shutdown, and calls `heartbeat` regularly meanwhile.
     ///
     /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
     pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
+        if self.leaves_running {
+            return self.start_remaining(heartbeat).await;
+        }
         let (stopped, limit) = (kernel::now(), child_wait_time.max(NotifyRunner::MIN_TIME_AT_STOP));
         self.begin_stop();
         self.queue.stop(stopped);

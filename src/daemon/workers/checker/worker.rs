@@ -24,6 +24,7 @@ use vrrpd_sys::os;
 
 use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
+use super::privileges;
 use super::prober::Prober;
 use super::probes::Probes;
 use super::probes_only;
@@ -61,34 +62,29 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
 pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
-    run_child("checker process", name, log, work)
+    run_child("checker process", name, log, |handle| work(handle, log.file.is_some()))
 }
 
-async fn work(log: Option<LogHandle>) -> io::Result<()> {
+async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
     let [sessions, probe_results]: [OwnedFd; 2] =
         os::receive_descriptors(io::stdin())?.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
     let mut prober = Prober::new(probe_results);
     let (mut receiver, mut sender) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
     let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
-    let (mut start, mut config) =
-        match receiver.next().await.context("receive a message from the supervisor")? {
-            Some(ToChecker::Run(start)) => {
-                let config = start.config.unpack();
-                os::apply_scheduling("checker", &config.model.global().process.of_checkers());
-                (start, config)
-            }
-            Some(ToChecker::RunProbes(scheduling, checks)) => {
-                os::apply_scheduling("checker", &scheduling);
-                let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
-                prober.configure(checks, &mut sender)?;
-                let start =
-                    probes_only::run(&mut prober, &mut receiver, &mut sender, &heartbeat_file).await?;
-                let Some(start) = start else { return Ok(()) };
-                let config = start.config.unpack();
-                (start, config)
-            }
-            _ => return Ok(()),
-        };
+    let mut start = match receiver.next().await.context("receive a message from the supervisor")? {
+        Some(ToChecker::Run(start)) => start,
+        Some(ToChecker::RunProbes(setup, checks)) => {
+            drop(sessions);
+            probes_only::confine(&setup)?;
+            let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
+            prober.configure(checks, &mut sender)?;
+            return probes_only::run(&mut prober, &mut receiver, &mut sender, &heartbeat_file).await;
+        }
+        _ => return Ok(()),
+    };
+    let mut config = start.config.unpack();
+    os::apply_scheduling("checker", &config.model.global().process.of_checkers());
+    privileges::restrict(start.privileges, has_log_file);
     prober.configure(std::mem::take(&mut start.probes), &mut sender)?;
     let sessions = Listener::new(sessions)?;
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
@@ -112,6 +108,7 @@ async fn work(log: Option<LogHandle>) -> io::Result<()> {
                     "start the IPVS sync daemon"
                 };
                 let message = format!("Cannot {task}: {reason}");
+                sender.send(&FromChecker::LoadModule)?;
                 if ipvs_error.record(&message) {
                     error!("{message}");
                     if has_servers {
@@ -372,6 +369,10 @@ impl Worker {
             ToChecker::QueryProblems(first) => self.report_problems(first),
             ToChecker::Dump(dump) => self.dump(dump),
             ToChecker::Leave => self.stopped = true,
+            ToChecker::Retire => {
+                self.scripts.leave_running();
+                self.stopped = true;
+            }
             // The supervisor sends neither `Run` nor `RunProbes` after `Run`.
             ToChecker::Stop | ToChecker::Run(_) | ToChecker::RunProbes(..) => {
                 let snmp = self.config.unpack().model.global().snmp.clone();
@@ -514,6 +515,7 @@ impl Worker {
                     error!("{message}");
                 }
                 self.sender.report(&FromChecker::CannotBalance(reason.to_string()));
+                self.sender.report(&FromChecker::LoadModule);
             }
         }
     }

@@ -52,10 +52,14 @@ fn serve() -> io::Result<()> {
     request.wait_for_writers();
     channel::write(&mut supervisor, &FromReader::Progress(ReadStep::Parsing))?;
     let mut sent = Ok(());
-    let result =
-        request.read_restricted(|| sent = channel::write(&mut supervisor, &FromReader::Progress(ReadStep::LookingUp)));
+    let result = request.read_restricted(|| {
+        sent = channel::write(&mut supervisor, &FromReader::Progress(ReadStep::LookingUp))
+    });
     sent?;
-    channel::write(&mut supervisor, &result.map_or_else(FromReader::Needs, |read| FromReader::Done(Box::new(read))))
+    channel::write(
+        &mut supervisor,
+        &result.map_or_else(FromReader::Needs, |read| FromReader::Done(Box::new(read))),
+    )
 }
 
 /// Limits the memory and CPU time of this process and ties it to its parent, so that a huge configuration kills only the

@@ -452,7 +452,11 @@ impl Worker {
         self.report();
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
-        if self.is_retiring && !self.has_log_backlog && !self.reporter.is_blocked() && self.executor.is_settled() {
+        if self.is_retiring
+            && !self.has_log_backlog
+            && !self.reporter.is_blocked()
+            && self.executor.is_settled()
+        {
             // Flushes the log file.
             self.log_thread = None;
             // Any other exit would tell a supervisor that is stopping that the VIPs have been released.

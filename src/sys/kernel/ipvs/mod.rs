@@ -50,7 +50,7 @@ impl Ipvs {
         let mut requests = Requests::new().map_err(unavailable)?;
         let mut family = family_number(&mut requests, FAMILY);
         if family.as_ref().is_err_and(|error| error.raw_os_error() == Some(libc::ENOENT)) {
-            load_module()?;
+            Self::load_module()?;
             family = family_number(&mut requests, FAMILY);
         }
         let mut ipvs =
@@ -58,6 +58,23 @@ impl Ipvs {
         // Resolving the family needs no privilege, but this query does.
         ipvs.timeouts().map_err(unavailable)?;
         Ok(ipvs)
+    }
+
+    /// Runs `modprobe ip_vs` and waits for it.
+    ///
+    /// # Errors
+    /// The kernel has no such module, or this process lacks `CAP_SYS_MODULE`.
+    pub fn load_module() -> Result<(), IpvsError> {
+        let run = Command::new(MODPROBE).arg(MODULE).stdin(Stdio::null()).output();
+        let output =
+            run.map_err(|error| IpvsError::Unavailable(format!("cannot run {MODPROBE}: {error}")))?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        let why =
+            stderr.lines().next().map_or_else(|| output.status.to_string(), |line| line.trim().to_owned());
+        Err(IpvsError::Unavailable(format!("{MODPROBE} {MODULE}: {why}")))
     }
 
     /// Applies changes to the IPVS table in order, and returns one result for each.
@@ -239,15 +256,3 @@ fn outcome(
 /// The path of `modprobe` on all distributions, and the kernel's own default.
 const MODPROBE: &str = "/sbin/modprobe";
 const MODULE: &str = "ip_vs";
-
-/// Runs `modprobe ip_vs` and waits for it.
-fn load_module() -> Result<(), IpvsError> {
-    let run = Command::new(MODPROBE).arg(MODULE).stdin(Stdio::null()).output();
-    let output = run.map_err(|error| IpvsError::Unavailable(format!("cannot run {MODPROBE}: {error}")))?;
-    if output.status.success() {
-        return Ok(());
-    }
-    let stderr = String::from_utf8_lossy(&output.stderr);
-    let why = stderr.lines().next().map_or_else(|| output.status.to_string(), |line| line.trim().to_owned());
-    Err(IpvsError::Unavailable(format!("{MODPROBE} {MODULE}: {why}")))
-}
