@@ -5,7 +5,7 @@ use std::os::fd::{AsFd, OwnedFd};
 use std::process::Stdio;
 
 use vrrpd_proto::balancer::StatusCursor;
-use vrrpd_sys::log::LogSettings;
+use vrrpd_sys::log::{LogRelay, LogSettings};
 
 use crate::daemon::ipc::checker::{FromChecker, ProbeSetup, ToChecker};
 use crate::daemon::ipc::vrrp::WorkerConfig;
@@ -13,6 +13,7 @@ use crate::daemon::process::child::{Child, heartbeat_file};
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::privileges::Privileges;
 use crate::daemon::process::role::Role;
+use crate::daemon::process::signals;
 use crate::daemon::process::supervised::WorkerKind;
 
 /// The log settings and the sockets with which the supervisor starts each checker process.
@@ -24,6 +25,8 @@ pub(super) struct Kind {
     probe_results: OwnedFd,
     /// `None` before the first process.
     mode: Option<Mode>,
+    /// Writes the log file of a process that only runs probes.
+    log_relay: Option<LogRelay>,
 }
 
 /// The task of a checker process and the privileges that it keeps for it. Neither can be extended later.
@@ -44,7 +47,7 @@ pub(super) struct Retirement {
 
 impl Kind {
     pub(super) fn new(log: LogSettings, sessions: OwnedFd, probe_results: OwnedFd) -> Self {
-        Self { log, sessions, probe_results, mode: None }
+        Self { log, sessions, probe_results, mode: None, log_relay: None }
     }
 
     /// Sets the mode of the process that is started next.
@@ -80,7 +83,17 @@ impl WorkerKind for Kind {
     fn spawn(&mut self) -> io::Result<Child<ToChecker, FromChecker>> {
         let heartbeat = heartbeat_file()?;
         let (role, stdout) = (Role::Checker(self.log.clone()), Stdio::from(heartbeat.share()?));
-        let descriptors = [self.sessions.as_fd(), self.probe_results.as_fd()];
-        Ok(Child::spawn("Healthcheck", &role, stdout, &descriptors)?.with_heartbeat(heartbeat))
+        let is_trusted = self.manages_ipvs();
+        let mut descriptors = vec![self.probe_results.as_fd()];
+        if is_trusted {
+            descriptors.push(self.sessions.as_fd());
+        } else if let Some(path) = &self.log.file {
+            if self.log_relay.is_none() {
+                self.log_relay = Some(signals::with_all_blocked(|| LogRelay::start(path))?);
+            }
+            descriptors.extend(self.log_relay.as_ref().map(AsFd::as_fd));
+        }
+        let child = Child::spawn("Healthcheck", &role, stdout, &descriptors)?.with_heartbeat(heartbeat);
+        Ok(if is_trusted { child } else { child.untrusted() })
     }
 }

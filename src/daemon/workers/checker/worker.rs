@@ -2,7 +2,6 @@
 
 use std::collections::VecDeque;
 use std::io;
-use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,17 +65,18 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
 }
 
 async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
-    let [sessions, probe_results]: [OwnedFd; 2] =
-        os::receive_descriptors(io::stdin())?.try_into().map_err(|_| io::ErrorKind::InvalidData)?;
-    let mut prober = Prober::new(probe_results);
+    // The second descriptor is the socket from the BFD process, or the log relay of a process that only runs probes.
+    let mut descriptors = os::receive_descriptors(io::stdin())?.into_iter();
+    let mut prober = Prober::new(descriptors.next().ok_or(io::ErrorKind::InvalidData)?);
     let (mut receiver, mut sender) = channel::open::<ToChecker, FromChecker>(role::supervisor()?)?;
     let heartbeat_file = StateWriter::map(io::stdout()).context("share memory with the supervisor")?;
     let mut start = match receiver.next().await.context("receive a message from the supervisor")? {
         Some(ToChecker::Run(start)) => start,
         Some(ToChecker::RunProbes(setup, checks)) => {
-            drop(sessions);
+            if let Some((log, relay)) = log.zip(descriptors.next()) {
+                log.relay_file(relay);
+            }
             probes_only::confine(&setup)?;
-            let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
             prober.configure(checks, &mut sender)?;
             return probes_only::run(&mut prober, &mut receiver, &mut sender, &heartbeat_file).await;
         }
@@ -86,7 +86,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
     os::apply_scheduling("checker", &config.model.global().process.of_checkers());
     privileges::restrict(start.privileges, has_log_file);
     prober.configure(std::mem::take(&mut start.probes), &mut sender)?;
-    let sessions = Listener::new(sessions)?;
+    let sessions = Listener::new(descriptors.next().ok_or(io::ErrorKind::InvalidData)?)?;
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
     let _log_thread = log.as_ref().map(LogHandle::spawn_file_thread);
     if let Some(orphan) = start.orphan {
