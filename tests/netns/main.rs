@@ -87,6 +87,7 @@ mod packets;
 mod pid_files;
 mod preemption;
 mod priority_zero;
+mod privileges;
 mod probe_configuration;
 mod probes;
 mod processes;

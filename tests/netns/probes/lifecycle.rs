@@ -19,6 +19,7 @@ use crate::cli::run_command;
 use crate::guest;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
+use crate::privileges::Recorder;
 use crate::protocol::{HIGH, Protocol};
 use crate::stall::{StallProbe, unix_time};
 
@@ -162,7 +163,8 @@ fn probes_run_with_the_vrrp_subsystem_and_do_not_need_ipvs() {
         reload(&node, &balanced);
         server.wait_for_probes(&lab, 3);
         node.assert_logged("Cannot load balance", usize::from(option != "-P"));
-        assert_eq!(node.count_log("Starting Healthcheck"), 1, "{option}");
+        // A process that only runs probes has dropped root.
+        node.assert_logged("Starting Healthcheck", 1 + usize::from(first == &plain));
         assert_undisturbed(&node);
         drop(server);
         lab.wait(LIMIT, "the node releases the VIP", || !node.has_address(VIP));
@@ -298,7 +300,23 @@ mod exclusive {
             lab.wait(LIMIT, "IPVS matches the configuration", || is_balancing() != servers.is_empty());
             server.wait_for_probes(&lab, 3);
         }
-        assert_eq!(node.count_log("Starting Healthcheck"), 1);
+        node.assert_logged("Starting Healthcheck", 2);
+
+        // The first script takes another process, which must neither touch the table nor revive a dead real server.
+        let dead = "real_server 127.0.0.1 81 {\nTCP_CHECK {\nretry 0\nwarmup 0\n}\n}\nreal_server";
+        let servers = VIRTUAL_SERVER.replace("real_server", dead);
+        reload(&node, &format!("{plain}{servers}"));
+        let table = || lab.host(1).output("ipvsadm -Ln");
+        node.wait_for_log("Removing service [127.0.0.1]");
+        lab.wait(LIMIT, "the dead real server is removed", || !table().contains("127.0.0.1:81"));
+        let (before, recorder) = (table(), Recorder::new());
+        let changes = || node.count_log("Adding service") + node.count_log("Removing service");
+        let changes_before = changes();
+        let script = recorder.insert_into("weight 1\nMISC_CHECK {\nmisc_path \"RECORD own\"\nwarmup 0\n}\n");
+        reload(&node, &format!("{plain}{}", servers.replace("weight 1\n", &script)));
+        recorder.assert_unrestricted(&lab, &node, "own");
+        node.assert_logged("Starting Healthcheck", 3);
+        assert_eq!((table(), changes()), (before, changes_before));
         assert_undisturbed(&node);
         drop(server);
         wait_for_state(&lab, &node, 0, "failing");
