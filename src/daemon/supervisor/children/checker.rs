@@ -246,9 +246,9 @@ impl CheckerProcess {
         Ok(None)
     }
 
-    /// Whether a `vrrpd server` command has not been answered yet.
-    pub(super) fn has_pending_commands(&self) -> bool {
-        !self.pending_commands.is_empty() || !self.lost_commands.is_empty()
+    /// Whether a `vrrpd server` command has not been answered yet, or the process is being replaced.
+    pub(super) fn is_busy(&self) -> bool {
+        !self.pending_commands.is_empty() || !self.lost_commands.is_empty() || self.retirement.is_some()
     }
 
     /// Applies a reloaded configuration, starting, replacing or stopping the checker process as needed. Returns whether

@@ -287,9 +287,9 @@ impl Children {
     }
 
     /// Whether an upgrade must wait, because the VRRP process is starting or the checker process is executing a
-    /// command.
+    /// command or being replaced.
     pub(crate) fn is_busy(&self) -> bool {
-        !self.vrrp.is_settled() || self.checker.has_pending_commands()
+        !self.vrrp.is_settled() || self.checker.is_busy()
     }
 
     /// Kills the children that must not run during an upgrade. The VRRP process and the active BFD process keep running.
