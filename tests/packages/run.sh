@@ -1,38 +1,25 @@
 #!/bin/bash
 # Builds every package and tests it: installation, running under both names, removal and leftovers.
 #
-#   tests/packages/run.sh                            # all tests, with the dist build; takes minutes
-#   VRRPD=target/release/vrrpd tests/packages/run.sh # with a prebuilt binary
-#   VRRPD=... tests/packages/run.sh unit container   # a selection of deb, takeover, rpm, unit, container, guest,
-#                                                    # last_resort
+#   tests/packages/run.sh                  # all tests, with the dist builds; takes minutes
+#   tests/packages/run.sh unit container   # a selection of deb, takeover, rpm, unit, container, guest, last_resort
+#
+# VRRPD names a prebuilt binary for the Debian and RPM packages, and STATIC_VRRPD one for the image; packaging/binary.sh
+# builds both. platforms.sh tests the other architectures.
 #
 # Needs root and is not part of tests/run.sh. A Debian root file system is created once from this machine's apt sources
 # and cached in PACKAGES_CACHE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+. tests/packages/checks.sh
 
 cache=${PACKAGES_CACHE:-${TMPDIR:-/tmp}/vrrpd-packages}
 suite=bookworm
-tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl
+tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl pkg-config libssl-dev libpcre2-dev
 
 work=$(mktemp -d)
-failed=0
 trap 'rm -rf "$work"' EXIT
 export OUT=$work/packages
-
-# check LABEL COMMAND...: asserts that COMMAND succeeds, and prints its output if it does not.
-check() {
-    local what=$1 output
-    shift
-    if output=$("$@" 2>&1); then
-        echo "ok: $what"
-    else
-        printf 'FAILED: %s\n%s\n' "$what" "$output"
-        failed=1
-    fi
-}
-is() { [ "$1" = "$2" ] || { printf 'got  %s\nwant %s\n' "$1" "$2"; return 1; }; }
-has() { grep -qE -e "$2" <<< "$1" || { printf 'no /%s/ in: %s\n' "$2" "$1"; return 1; }; }
 
 # notices FILE: checks that FILE names every crate whose only licence is MIT, which requires a notice in copies.
 notices() {
@@ -62,6 +49,12 @@ has_whole_manual() {
     done
 }
 
+# Checks that `vrrpd` is a system user that cannot log in, with a group of its own.
+has_user() {
+    has "$(inside id vrrpd)" '^uid=[1-9][0-9]{2}\(vrrpd\) gid=[0-9]+\(vrrpd\) groups=[0-9]+\(vrrpd\)$' &&
+        has "$(inside getent passwd vrrpd)" ':/usr/sbin/nologin$'
+}
+
 # Unpacks a fresh Debian with keepalived's dependencies, and caches keepalived's package.
 debian() {
     if [ ! -e "$cache/debian.tar" ]; then
@@ -70,7 +63,7 @@ debian() {
         local libraries
         libraries=$(dpkg-deb -f "$cache/keepalived.deb" Depends | tr ',' '\n' | awk '{ print $1 }' | paste -sd,)
         mmdebstrap --quiet --variant=minbase \
-            --include="systemd,systemd-sysv,dbus,kmod,procps,init-system-helpers,$libraries" \
+            --include="systemd,systemd-sysv,dbus,kmod,procps,init-system-helpers,passwd,$libraries" \
             "$suite" "$cache/part.tar" /etc/apt/sources.list.d/debian.sources
         mv "$cache/part.tar" "$cache/debian.tar"
     fi
@@ -79,10 +72,10 @@ debian() {
     tar -C "$work/root" -xf "$cache/debian.tar"
 }
 inside() { chroot "$work/root" /usr/bin/env DEBIAN_FRONTEND=noninteractive LC_ALL=C PATH=/usr/sbin:/usr/bin:/sbin:/bin "$@"; }
-# Lists all files except the state of the package managers.
+# Lists all files except the state of the package managers and the backups of the user database.
 files() {
     (cd "$work/root" && find . \( -path ./var/lib/dpkg -o -path ./var/lib/rpm -o -path ./var/log -o -path ./var/cache \
-        -o -path ./proc -o -path ./dev \) -prune -o -printf '%p %y %m %l\n' | sort)
+        -o -path ./proc -o -path ./dev -o -path './etc/*-' \) -prune -o -printf '%p %y %m %l\n' | sort)
 }
 
 test_deb() {
@@ -91,6 +84,12 @@ test_deb() {
     files > "$work/before"
     check "the .deb can be installed" inside dpkg -i "${debs[0]}"
     check "it runs" has "$(inside vrrpd -v 2>&1)" "^vrrpd v$version"
+    check "it has created the user" has_user
+    local library
+    for library in libssl3 libpcre2-8-0; do
+        check "it depends on $library" has "$(inside dpkg-query -W -f '${Depends}' vrrpd)" "$library \\(>= "
+    done
+    check "the strict sandbox is installed" cmp packaging/systemd/strict.conf "$work/root/usr/share/vrrpd/strict.conf"
     check "the whole manual is installed" has_whole_manual
     check "the licence notices are installed" notices "$work/root/usr/share/doc/vrrpd/notices.txt.gz"
     check "it does not start by itself" is "$(inside systemctl is-enabled vrrpd 2>&1)" disabled
@@ -102,6 +101,10 @@ test_deb() {
     check "the .deb can be removed" inside dpkg -P vrrpd-dbgsym vrrpd
     files > "$work/after"
     check "nothing of it is left" diff "$work/before" "$work/after"
+    inside userdel vrrpd
+    rm "$work/root/bin/systemd-sysusers"
+    check "the .deb can be installed without systemd-sysusers" inside dpkg -i "${debs[0]}"
+    check "and then creates the user too" has_user
     # A publisher of the packages replaces the maintainer's address.
     check "lintian has no error" lintian --allow-root --fail-on error \
         --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog "$OUT"/*.deb
@@ -152,6 +155,11 @@ test_rpm() {
     files > "$work/before"
     # The libraries come from Debian, so rpm cannot know of them.
     check "the .rpms can be installed" packaged -i "$OUT"/*.rpm
+    check "they have created the user" has_user
+    local library
+    for library in libssl.so.3 libpcre2-8.so.0; do
+        check "they require $library" has "$(rpm -qp --requires "$OUT"/vrrpd-"$version"-*.rpm)" "^$library"
+    done
     check "they hold what they should" packaged -V vrrpd vrrpd-keepalived
     check "the whole manual is installed" has_whole_manual
     check "the binary is stripped and has separate symbols" has_separate_symbols
@@ -182,8 +190,9 @@ test_unit() {
 # configuration, and the daemon as process 1 with only the two capabilities that it needs. A second daemon outside
 # the container takes over when the container's probe fails.
 test_container() {
+    check "packaging/container/build.sh" env VRRPD="${STATIC_VRRPD:-}" packaging/container/build.sh
     mkdir -p "$work/image" "$work/etc"
-    tar -C "$work/image" -xf "$OUT/vrrpd-$version.oci.tar"
+    tar -C "$work/image" -xf "$OUT/vrrpd-$version-$arch.oci.tar"
     check "the image can be unpacked" umoci unpack --image "$work/image:vrrpd:$version" "$work/bundle"
     openssl req -x509 -newkey ed25519 -nodes -keyout "$work/key.pem" -out "$work/etc/ca.pem" -subj /CN=localhost 2> /dev/null
     cat > "$work/etc/keepalived.conf" << 'END'
@@ -206,7 +215,9 @@ vrrp_instance web {
 END
     sed '1,5d; /track_script/,/}/d; s/priority 200/priority 100/' "$work/etc/keepalived.conf" > "$work/peer.conf"
     check "the image has the licence notices" notices "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
-    check "glibc's too" zgrep -q '/libc\.so\.6 of libc6 ' "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz"
+    check "those of the C libraries too" \
+        is "$(zgrep -cE '^(OpenSSL [0-9.]+|PCRE2|musl) \(' "$work/bundle/rootfs/usr/share/doc/vrrpd/notices.txt.gz")" 3
+    check "the image has the user" grep '^vrrpd:' "$work/bundle/rootfs/etc/passwd"
     local root=$work/bundle/rootfs lan=vrrpd-packages-$$ peer=vrrpd-packages-$$-peer entry drop shell name
     entry=$(jq -r '.process.args | @sh' "$work/bundle/config.json")
     drop=$(capsh --print | sed -n 's/^Bounding set =//p' | tr , '\n' | grep -vE '^cap_net_(admin|raw)$' | paste -sd,)
@@ -337,16 +348,17 @@ test_last_resort() {
 # A PATH with only the commands that the build scripts need in order to report missing tools.
 mkdir "$work/bare"
 ln -s "$(command -v bash)" "$(command -v dirname)" "$work/bare/"
-for tool in debian:dh rpm:rpmbuild container:ldd; do
+for tool in debian:dh rpm:rpmbuild container:gzip static:gzip; do
     check "packaging/${tool%:*}/build.sh names what is missing before it builds" \
         has "$(PATH=$work/bare packaging/"${tool%:*}"/build.sh 2>&1)" "missing: ${tool#*:} \\(package"
 done
-VRRPD=$(needs=() && . packaging/program.sh && echo "$program")
+VRRPD=$(realpath "${VRRPD:-$(packaging/binary.sh "$HOSTTYPE-unknown-linux-gnu")}")
 export VRRPD
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
+arch=$(dpkg --print-architecture)
 # The paths of the packages inside the test's Debian.
-debs=("/tmp/vrrpd_$version-1_$(dpkg --print-architecture).deb" "/tmp/vrrpd-keepalived_$version-1_all.deb")
-for kind in debian rpm container; do
+debs=("/tmp/vrrpd_$version-1_$arch.deb" "/tmp/vrrpd-keepalived_$version-1_all.deb")
+for kind in debian rpm; do
     check "packaging/$kind/build.sh" packaging/$kind/build.sh
 done
 [ $# -gt 0 ] || set -- deb takeover rpm unit container guest last_resort
