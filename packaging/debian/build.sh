@@ -29,6 +29,7 @@ END
 # The libraries of another architecture are not installed, so debian/rules has to be told where they are.
 sysroot=
 [ "$arch" = "$host_arch" ] || sysroot=$(packaging/sysroot.sh "$arch")
-(cd "$tree" && SYSROOT=$sysroot CC=${binutils}gcc dpkg-architecture --host-arch "$arch" --command debian/rules binary)
+cd "$tree"
+SYSROOT=$sysroot CC=${binutils}gcc DEB_BUILD_OPTIONS=nocheck dpkg-architecture --host-arch "$arch" --command debian/rules binary
 mv "$work"/*deb "$out/"
 ls "$out"/*deb

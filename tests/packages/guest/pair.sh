@@ -23,6 +23,7 @@ chmod 755 /notify
 cat > /pair.conf << 'END'
 global_defs {
     script_user root
+    enable_script_security
     vrrp_version 3
     vrrp_rt_priority 10
     vrrp_no_swap
@@ -37,9 +38,10 @@ bfd_instance peer {
 vrrp_instance web {
     interface eth0
     virtual_router_id 51
+    @d1 state MASTER
     @d1 priority 150
     @d2 priority 100
-    advert_int 3
+    advert_int 10
     virtual_ipaddress {
         10.0.0.100/24
         10.1.0.100/24 dev eth1
