@@ -37,7 +37,7 @@ fn configuration(seccomp: &str) -> String {
          track_script {{\nlistener\n}}\ntrack_bfd {{\npeer weight 1\n}}\nvirtual_ipaddress {{\n{VIP}\n}}\n}}\n\
          vrrp_instance db {{\ninterface eth0\nvirtual_router_id 52\nadvert_int 0.2\nversion 3\nnopreempt\n\
          virtual_ipaddress {{\n10.0.0.101/24\n}}\n}}\n\
-         vrrp_takeover db {{\nlease {{\netcd http://127.0.0.1:2379\n}}\n}}\n"
+         vrrp_takeover db {{\nlease {{\netcd http://127.0.0.1:2379\non_store_loss keep\n}}\n}}\n"
     )
 }
 
