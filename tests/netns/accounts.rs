@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::Signal;
 use nix::sys::stat::Mode;
@@ -19,17 +20,16 @@ use crate::protocol::Protocol;
 const WARNING: &str = "there is no dedicated user `vrrpd`";
 const DEDICATED: &str = "vrrpd:x:4242:4242::/:/bin/false\n";
 
-/// Starts a daemon through `wrapper` with a private `/etc/passwd`, which has the line `entry` or else blocks every lookup.
-/// Asserts the BFD process's UID, which `uid` derives from the main process's PID, and the number of warnings.
-fn assert_account(entry: Option<&str>, wrapper: &[&str], uid: fn(u32) -> u32, warnings: usize) {
+/// Starts a daemon through `wrapper` with a private `/etc/passwd` that has the line `entry`. Asserts the BFD process's UID,
+/// which `uid` derives from the main process's PID, and the number of warnings.
+fn assert_account(entry: &str, wrapper: &[&str], uid: fn(u32) -> u32, warnings: usize) {
     let directory = TempDir::new().unwrap();
-    let passwd = directory.path().join("passwd");
-    match entry {
-        Some(entry) => fs::write(&passwd, format!("root:x:0:0::/root:/bin/sh\n{entry}")).unwrap(),
-        None => mkfifo(&passwd, Mode::S_IRUSR).unwrap(),
-    }
-    let mount = r#"mount --bind "$0" /etc/passwd && exec "$@""#;
-    let by = [wrapper, &["unshare", "--mount", "sh", "-c", mount, passwd.to_str().unwrap()]].concat();
+    fs::write(directory.path().join("passwd"), format!("root:x:0:0::/root:/bin/sh\n{entry}")).unwrap();
+    // glibc's Hesiod module finds no user, and hangs if `HESIOD_CONFIG` names a FIFO.
+    fs::write(directory.path().join("nsswitch.conf"), "passwd: files hesiod\n").unwrap();
+    let mount = r#"for f in passwd nsswitch.conf; do mount --bind "$0/$f" /etc/$f || exit; done; exec "$@""#;
+    let by =
+        [wrapper, &["unshare", "--mount", "sh", "-c", mount, directory.path().to_str().unwrap()]].concat();
     let text = Protocol::V3.configuration(1, 255, &[]) + "bfd_instance uplink {\nneighbor_ip 10.0.0.2\n}\n";
     let lab = Lab::new(1);
     let node = lab.host(1).start_wrapped(&by, Program::Subject, &text);
@@ -61,8 +61,8 @@ fn unassigned(pid: u32) -> u32 {
 #[test]
 fn the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children() {
     fails_in_keepalived("the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children", || {
-        assert_account(Some(DEDICATED), &[], |_| 4242, 0);
-        assert_account(Some(DEDICATED), &["setpriv", "--bounding-set=-kill"], |_| 0, 0);
+        assert_account(DEDICATED, &[], |_| 4242, 0);
+        assert_account(DEDICATED, &["setpriv", "--bounding-set=-kill"], |_| 0, 0);
     });
 }
 
@@ -70,7 +70,7 @@ fn the_vrrpd_user_is_used_if_the_daemon_can_still_signal_its_children() {
 fn a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid() {
     fails_in_keepalived("a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid", || {
         for entry in ["nobody:x:65534:65534::/:/bin/false\n", "vrrpd:x:65534:65534::/:/bin/false\n"] {
-            assert_account(Some(entry), &[], unassigned, 1);
+            assert_account(entry, &[], unassigned, 1);
         }
     });
 }
@@ -78,6 +78,11 @@ fn a_missing_vrrpd_user_gives_one_warning_and_an_unassigned_uid() {
 #[test]
 fn a_hanging_user_lookup_blocks_neither_the_start_nor_a_reload() {
     fails_in_keepalived("a_hanging_user_lookup_blocks_neither_the_start_nor_a_reload", || {
-        assert_account(None, &[], unassigned, 1);
+        let directory = TempDir::new().unwrap();
+        let fifo = directory.path().join("hesiod.conf");
+        mkfifo(&fifo, Mode::S_IRUSR).unwrap();
+        let started = Instant::now();
+        assert_account("", &["env", &format!("HESIOD_CONFIG={}", fifo.display())], unassigned, 1);
+        assert!(started.elapsed() >= Duration::from_secs(4), "both lookups have timed out");
     });
 }
