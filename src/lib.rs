@@ -104,7 +104,7 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
         Action::Complete(completion) => completion.run(&daemon::control_socket(options)).print(),
         Action::Simulate(arguments) => cli::simulate(arguments).print(),
         Action::Format(arguments) => cli::format_config(arguments).print(),
-        Action::Genhash(arguments) => arguments.run().print(),
+        Action::Genhash(arguments) => arguments.run(daemon::confine_command).print(),
     };
     status.into()
 }

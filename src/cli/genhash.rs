@@ -29,9 +29,11 @@ pub struct Genhash {
 }
 
 impl Genhash {
-    /// Fetches the web page and returns its MD5 digest as the text to print.
-    pub fn run(&self) -> Outcome {
-        let (out, err) = vrrpd_sys::checker::genhash(&self.target, &self.probe, self.verbose);
+    /// Fetches the web page and returns its MD5 digest as the text to print. `drop_privileges` is called before the
+    /// response is read.
+    pub fn run(&self, drop_privileges: fn()) -> Outcome {
+        let (out, err) =
+            vrrpd_sys::checker::genhash(&self.target, &self.probe, self.verbose, drop_privileges);
         // The header comes from the server. Its line endings stay, because keepalived prints them too.
         let escape = |line: &str| match line.strip_suffix('\r') {
             Some(line) => format!("{}\r", visible(line)),

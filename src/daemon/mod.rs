@@ -14,6 +14,7 @@ mod workers;
 
 pub use alive::{alive, control_socket};
 pub use main_process::reload_main_process;
+pub use process::confinement::confine_command;
 pub use process::role::has_role;
 pub use process::signals::{block_all as block_all_signals, unblock_all as unblock_all_signals};
 pub use roles::run_role;

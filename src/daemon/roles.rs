@@ -12,6 +12,7 @@ pub fn run_role(name: ProgramName) -> Exit {
     match Role::receive() {
         Ok(Role::Vrrp(log)) => vrrp::run(name, &log),
         Ok(Role::Checker(log)) => checker::run(name, &log),
+        Ok(Role::CheckClient(setup)) => checker::run_client(name, &setup),
         Ok(Role::Bfd(log)) => bfd::run(name, &log),
         Ok(Role::Control(log, confinement)) => control::run(name, &log, confinement),
         Ok(Role::Etcd(confinement)) => etcd::run(confinement),

@@ -51,6 +51,7 @@ mod announcements;
 mod authentication;
 mod beside_keepalived;
 mod bfd;
+mod check_client;
 mod conflicts;
 mod conformance;
 mod control_commands;

@@ -3,6 +3,7 @@
 pub(super) mod bfd;
 pub(super) mod bfd_listener;
 pub(super) mod channel;
+pub(super) mod check_client;
 pub(super) mod checker;
 pub(super) mod config_errors;
 pub(super) mod control;

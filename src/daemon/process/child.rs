@@ -64,7 +64,9 @@ impl<Out: Serialize, In: DeserializeOwned> Child<Out, In> {
         let pid = process.id().unwrap_or_default();
         match role {
             // These processes start on demand, which may be often.
-            Role::Control(..) | Role::Etcd(_) => debug!("Starting {name} child process, pid={pid}"),
+            Role::Control(..) | Role::Etcd(_) | Role::CheckClient(_) => {
+                debug!("Starting {name} child process, pid={pid}")
+            }
             _ => info!("Starting {name} child process, pid={pid}"),
         }
         Self::new(process, socket)

@@ -114,6 +114,14 @@ impl Confinement {
     }
 }
 
+/// Drops the privileges of a command that is about to parse a server's reply, as far as that is possible.
+///
+/// It gets no seccomp filter, because it reads no configuration that could turn the filter off.
+pub fn confine_command() {
+    let confinement = Confinement { named: None, account: Account::for_children(None), has_seccomp: false };
+    drop(confinement.apply(&CapsHashSet::new(), Profile::CheckClient));
+}
+
 fn switch_user(account: Account, keeps_capabilities: bool) -> nix::Result<()> {
     if keeps_capabilities {
         prctl::set_keepcaps(true)?;

@@ -24,9 +24,14 @@ pub(crate) struct FailureStreak {
 impl FailureStreak {
     /// Returns the streak after a failure at `now`, which either continues the `previous` streak or begins a new one.
     pub(crate) fn after(previous: Option<Self>, now: Instant, restart_at: Instant, reason: String) -> Self {
-        let previous = previous.filter(|previous| now < previous.restart_at + STREAK_WINDOW);
+        let previous = previous.filter(|previous| previous.is_continued_at(now));
         let (since, count) = previous.map_or((now, 0), |previous| (previous.since, previous.count));
         Self { since, count: count.saturating_add(1), restart_at, reason }
+    }
+
+    /// Whether a failure at `now` belongs to this streak.
+    pub(crate) fn is_continued_at(&self, now: Instant) -> bool {
+        now < self.restart_at + STREAK_WINDOW
     }
 
     /// Returns the time of the first failure.

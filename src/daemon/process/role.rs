@@ -18,6 +18,7 @@ use vrrpd_sys::{os, seccomp};
 use super::confinement::Confinement;
 use super::signals;
 use crate::daemon::ipc::channel;
+use crate::daemon::ipc::check_client::Setup;
 
 /// Magic bytes on a child process's standard input, followed by the kind of process to run.
 const MAGIC: &[u8; 16] = b"\0vrrpd\0your role";
@@ -27,6 +28,7 @@ const MAGIC: &[u8; 16] = b"\0vrrpd\0your role";
 pub(crate) enum Role {
     Vrrp(LogSettings),
     Checker(LogSettings),
+    CheckClient(Setup),
     Bfd(LogSettings),
     Control(LogSettings, Confinement),
     ConfigReader,

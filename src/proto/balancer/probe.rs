@@ -3,6 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_model::config::virtual_server::{DnsType, HttpProtocol, Url};
 use vrrpd_model::units::IfName;
@@ -12,7 +13,7 @@ use vrrpd_model::units::IfName;
 pub struct CheckId(pub u32);
 
 /// One health check probe, with all the settings needed to run it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Probe {
     /// The endpoint to probe; unused by [`ProbeKind::Misc`].
     pub target: Target,
@@ -20,7 +21,7 @@ pub struct Probe {
 }
 
 /// The endpoint of a probe, and the socket options for reaching it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Target {
     pub address: IpAddr,
     /// The destination port; 0 for probes without a port.
@@ -38,7 +39,7 @@ pub struct Target {
 }
 
 /// The type of a probe, with its type-specific settings.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum ProbeKind {
     /// `TCP_CHECK`: passes if a connection can be established.
     Tcp,
@@ -80,7 +81,7 @@ pub enum ProbeKind {
 }
 
 /// One HTTP request and the response that it expects.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HttpProbe {
     /// Whether to use TLS (`SSL_GET`).
     pub tls: bool,

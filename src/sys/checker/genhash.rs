@@ -11,14 +11,14 @@ use super::http;
 use super::socket::connect;
 
 /// Fetches the page and returns the text for stdout (the digest, plus the response if `verbose`) and for
-/// stderr (any error).
-pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
+/// stderr (any error). `drop_privileges` is called between connecting and reading the response.
+pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return (String::new(), format!("{error}\n")),
     };
     let started = Instant::now();
-    let (mut out, err) = runtime.block_on(fetch(target, probe, verbose));
+    let (mut out, err) = runtime.block_on(fetch(target, probe, verbose, drop_privileges));
     if verbose {
         let time = started.elapsed().as_micros();
         let _ = writeln!(out, "\nGlobal response time for [{}] = {time} usecs", probe.url.path);
@@ -26,11 +26,12 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, St
     (out, err)
 }
 
-async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool) -> (String, String) {
+async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
     let stream = match connect(target).await {
         Ok(stream) => stream,
         Err(error) => return ("Connection failed\n".to_owned(), format!("{error}\n")),
     };
+    drop_privileges();
     let (result, received) = http::digest(stream, target, probe).await;
     let mut out = if verbose { verbose_dump(&received) } else { String::new() };
     match result {

@@ -27,6 +27,7 @@ mod tcp;
 #[cfg(test)]
 mod test_support;
 mod tls;
+mod tls_source;
 mod udp;
 mod verifying_client;
 mod vips;
@@ -38,5 +39,6 @@ pub use probe::{ProbeContext, begin_connection, run_probe};
 pub use probe_set::{ProbeFailure, ProbeSet};
 pub use tcp::connection_outcome;
 pub use tls::{TlsError, TlsFiles};
+pub use tls_source::{TlsFileRequest, TlsFileSource};
 pub use verifying_client::VerifyingClient;
 pub use vips::Vips;

@@ -5,6 +5,7 @@ use std::fs;
 use caps::{Capability, CapsHashSet};
 use nix::sys::utsname::uname;
 use serde::{Deserialize, Serialize};
+use socket2::{Domain, Socket, Type};
 use vrrpd_model::config::Probe;
 use vrrpd_model::config::virtual_server::Checker;
 
@@ -84,7 +85,11 @@ impl CheckNeeds {
     pub fn capabilities(self) -> CapsHashSet {
         // An unknown version counts as an old one, which needs more.
         let kernel = uname().ok().and_then(|host| version(host.release().to_str()?)).unwrap_or_default();
-        self.capabilities_on(kernel, first_unprivileged_port())
+        let mut capabilities = self.capabilities_on(kernel, first_unprivileged_port());
+        if self.binds_interface && are_sockets_bound_to_a_device() {
+            capabilities.insert(Capability::CAP_NET_RAW);
+        }
+        capabilities
     }
 
     fn capabilities_on(self, kernel: (u32, u32), first_unprivileged_port: u16) -> CapsHashSet {
@@ -106,6 +111,12 @@ impl CheckNeeds {
 fn version(release: &str) -> Option<(u32, u32)> {
     let mut numbers = release.split(|character: char| !character.is_ascii_digit());
     Some((numbers.next()?.parse().ok()?, numbers.next()?.parse().ok()?))
+}
+
+/// Whether new sockets already have a device, as under `ip vrf exec`. Changing it takes `CAP_NET_RAW` on any kernel.
+fn are_sockets_bound_to_a_device() -> bool {
+    let device = Socket::new(Domain::IPV4, Type::DGRAM, None).and_then(|socket| socket.device());
+    !matches!(device, Ok(None))
 }
 
 /// Returns the first port that needs no capability, even if the sysctl later returns to its default.

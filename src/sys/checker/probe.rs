@@ -8,6 +8,7 @@ use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
 use super::client::Client;
 use super::error::ProbeError;
 use super::misc::Programs;
+use super::tls_source::TlsFileSource;
 use super::vips::Vips;
 use super::{dns, http, misc, ping, smtp, socket, tcp, udp};
 use crate::script::ScriptPermissions;
@@ -68,6 +69,12 @@ impl ProbeContext {
     #[must_use]
     pub fn with_vips(self, vips: Vips) -> Self {
         Self { vips, ..self }
+    }
+
+    /// Sets where the files of the `SSL` block come from.
+    #[must_use]
+    pub fn with_tls_files_from(self, source: TlsFileSource) -> Self {
+        Self { client: self.client.with_source(source), ..self }
     }
 
     /// Converts a probe's error to its outcome. A check that is bound to a VIP has no result while this node

@@ -4,11 +4,12 @@ use std::net::IpAddr;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::{GroupEntry, Service};
 
 /// The addresses of all VRRP instances and virtual servers. Cheap to clone.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Vips(Arc<[RangeInclusive<IpAddr>]>);
 
 impl Vips {

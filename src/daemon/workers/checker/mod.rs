@@ -2,8 +2,10 @@
 //! `vrrp_script` blocks.
 //!
 //! It is a separate process so that a hang or crash delays no advert. The balancer in the protocol crate
-//! decides which real servers get traffic.
+//! decides which real servers get traffic. While the process is privileged, its check clients parse the replies.
 
+mod client;
+mod executor;
 mod lasting_error;
 mod namespace;
 mod privileges;
@@ -14,6 +16,8 @@ mod scripts;
 mod settings;
 mod sync_daemon;
 mod table_watch;
+mod tasks;
 mod worker;
 
+pub(crate) use client::run as run_client;
 pub(crate) use worker::run;

@@ -1,69 +1,113 @@
-//! The health check probes that are in progress. `TCP_CHECK`, the most common kind, runs without a task per
-//! probe.
+//! The health checks of real servers that are in progress.
+//!
+//! Those that read a reply run in the check client. `TCP_CHECK`, the most common kind, runs without a task per probe.
 
-use std::collections::HashMap;
-use std::future::pending;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use tokio::task::{AbortHandle, Id, JoinSet};
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::TlsClient;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind};
-use vrrpd_sys::checker::{self, ProbeContext, begin_connection, connection_outcome};
+use vrrpd_proto::health::Problem;
+use vrrpd_sys::checker::{self, ProbeContext, Vips, begin_connection, connection_outcome};
 use vrrpd_sys::kernel::{self, Connections};
+
+use super::client::{CheckClient, ClientFailures, ClientSettings};
+use super::tasks::{PANICKED, Tasks};
+use crate::daemon::ipc::check_client::{Job, RunId};
+use crate::daemon::ipc::vrrp::WorkerConfig;
 
 /// The result of one probe.
 pub(super) type ProbeResult = (CheckId, Outcome);
 
 /// All running probes.
 pub(super) struct Probes {
+    context: ProbeContext,
     connections: Connections<Duration>,
-    tasks: JoinSet<Outcome>,
-    running: HashMap<CheckId, AbortHandle>,
-    /// Maps each running probe task to its health check. Cancelled tasks have no entry.
-    ids: HashMap<Id, CheckId>,
+    /// The running scripts of `MISC_CHECK`s.
+    scripts: Tasks<CheckId, Outcome>,
+    client: CheckClient,
+    last_run: RunId,
+    /// The run of each health check in the check client, and the reverse.
+    runs: FxHashMap<CheckId, RunId>,
+    checks: FxHashMap<RunId, CheckId>,
     /// Health check probe results that the checker's event loop has not collected yet.
     results: Vec<ProbeResult>,
 }
 
 impl Probes {
     /// Creates an empty set of running health check probes. Must be called within the tokio runtime.
-    pub(super) fn new() -> io::Result<Self> {
-        let (tasks, running, ids) = Default::default();
-        Ok(Self { connections: Connections::new()?, tasks, running, ids, results: Vec::new() })
+    pub(super) fn new(config: &WorkerConfig) -> io::Result<Self> {
+        let mut probes = Self {
+            context: ProbeContext::new(config.permissions.clone(), TlsClient::default()),
+            connections: Connections::new()?,
+            scripts: Tasks::default(),
+            client: CheckClient::new(ClientFailures::of_real_servers()),
+            last_run: RunId::default(),
+            runs: FxHashMap::default(),
+            checks: FxHashMap::default(),
+            results: Vec::new(),
+        };
+        probes.configure(config);
+        Ok(probes)
+    }
+
+    /// Applies a configuration to the probes that start from now on.
+    pub(super) fn configure(&mut self, config: &WorkerConfig) {
+        let vips = Vips::of(config.model.without_servers(), config.services());
+        self.context =
+            ProbeContext::new(config.permissions.clone(), TlsClient::default()).with_vips(vips.clone());
+        self.client.configure(ClientSettings::for_real_servers(config, vips));
     }
 
     /// Starts a probe for check `id`.
-    pub(super) fn start(&mut self, id: CheckId, probe: &Arc<Probe>, context: &ProbeContext) {
-        if probe.kind == ProbeKind::Tcp {
-            match begin_connection(&probe.target, context) {
+    pub(super) fn start(&mut self, id: CheckId, probe: Arc<Probe>) {
+        match probe.kind {
+            ProbeKind::Tcp => match begin_connection(&probe.target, &self.context) {
                 Ok(socket) => {
                     let (now, timeout) = (kernel::now(), probe.target.timeout);
                     self.connections.add(now, id.0, socket, now + timeout, timeout);
                 }
                 Err(outcome) => self.results.push((id, outcome)),
+            },
+            ProbeKind::Misc { .. } => {
+                let context = self.context.clone();
+                self.scripts.spawn(id, async move { checker::run_probe(&probe, &context).await });
             }
-            return;
+            ProbeKind::Ping
+            | ProbeKind::Udp { .. }
+            | ProbeKind::Dns { .. }
+            | ProbeKind::Smtp { .. }
+            | ProbeKind::Http(_) => {
+                let run = self.last_run.advance();
+                self.runs.insert(id, run);
+                self.checks.insert(run, id);
+                self.client.start(run, Job::RealServer(probe));
+            }
         }
-        let (probe, context) = (probe.clone(), context.clone());
-        let task = self.tasks.spawn(async move { checker::run_probe(&probe, &context).await });
-        self.ids.insert(task.id(), id);
-        self.running.insert(id, task);
     }
 
     /// Cancels the running probe of health check `id`.
     pub(super) fn cancel(&mut self, id: CheckId) {
         self.connections.remove(id.0);
-        if let Some(task) = self.running.remove(&id) {
-            self.ids.remove(&task.id());
-            task.abort();
+        self.scripts.cancel(id);
+        if let Some(run) = self.runs.remove(&id) {
+            self.checks.remove(&run);
+            self.client.cancel(run);
         }
     }
 
-    /// Aborts all probe tasks.
-    pub(super) fn abort_all(&mut self) {
-        self.tasks.abort_all();
+    /// Kills the scripts and the check client.
+    pub(super) async fn stop(&mut self) {
+        self.scripts = Tasks::default();
+        self.client.stop().await;
+    }
+
+    /// Returns the health problem of a check client that keeps failing.
+    pub(super) fn problem(&self, now: Instant) -> Option<Problem> {
+        self.client.failures().problem(now)
     }
 
     /// Returns the time by which [`Self::take_results`] must be called to handle connection timeouts.
@@ -76,23 +120,18 @@ impl Probes {
         if !self.results.is_empty() {
             return;
         }
-        loop {
-            let (task, outcome) = tokio::select! {
-                // An error is ignored because it would repeat; the connection attempts still end by their
-                // timeouts.
-                Ok(()) = self.connections.ready() => return,
-                Some(ended) = self.tasks.join_next_with_id() => match ended {
-                    Ok((task, outcome)) => (task, outcome),
-                    // Without a result the check would never be scheduled again.
-                    Err(error) => (error.id(), Outcome::Unknown("the health check was aborted by an internal error".to_owned())),
-                },
-                else => return pending().await,
-            };
-            // Skip cancelled probes, of which there may be many.
-            if let Some(id) = self.ids.remove(&task) {
-                self.running.remove(&id);
-                return self.results.push((id, outcome));
-            }
+        tokio::select! {
+            // An error is ignored because it would repeat; the connection attempts still end by their timeouts.
+            Ok(()) = self.connections.ready() => {}
+            ended = self.scripts.next() => for (id, outcome) in ended {
+                self.results.push((id, outcome.unwrap_or_else(|| Outcome::Unknown(PANICKED.to_owned()))));
+            },
+            reports = self.client.next() => for (run, outcome) in reports {
+                if let Some(id) = self.checks.remove(&run) {
+                    self.runs.remove(&id);
+                    self.results.push((id, outcome.into()));
+                }
+            },
         }
     }
 
@@ -104,43 +143,5 @@ impl Probes {
             connected.map(|(id, timeout, result)| (CheckId(id), connection_outcome(timeout, result))),
         );
         results
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::net::UdpSocket;
-
-    use vrrpd_model::config::TlsClient;
-    use vrrpd_proto::balancer::Target;
-    use vrrpd_sys::script::ScriptPermissions;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn cancelled_probes_do_not_delay_others() {
-        let server = UdpSocket::bind("127.0.0.1:0").unwrap();
-        let to = server.local_addr().unwrap();
-        let target = Target {
-            address: to.ip(),
-            port: to.port(),
-            source: None,
-            source_port: 0,
-            interface: None,
-            fwmark: 0,
-            timeout: Duration::from_millis(50),
-        };
-        let kind = ProbeKind::Udp { payload: Vec::new(), reply: None, min_reply: 0, max_reply: 0 };
-        let probe = Arc::new(Probe { target, kind });
-        let context = ProbeContext::new(ScriptPermissions::default(), TlsClient::default());
-        let mut probes = Probes::new().unwrap();
-        for id in 0..100 {
-            probes.start(CheckId(id), &probe, &context);
-            probes.cancel(CheckId(id));
-        }
-        probes.start(CheckId(7), &probe, &context);
-        probes.next().await;
-        assert_eq!(probes.take_results(), [(CheckId(7), Outcome::Passed { weight: None })]);
-        assert!(probes.running.is_empty() && probes.ids.is_empty());
     }
 }

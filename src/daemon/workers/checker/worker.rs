@@ -13,7 +13,6 @@ use vrrpd_proto::balancer::{
 };
 use vrrpd_proto::engine::{FailedVirtualServers, Snapshot};
 use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
-use vrrpd_sys::checker::{ProbeContext, Vips};
 use vrrpd_sys::kernel::{
     self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
 };
@@ -76,6 +75,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
             if let Some((log, relay)) = log.zip(descriptors.next()) {
                 log.relay_file(relay);
             }
+            prober.preload_ca_files(&checks);
             probes_only::confine(&setup)?;
             prober.configure(checks, &mut sender)?;
             return probes_only::run(&mut prober, &mut receiver, &mut sender, &heartbeat_file).await;
@@ -85,6 +85,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
     let mut config = start.config.unpack();
     os::apply_scheduling("checker", &config.model.global().process.of_checkers());
     privileges::restrict(start.privileges, has_log_file);
+    prober.use_client(&config);
     prober.configure(std::mem::take(&mut start.probes), &mut sender)?;
     let sessions = Listener::new(descriptors.next().ok_or(io::ErrorKind::InvalidData)?)?;
     // Write the log file on another thread, so that a hanging disk does not stop the health checks.
@@ -127,6 +128,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
         match message.ok().flatten() {
             Some(ToChecker::Reload(next)) => {
                 config = next.unpack();
+                prober.use_client(&config);
                 start.config = next;
             }
             Some(ToChecker::SetProbes(checks)) => prober.configure(checks, &mut sender)?,
@@ -138,7 +140,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
                 let problem = if has_servers { ipvs_unavailable(&ipvs_error) } else { sync_problem() };
                 sender.report(&FromChecker::Problems {
                     first,
-                    problems: Vec::from_iter(problem),
+                    problems: problem.into_iter().chain(prober.problem(kernel::now())).collect(),
                     next: None,
                 });
             }
@@ -182,7 +184,6 @@ struct Worker {
     /// Runs the probes of `vrrp_script` blocks.
     prober: Prober,
     scripts: Scripts,
-    context: ProbeContext,
     fifos: FifoWriters,
     /// The running configuration. It stays serialized, because it is rarely needed.
     config: Packed<WorkerConfig>,
@@ -222,7 +223,7 @@ impl Worker {
         prober: Prober,
         heartbeat_file: StateWriter,
     ) -> io::Result<Self> {
-        let vips = Vips::of(config.model.without_servers(), config.services());
+        let probes = Probes::new(&config).context("set up the health checks")?;
         let WorkerConfig { model, virtual_servers, permissions, fifos, .. } = config;
         let model = model.into_without_servers();
         let mut settings = IpvsSettings::new(&model, start.undo_log, start.is_master, start.is_first);
@@ -237,11 +238,9 @@ impl Worker {
             ipvs,
             settings,
             heartbeat: heartbeat_file,
-            probes: Probes::new().context("set up the health checks")?,
+            probes,
             prober,
             scripts: Scripts::default(),
-            context: ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone())
-                .with_vips(vips),
             fifos: FifoWriters::default(),
             config: start.config,
             dumps: DumpWriter::default(),
@@ -431,8 +430,10 @@ impl Worker {
         if is_first_page {
             self.table_watch.refresh(Request::Problems, &mut self.ipvs, &mut self.balancer);
         }
-        let (mut problems, next) = self.balancer.problems(kernel::now(), first);
+        let now = kernel::now();
+        let (mut problems, next) = self.balancer.problems(now, first);
         if is_first_page {
+            problems.extend(self.probes.problem(now).into_iter().chain(self.prober.problem(now)));
             problems.extend(ipvs_unavailable(&self.ipvs_error).into_iter().chain(self.settings.problems()));
         }
         self.sender.report(&FromChecker::Problems { first, problems, next });
@@ -466,13 +467,12 @@ impl Worker {
     fn reload(&mut self, config: WorkerConfig, before: &WorkerConfig) {
         // A reload of tens of thousands of real servers may take as long as a start.
         self.heartbeat.heartbeat(kernel::now() + heartbeat::START_TIMEOUT);
-        let vips = Vips::of(config.model.without_servers(), config.services());
+        self.probes.configure(&config);
+        self.prober.use_client(&config);
         let changed = config.changed_servers(before);
         let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
         let model = if changed.is_some() { config.model.into_without_servers() } else { config.into_model() };
         self.traffic.configure(&model.global.snmp);
-        self.context =
-            ProbeContext::new(permissions.clone(), model.global.balancing.tls.clone()).with_vips(vips);
         self.scripts.set_permissions(permissions);
         self.fifos.reopen(&fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
@@ -543,7 +543,7 @@ impl Worker {
             }
             match action {
                 Action::Change(change) => changes.push(change),
-                Action::Check(id, probe) => self.probes.start(id, &probe, &self.context),
+                Action::Check(id, probe) => self.probes.start(id, probe),
                 Action::Cancel(id) => self.probes.cancel(id),
                 Action::Run(script) => self.scripts.run(script),
                 Action::AwaitDownScripts => self.scripts.await_down_scripts(),
@@ -607,7 +607,7 @@ impl Worker {
     async fn finish(&mut self) {
         let heartbeat = || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
         heartbeat();
-        self.probes.abort_all();
+        self.probes.stop().await;
         let child_wait_time = self.config.unpack().model.into_without_servers().global.child_wait_time;
         tokio::join!(self.scripts.finish(child_wait_time, heartbeat), self.fifos.finish(SHUTDOWN_TIMEOUT));
         drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.sender.flush()).await);

@@ -22,7 +22,6 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::{HttpProbe, Target};
 
 use super::client::Client;
-use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
 use super::error::ProbeError;
 use super::tls::{Tls, TlsSession};
@@ -34,10 +33,7 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, client: &Client) -
     let mut http = Http::new(probe, target);
     let result = if probe.tls {
         let sends_close_notify = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
-        let context = Deadline::after(target.timeout).limit(client.context()).await;
-        let context = context.unwrap_or_else(|| {
-            Err(ProbeError::Host("timed out loading the TLS certificate and key files".to_owned()))
-        })?;
+        let context = client.context(target.timeout).await?;
         let session = TlsSession::new(&context, probe.sni.as_deref(), None)?;
         run_dialogue(target, &mut Tls::new(session, &mut http, sends_close_notify)).await
     } else {
@@ -61,7 +57,7 @@ pub(super) async fn digest(
         if !probe.tls {
             return run_dialogue_on(&mut stream, target.timeout, &mut recorder).await;
         }
-        let context = Client::default().context().await?;
+        let context = Client::default().context(target.timeout).await?;
         let session = TlsSession::new(&context, probe.sni.as_deref(), None)?;
         let mut tls = Tls::new(session, &mut recorder, false);
         run_dialogue_on(&mut stream, target.timeout, &mut tls).await

@@ -271,7 +271,7 @@ async fn digest_of(response: &'static str, verbose: bool) -> (String, String) {
         read_request(stream).await.write_all(response.as_bytes()).await.unwrap();
     })
     .await;
-    spawn_blocking(move || genhash(&endpoint, &probe(Url::default()), verbose)).await.unwrap()
+    spawn_blocking(move || genhash(&endpoint, &probe(Url::default()), verbose, || {})).await.unwrap()
 }
 
 #[tokio::test]

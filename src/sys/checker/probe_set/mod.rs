@@ -24,11 +24,13 @@ pub use self::failure::ProbeFailure;
 use super::deadline::Deadline;
 use super::dns;
 use super::tls::TlsContext;
+use super::tls_source::TlsFileSource;
 
 /// The probes of one `vrrp_script`, which must all succeed. Keep it between runs: it caches each `ca_file`.
 #[derive(Debug)]
 pub struct ProbeSet {
     entries: Vec<Entry>,
+    tls_files: TlsFileSource,
 }
 
 #[derive(Debug)]
@@ -42,7 +44,13 @@ impl ProbeSet {
     /// Prepares the probes of one check, without any I/O.
     pub fn new(probes: &[Probe]) -> Self {
         let entry = |probe: &Probe| Entry { probe: probe.clone(), authorities: OnceCell::new() };
-        Self { entries: probes.iter().map(entry).collect() }
+        Self { entries: probes.iter().map(entry).collect(), tls_files: TlsFileSource::default() }
+    }
+
+    /// Sets where the content of each `ca_file` comes from.
+    #[must_use]
+    pub fn with_tls_files_from(self, tls_files: TlsFileSource) -> Self {
+        Self { tls_files, ..self }
     }
 
     /// Runs all probes concurrently, for at most `timeout`. Needs a runtime with I/O and time. Dropping the future
@@ -54,7 +62,7 @@ impl ProbeSet {
         let deadline = Deadline::after(timeout);
         let mut results = FuturesOrdered::new();
         for entry in &self.entries {
-            results.push_back(entry.run(deadline));
+            results.push_back(entry.run(&self.tls_files, deadline));
         }
         while let Some(result) = results.next().await {
             result?;
@@ -64,10 +72,10 @@ impl ProbeSet {
 }
 
 impl Entry {
-    async fn run(&self, deadline: Deadline) -> Result<(), ProbeFailure> {
+    async fn run(&self, tls_files: &TlsFileSource, deadline: Deadline) -> Result<(), ProbeFailure> {
         let result = match &self.probe {
             Probe::Tcp(endpoint) => connection::open(endpoint, deadline).await.map(drop),
-            Probe::Http(http) => request::fetch(http, &self.authorities, deadline).await,
+            Probe::Http(http) => request::fetch(http, &self.authorities, tls_files, deadline).await,
             Probe::Dns(dns) => query(dns, deadline).await,
             Probe::Ping(ping) => echo::ping(ping, deadline).await,
         };

@@ -4,7 +4,6 @@ use std::net::IpAddr;
 
 use tokio::net::TcpStream;
 use tokio::sync::OnceCell;
-use vrrpd_host::resources::blocking;
 use vrrpd_model::config::{HttpProbe, ProbeHost, TlsClient};
 use vrrpd_model::units::any_bytes::bytes_of;
 
@@ -13,8 +12,8 @@ use super::failure::Cause;
 use super::response::Response;
 use crate::checker::deadline::Deadline;
 use crate::checker::dialogue::{Dialogue, run_dialogue_on};
-use crate::checker::error::ProbeError;
-use crate::checker::tls::{Tls, TlsContext, TlsFiles, TlsSession, Verification};
+use crate::checker::tls::{Tls, TlsContext, TlsSession, Verification};
+use crate::checker::tls_source::TlsFileSource;
 
 /// The TLS context of all probes without `ca_file`.
 static UNVERIFIED: OnceCell<TlsContext> = OnceCell::const_new();
@@ -23,10 +22,11 @@ static UNVERIFIED: OnceCell<TlsContext> = OnceCell::const_new();
 pub(super) async fn fetch(
     probe: &HttpProbe,
     authorities: &OnceCell<TlsContext>,
+    source: &TlsFileSource,
     deadline: Deadline,
 ) -> Result<(), Cause> {
     let context = match probe.tls {
-        true => Some(tls_context(probe, authorities, deadline).await?),
+        true => Some(tls_context(probe, authorities, source, deadline).await?),
         false => None,
     };
     let mut stream = connection::open(&probe.endpoint, deadline).await?;
@@ -61,22 +61,18 @@ async fn exchange(
     Ok(result.ok_or(Cause::timeout(dialogue.missing(), deadline))??)
 }
 
-/// Returns the probe's TLS context. It is loaded once, on a helper thread because the file may be on a slow file
-/// server. After a failure the next run tries again.
+/// Returns the probe's TLS context. It is loaded once. After a failure the next run tries again.
 async fn tls_context<'c>(
     probe: &HttpProbe,
     authorities: &'c OnceCell<TlsContext>,
+    source: &TlsFileSource,
     deadline: Deadline,
 ) -> Result<&'c TlsContext, Cause> {
     let cell = if probe.ca_file.is_some() { authorities } else { &UNVERIFIED };
     let context = cell.get_or_try_init(|| async {
         let paths = TlsClient { ca: probe.ca_file.clone(), ..TlsClient::default() };
-        let load = move || {
-            let files = TlsFiles::read(&paths);
-            if paths.ca.is_some() { TlsContext::verifying(&files) } else { TlsContext::new(&files) }
-        };
-        let task = blocking::try_spawn(load).map_err(|error| ProbeError::not_started(&error))?;
-        task.await.map_err(Cause::from)
+        let build = if paths.ca.is_some() { TlsContext::verifying } else { TlsContext::new };
+        source.load(paths, build).await.map_err(Cause::from)
     });
     deadline
         .limit(context)

@@ -5,6 +5,7 @@
 
 mod publisher;
 mod runner;
+mod runs;
 mod thread;
 
 pub(super) use thread::Prober;

@@ -8,33 +8,40 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use tokio::sync::watch;
-use tokio::task::{AbortHandle, Id, JoinSet};
 use tracing::warn;
-use vrrpd_model::config::VrrpScript;
+use vrrpd_model::config::{Probe, VrrpScript};
 use vrrpd_model::units::{Instant, LogLimit};
 use vrrpd_proto::track::{ProbeKey, ProbeRun, ProbeSchedule, RunResult};
-use vrrpd_sys::checker::{ProbeFailure, ProbeSet};
 use vrrpd_sys::kernel::{self, DeadlineTimer};
 
 use super::publisher::Publisher;
+use super::runs::Runs;
+use crate::daemon::ipc::check_client::RunOutcome;
 use crate::daemon::ipc::probes::key_of;
+use crate::daemon::workers::checker::client::ProcessSettings;
 
 /// Minimum time between two warnings about probes that cannot be started.
 const WARNING_INTERVAL: Duration = Duration::from_secs(60);
 /// Number of runs that a shortage never limits, because so few cannot be its cause.
 const MIN_RUN_LIMIT: usize = 32;
 
+/// What the main thread tells the probe thread to run.
+#[derive(Clone, Default)]
+pub(super) struct Plan {
+    pub(super) scripts: Vec<VrrpScript>,
+    /// The settings for a check client; `None` in an unprivileged process, which needs none.
+    pub(super) client: Option<ProcessSettings>,
+}
+
 /// The checks with their schedule, and the runs in progress.
 pub(super) struct Runner {
     checks: FxHashMap<ProbeKey, Check>,
     schedule: ProbeSchedule,
-    runs: JoinSet<(ProbeRun, Result<(), ProbeFailure>)>,
+    runs: Runs,
     /// While this many runs are in progress, checks whose last run has failed must wait. It is lowered after a shortage,
     /// so that dead servers cannot take all file descriptors from the checks that pass.
     run_limit: usize,
     waiting: VecDeque<ProbeRun>,
-    /// When all runs in progress will have timed out.
-    last_timeout: Instant,
     publisher: Publisher,
     /// Used instead of tokio's timers, which wake the thread twice for a long sleep.
     timer: DeadlineTimer,
@@ -44,22 +51,20 @@ pub(super) struct Runner {
 }
 
 struct Check {
-    probes: Arc<ProbeSet>,
-    runs: Vec<AbortHandle>,
+    probes: Arc<[Probe]>,
     /// Whether the last run has failed.
     has_failed: bool,
 }
 
 impl Runner {
     /// Creates a runner without checks. Must be called within the tokio runtime.
-    pub(super) fn new(publisher: Publisher, wakes_at: Arc<AtomicU64>) -> io::Result<Self> {
+    pub(super) fn new(runs: Runs, publisher: Publisher, wakes_at: Arc<AtomicU64>) -> io::Result<Self> {
         Ok(Self {
             checks: FxHashMap::default(),
             schedule: ProbeSchedule::default(),
-            runs: JoinSet::new(),
+            runs,
             run_limit: usize::MAX,
             waiting: VecDeque::new(),
-            last_timeout: Instant::ZERO,
             publisher,
             timer: DeadlineTimer::new()?,
             wakes_at,
@@ -68,28 +73,30 @@ impl Runner {
     }
 
     /// Runs the checks that the main thread has most recently set, until that thread drops its end of the channel.
-    pub(super) async fn run(mut self, mut checks: watch::Receiver<Vec<VrrpScript>>) -> io::Result<()> {
+    pub(super) async fn run(mut self, mut plan: watch::Receiver<Plan>) -> io::Result<()> {
         loop {
             let now = kernel::now();
             self.publisher.send_if_due(now);
             self.start_due(now);
-            let deadline = Instant::earliest(&[self.schedule.deadline(), self.publisher.deadline()]);
-            let timeout = (!self.runs.is_empty()).then_some(self.last_timeout);
-            let wakes_at = Instant::earliest(&[deadline, timeout]).unwrap_or(Instant::MAX);
+            let deadline = Instant::earliest(&[
+                self.schedule.deadline(),
+                self.publisher.deadline(),
+                self.runs.heartbeat_deadline(now),
+            ]);
+            let wakes_at = Instant::earliest(&[deadline, self.runs.local_timeout()]).unwrap_or(Instant::MAX);
             self.wakes_at.store(wakes_at.as_nanos(), Ordering::Relaxed);
             self.timer.set(deadline)?;
             tokio::select! {
                 biased;
-                changed = checks.changed() => {
+                changed = plan.changed() => {
                     if changed.is_err() {
                         return Ok(());
                     }
-                    let scripts = checks.borrow_and_update().clone();
-                    self.configure(&scripts);
+                    let next = plan.borrow_and_update().clone();
+                    self.configure(next);
                 }
-                // An error is the end of a run that a reload has cancelled.
-                Some(ended) = self.runs.join_next_with_id() => if let Ok((task, (run, outcome))) = ended {
-                    self.finish(task, run, outcome);
+                ended = self.runs.next() => for (run, outcome) in ended {
+                    self.finish(run, outcome);
                 },
                 () = self.publisher.resend_on_request() => {}
                 result = self.timer.expired() => result?,
@@ -97,22 +104,18 @@ impl Runner {
         }
     }
 
-    fn configure(&mut self, scripts: &[VrrpScript]) {
+    fn configure(&mut self, Plan { scripts, client }: Plan) {
         let keys: Vec<ProbeKey> = scripts.iter().map(key_of).collect();
-        let mut before = std::mem::take(&mut self.checks);
-        for (key, script) in keys.iter().zip(scripts) {
-            // The probes of an unchanged check are replaced too, so that a reload reads its `ca_file` again.
-            let probes = Arc::new(ProbeSet::new(script.probes()));
-            let (runs, has_failed) =
-                before.remove(key).map(|check| (check.runs, check.has_failed)).unwrap_or_default();
-            self.checks.insert(*key, Check { probes, runs, has_failed });
+        let before = std::mem::take(&mut self.checks);
+        for (key, script) in keys.iter().zip(&scripts) {
+            let has_failed = before.get(key).is_some_and(|check| check.has_failed);
+            self.checks.insert(*key, Check { probes: script.probes().into(), has_failed });
         }
-        for run in before.into_values().flat_map(|check| check.runs) {
-            run.abort();
-        }
+        self.runs.retain(|key| self.checks.contains_key(key));
+        self.runs.configure(&scripts, client);
         self.waiting.retain(|run| self.checks.contains_key(&run.key));
         self.publisher.retain(|key| self.checks.contains_key(key));
-        self.schedule.configure(kernel::now(), keys.into_iter().zip(scripts));
+        self.schedule.configure(kernel::now(), keys.into_iter().zip(&scripts));
     }
 
     fn start_due(&mut self, now: Instant) {
@@ -123,7 +126,7 @@ impl Runner {
                 self.start(now, run);
             }
         }
-        while self.runs.len() < self.run_limit
+        while self.runs.count() < self.run_limit
             && let Some(run) = self.waiting.pop_front()
         {
             self.start(now, run.starting_at(now));
@@ -131,29 +134,28 @@ impl Runner {
     }
 
     fn start(&mut self, now: Instant, run: ProbeRun) {
-        let Some(check) = self.checks.get_mut(&run.key) else { return };
-        let probes = check.probes.clone();
-        self.last_timeout = self.last_timeout.max(now + run.timeout);
-        check.runs.push(self.runs.spawn(async move { (run, probes.run(run.timeout).await) }));
+        if let Some(check) = self.checks.get(&run.key) {
+            self.runs.start(now, run, check.probes.clone());
+        }
     }
 
-    fn finish(&mut self, task: Id, run: ProbeRun, outcome: Result<(), ProbeFailure>) {
-        // A run can complete just before a reload cancels it.
+    fn finish(&mut self, run: ProbeRun, outcome: RunOutcome) {
         let Some(check) = self.checks.get_mut(&run.key) else { return };
-        let Some(index) = check.runs.iter().position(|handle| handle.id() == task) else { return };
-        check.runs.swap_remove(index);
         let now = kernel::now();
-        if let Some(failure) = outcome.as_ref().err().filter(|failure| failure.is_shortage()) {
-            if let Some(suppressed) = self.shortage_log.admit(now, &()) {
-                warn!("Cannot run a probe, retrying: {failure}{suppressed}");
+        let cause = match outcome {
+            RunOutcome::Passed => None,
+            RunOutcome::Failed(cause) => Some(cause),
+            RunOutcome::Unknown(shortage) => {
+                if let Some(suppressed) = self.shortage_log.admit(now, &()) {
+                    warn!("Cannot run a probe, retrying: {shortage}{suppressed}");
+                }
+                self.run_limit = (self.runs.count() / 2).max(MIN_RUN_LIMIT);
+                return self.schedule.postpone(now, run);
             }
-            self.run_limit = (self.runs.len() / 2).max(MIN_RUN_LIMIT);
-            return self.schedule.postpone(now, run);
-        }
-        if self.schedule.finish(now, run, outcome.is_ok()) {
-            check.has_failed = outcome.is_err();
-            let cause = outcome.err().map(|failure| failure.to_string().into());
-            self.publisher.publish(run.key, RunResult::of_probes(now, cause));
+        };
+        if self.schedule.finish(now, run, cause.is_none()) {
+            check.has_failed = cause.is_some();
+            self.publisher.publish(run.key, RunResult::of_probes(now, cause.map(Into::into)));
         }
     }
 }

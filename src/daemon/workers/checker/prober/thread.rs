@@ -9,19 +9,26 @@ use tokio::sync::watch;
 use tracing::error;
 use vrrpd_model::config::VrrpScript;
 use vrrpd_model::units::Instant;
+use vrrpd_proto::health::Problem;
+use vrrpd_sys::checker::{TlsFileSource, TlsFiles};
 
 use super::publisher::Publisher;
-use super::runner::Runner;
+use super::runner::{Plan, Runner};
+use super::runs::Runs;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::checker::FromChecker;
+use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::{heartbeat, signals};
+use crate::daemon::workers::checker::client::{ClientFailures, ProcessSettings, ca_files};
 
 /// The probe thread, which is started for the first check and runs until the process exits.
 pub(crate) struct Prober {
     /// The socket to the VRRP process, until the thread takes it.
     socket: Option<OwnedFd>,
-    checks: watch::Sender<Vec<VrrpScript>>,
+    plan: watch::Sender<Plan>,
+    tls_files: TlsFileSource,
+    client_failures: ClientFailures,
     /// When the thread must next wake up, in nanoseconds. A time in the past means that it hangs.
     wakes_at: Arc<AtomicU64>,
 }
@@ -29,7 +36,29 @@ pub(crate) struct Prober {
 impl Prober {
     pub(crate) fn new(socket: OwnedFd) -> Self {
         let wakes_at = Arc::new(AtomicU64::new(Instant::MAX.as_nanos()));
-        Self { socket: Some(socket), checks: watch::Sender::default(), wakes_at }
+        Self {
+            socket: Some(socket),
+            plan: watch::Sender::default(),
+            tls_files: TlsFileSource::default(),
+            client_failures: ClientFailures::of_probes(),
+            wakes_at,
+        }
+    }
+
+    /// Reads the `ca_file` of each probe of `checks`, for a process that is about to drop its privileges.
+    pub(crate) fn preload_ca_files(&mut self, checks: &[VrrpScript]) {
+        let files = ca_files(checks).into_iter().map(|paths| (paths.clone(), TlsFiles::read(&paths)));
+        self.tls_files = TlsFileSource::preloaded(files);
+    }
+
+    /// Runs the probes that read replies in a check client from now on, with the process settings of `config`.
+    pub(crate) fn use_client(&mut self, config: &WorkerConfig) {
+        self.plan.send_modify(|plan| plan.client = Some(ProcessSettings::of(config)));
+    }
+
+    /// Returns the health problem of a check client that keeps failing.
+    pub(crate) fn problem(&self, now: Instant) -> Option<Problem> {
+        self.client_failures.problem(now)
     }
 
     /// Replaces the checks to run, and confirms that to the supervisor.
@@ -42,7 +71,7 @@ impl Prober {
         if let Some(socket) = self.socket.take_if(|_| has_checks) {
             self.spawn(socket).context("start the thread for probes")?;
         }
-        self.checks.send_replace(checks);
+        self.plan.send_modify(|plan| plan.scripts = checks);
         if has_checks {
             supervisor.report(&FromChecker::Probing);
         }
@@ -53,12 +82,13 @@ impl Prober {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let runner = {
             let _runtime = runtime.enter();
-            Runner::new(Publisher::new(socket)?, self.wakes_at.clone())?
+            let runs = Runs::new(self.tls_files.clone(), self.client_failures.clone());
+            Runner::new(runs, Publisher::new(socket)?, self.wakes_at.clone())?
         };
-        let checks = self.checks.subscribe();
+        let plan = self.plan.subscribe();
         // After an error the heartbeat stands still, so the supervisor replaces the process.
         let run = move || {
-            if let Err(error) = runtime.block_on(runner.run(checks)) {
+            if let Err(error) = runtime.block_on(runner.run(plan)) {
                 error!("cannot run probes any more: {error}");
             }
         };
@@ -70,7 +100,7 @@ impl Prober {
     /// With probes, the supervisor's timeout counts from when the next heartbeat is due. A hang then always lasts that
     /// timeout, and its effect on a check does not depend on how old the last heartbeat happened to be.
     pub(crate) fn heartbeat(&self, now: Instant) -> Instant {
-        if self.checks.borrow().is_empty() {
+        if self.plan.borrow().scripts.is_empty() {
             return now;
         }
         now.min(Instant::from_nanos(self.wakes_at.load(Ordering::Relaxed))) + heartbeat::INTERVAL

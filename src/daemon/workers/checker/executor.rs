@@ -1,0 +1,73 @@
+//! Runs health checks in the calling process: a check client, or a checker process that needs none.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::{Probe, TlsClient};
+use vrrpd_sys::checker::{ProbeContext, ProbeSet, TlsFileSource, Vips, run_probe};
+use vrrpd_sys::script::ScriptPermissions;
+
+use super::tasks::{PANICKED, Tasks};
+use crate::daemon::ipc::check_client::{Job, RunId, RunOutcome, RunReport};
+
+/// The runs in progress, and the TLS contexts that they share.
+pub(super) struct Executor {
+    tls_files: TlsFileSource,
+    context: ProbeContext,
+    /// The probes of each `vrrp_script` that has run since the last reload. They cache their `ca_file`.
+    probe_sets: FxHashMap<Arc<[Probe]>, Arc<ProbeSet>>,
+    tasks: Tasks<RunId, RunOutcome>,
+}
+
+impl Executor {
+    pub(super) fn new(tls_files: TlsFileSource) -> Self {
+        let context = ProbeContext::new(ScriptPermissions::default(), TlsClient::default());
+        Self { tls_files, context, probe_sets: FxHashMap::default(), tasks: Tasks::default() }
+    }
+
+    /// Sets the `SSL` block and the VIPs for the following runs, which load their TLS files again.
+    pub(super) fn configure(&mut self, tls: TlsClient, vips: Vips) {
+        let context = ProbeContext::new(ScriptPermissions::default(), tls);
+        self.context = context.with_vips(vips).with_tls_files_from(self.tls_files.clone());
+        self.probe_sets.clear();
+    }
+
+    /// Starts a run, and cancels an earlier one with the same ID.
+    pub(super) fn start(&mut self, id: RunId, job: Job) {
+        match &job {
+            Job::RealServer(probe) => {
+                let (probe, context) = (probe.clone(), self.context.clone());
+                self.tasks.spawn(id, async move {
+                    RunOutcome::from(run_probe(&probe, &context).await).sanitized(&job)
+                });
+            }
+            Job::Script(probes, timeout) => {
+                let new_set = || Arc::new(ProbeSet::new(probes).with_tls_files_from(self.tls_files.clone()));
+                let set = self.probe_sets.entry(probes.clone()).or_insert_with(new_set).clone();
+                let timeout = *timeout;
+                self.tasks.spawn(id, async move {
+                    match set.run(timeout).await {
+                        Ok(()) => RunOutcome::Passed,
+                        Err(failure) if failure.is_shortage() => RunOutcome::Unknown(failure.to_string()),
+                        Err(failure) => RunOutcome::Failed(failure.to_string()),
+                    }
+                });
+            }
+        }
+    }
+
+    pub(super) fn cancel(&mut self, id: RunId) {
+        self.tasks.cancel(id);
+    }
+
+    pub(super) fn is_idle(&self) -> bool {
+        self.tasks.is_empty()
+    }
+
+    /// Waits until a run has ended, and returns all that have. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Vec<RunReport> {
+        let panicked = || RunOutcome::Unknown(PANICKED.to_owned());
+        let ended = self.tasks.next().await;
+        ended.into_iter().map(|(id, outcome)| (id, outcome.unwrap_or_else(panicked))).collect()
+    }
+}

@@ -1,0 +1,87 @@
+//! The runs of the probe thread that are in progress, in this process or in a check client.
+
+use std::sync::Arc;
+
+use rustc_hash::FxHashMap;
+use vrrpd_model::config::{Probe, TlsClient, VrrpScript};
+use vrrpd_model::units::Instant;
+use vrrpd_proto::track::{ProbeKey, ProbeRun};
+use vrrpd_sys::checker::{CheckNeeds, TlsFileSource, Vips};
+
+use crate::daemon::ipc::check_client::{Job, RunId, RunOutcome};
+use crate::daemon::process::heartbeat;
+use crate::daemon::workers::checker::client::{CheckClient, ClientFailures, ClientSettings, ProcessSettings};
+use crate::daemon::workers::checker::executor::Executor;
+
+/// The runs in progress. A privileged process performs only those itself that read no reply.
+pub(super) struct Runs {
+    runs: FxHashMap<RunId, ProbeRun>,
+    last_id: RunId,
+    local: Executor,
+    /// When all runs in this process will have timed out.
+    last_timeout: Instant,
+    client: CheckClient,
+}
+
+impl Runs {
+    pub(super) fn new(tls_files: TlsFileSource, failures: ClientFailures) -> Self {
+        Self {
+            runs: FxHashMap::default(),
+            last_id: RunId::default(),
+            local: Executor::new(tls_files),
+            last_timeout: Instant::ZERO,
+            client: CheckClient::new(failures),
+        }
+    }
+
+    /// Prepares to run the probes of `scripts`, and to read their `ca_file` again. `client` is `None` in an
+    /// unprivileged process.
+    pub(super) fn configure(&mut self, scripts: &[VrrpScript], client: Option<ProcessSettings>) {
+        self.local.configure(TlsClient::default(), Vips::default());
+        self.client.configure(client.and_then(|process| ClientSettings::for_probes(process, scripts)));
+    }
+
+    /// Cancels the runs of the checks that a reload has removed.
+    pub(super) fn retain(&mut self, is_configured: impl Fn(&ProbeKey) -> bool) {
+        for (id, _) in self.runs.extract_if(|_, run| !is_configured(&run.key)) {
+            self.local.cancel(id);
+            self.client.cancel(id);
+        }
+    }
+
+    pub(super) fn start(&mut self, now: Instant, run: ProbeRun, probes: Arc<[Probe]>) {
+        let uses_client = self.client.is_configured() && CheckNeeds::of_probes(probes.iter()).reads_replies();
+        let (id, job) = (self.last_id.advance(), Job::Script(probes, run.timeout));
+        self.runs.insert(id, run);
+        if uses_client {
+            self.client.start(id, job);
+        } else {
+            self.last_timeout = self.last_timeout.max(now + run.timeout);
+            self.local.start(id, job);
+        }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.runs.len()
+    }
+
+    /// Returns when all runs in this process will have ended.
+    pub(super) fn local_timeout(&self) -> Option<Instant> {
+        (!self.local.is_idle()).then_some(self.last_timeout)
+    }
+
+    /// Returns when the thread must wake up to show that it does not hang. A run in a check client has no time limit,
+    /// because it is repeated if the client fails.
+    pub(super) fn heartbeat_deadline(&self, now: Instant) -> Option<Instant> {
+        (self.client.is_configured() && !self.runs.is_empty()).then(|| now + heartbeat::INTERVAL)
+    }
+
+    /// Waits for an event, and returns the runs that have ended. Cancel-safe.
+    pub(super) async fn next(&mut self) -> Vec<(ProbeRun, RunOutcome)> {
+        let reports = tokio::select! {
+            reports = self.local.next() => reports,
+            reports = self.client.next() => reports,
+        };
+        reports.into_iter().filter_map(|(id, outcome)| Some((self.runs.remove(&id)?, outcome))).collect()
+    }
+}
