@@ -118,6 +118,20 @@ fn without_pids_checks_keep_their_result_commands_work_and_notify_scripts_run_la
 }
 
 #[test]
+fn without_pids_a_reload_that_must_replace_the_vrrp_process_waits() {
+    let limit = TaskLimit::new("replacement");
+    let lab = Lab::new(1);
+    let node = limit.start(&lab, &configuration("", ""));
+    limit.exhaust();
+    node.write_configuration(&configuration("", "notify /bin/true"));
+    let (status, output) = run_command(&node, &["reload"]);
+    assert!(status == Some(1) && output.contains("out of PIDs"), "{output}");
+    limit.lift();
+    lab.wait(LIMIT, "the reload is retried", || node.count_log("Reload complete") == 1);
+    assert_eq!(node.host().count_removals(VIP), 0);
+}
+
+#[test]
 fn without_pids_a_service_has_not_failed() {
     let (limit, directory) = (TaskLimit::new("service"), TempDir::new().unwrap());
     let [calls, running] = ["calls", "running"].map(|name| directory.path().join(name));

@@ -9,6 +9,7 @@ use std::path::PathBuf;
 use tracing::{error, info};
 use vrrpd_control::nodes::HandoverAnswer;
 use vrrpd_control::{BusCommand, Outcome, RefusalReason};
+use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Model;
 use vrrpd_proto::vrrp::{ResumeState, State};
 use vrrpd_sys::log::{LogHandle, LogSettings, LogThread};
@@ -590,8 +591,16 @@ impl<'a> Supervisor<'a> {
         let config = StoredConfig::new(model, servers, permissions, errors, confinement, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
-        self.children.vrrp_mut().reload(config.config.clone());
+        let sent = self.children.vrrp_mut().reload(config.config.clone());
         self.reload.set_applying(config);
+        if let Err(error) = sent {
+            self.revert_reload();
+            self.reload.retry_later();
+            self.reject_reload(Some(format!(
+                "cannot replace the VRRP process: {}",
+                shortage::describe(&error)
+            )));
+        }
     }
 
     /// Undoes [`Self::send_reload`] after the VRRP process has rejected the configuration.

@@ -1,11 +1,11 @@
 //! Supervision of the VRRP process. The state that survives its crash is kept by `recovery`.
 
 use std::future::pending;
-use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
 use std::time::Duration;
+use std::{io, thread};
 
 use tracing::{debug, error, info};
 use vrrpd_host::resources::shortage;
@@ -175,15 +175,22 @@ impl VrrpProcess {
 
     /// Sends a reloaded configuration to the VRRP process. A process that has dropped a privilege which the configuration
     /// needs is replaced first, so that no script starts with too few.
-    pub(crate) fn reload(&mut self, config: PackedConfig) {
-        let before = self.privileges;
-        if before.covers(self.grant_privileges(&config)) || !self.is_running() {
-            return self.process.send(&ToVrrp::Reload(config));
+    ///
+    /// # Errors
+    /// The host lacks the resources for a replacement. Nothing has been changed.
+    pub(crate) fn reload(&mut self, config: PackedConfig) -> io::Result<()> {
+        if self.privileges.covers(needs::of_vrrp(&config.without_instances())) || !self.is_running() {
+            self.process.send(&ToVrrp::Reload(config));
+            return Ok(());
         }
+        // The VIPs would be lost if no new process could be started. A thread counts against the same limits.
+        drop(thread::Builder::new().spawn(|| ())?.join());
+        self.grant_privileges(&config);
         info!("Replacing the VRRP process, because the new configuration needs more privileges");
         self.is_being_replaced = true;
         self.held_reload = Some(config);
         self.process.send(&ToVrrp::Retire);
+        Ok(())
     }
 
     /// Whether the configuration of the reload in progress has yet to be sent to a VRRP process.

@@ -204,6 +204,11 @@ impl Reload {
         Ok(())
     }
 
+    /// Schedules another attempt at a reload that has failed because of a resource shortage.
+    pub(crate) fn retry_later(&mut self) {
+        self.retry_at = Some(kernel::now() + RETRY_INTERVAL);
+    }
+
     /// Records that `config` is being sent to the VRRP process.
     pub(crate) fn set_applying(&mut self, config: StoredConfig) {
         self.stage = Stage::Applying(Box::new(config));
