@@ -67,7 +67,8 @@ if ! links_to "$program" libpcre2-8.so; then
     take "sljit, the JIT compiler of PCRE2 (BSD-2-Clause)" "$work/sljit"
 fi
 if [[ $target == *-musl* ]]; then
-    sources=$(run_zig env | sed -n 's/.*lib_dir[^/]*\(.*\)",$/\1/p') || fail "missing: zig (pip install ziglang)"
+    # The path is relative if Zig is installed below the current directory.
+    sources=$(run_zig env | sed -n 's/.*lib_dir.*"\(.*\)",$/\1/p') || fail "missing: zig (pip install ziglang)"
     take "musl (MIT)" "$sources/libc/musl/COPYRIGHT"
     take "LLVM's libunwind (Apache-2.0 WITH LLVM-exception)" "$sources/libunwind/LICENSE.TXT"
     take "Zig's runtime library (MIT)" "$sources/../LICENSE"
