@@ -19,7 +19,7 @@ virtual_server 10.0.0.100 443 {
             connect_timeout 20
             url {
                 path /health
-                regex "state: (?!failing)\w+"
+                regex "state: (?=ready)"
             }
         }
     }
