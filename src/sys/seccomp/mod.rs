@@ -34,8 +34,8 @@ pub fn check_support() -> Result<(), Errno> {
 
 /// Restricts this process permanently to the system calls of `profile`, and sets `no_new_privs`.
 ///
-/// Call it after changing the user and the capabilities, which the filter forbids, and before starting a thread. If the
-/// kernel refuses the filter, the process continues without it and the main process logs a warning.
+/// Call it after changing the user, the capabilities and the scheduling, which the filter forbids, and before starting a
+/// thread. If the kernel refuses the filter, the process continues without it and the main process logs a warning.
 pub fn install(profile: Profile) {
     if let Err(error) = filter::install(profile) {
         Report::Unavailable(error).send();

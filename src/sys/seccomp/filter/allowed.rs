@@ -84,13 +84,8 @@ const SOCKET_TYPE_MASK: c_int = 0xf;
 
 /// Returns the calls that `profile` allows with any arguments.
 pub(super) fn unconditional(profile: Profile) -> impl Iterator<Item = c_long> {
-    let specific: &[c_long] = match profile {
-        Profile::Control => &[SYS_accept4],
-        // For `bfd_no_swap` and `checker_no_swap`.
-        Profile::Bfd | Profile::CheckClient | Profile::Probes => &[SYS_mlockall],
-        Profile::Etcd => &[],
-    };
-    [COMMON, LEGACY, specific].into_iter().flatten().copied()
+    let server: &[c_long] = if profile == Profile::Control { &[SYS_accept4] } else { &[] };
+    [COMMON, LEGACY, server].into_iter().flatten().copied()
 }
 
 /// Returns the calls that `profile` allows only with certain arguments. A call is allowed if it meets all conditions
@@ -110,11 +105,9 @@ pub(super) fn conditional(profile: Profile) -> Vec<(c_long, Vec<Argument>)> {
         (SYS_rt_sigprocmask, vec![IsNot(0, SIG_BLOCK), IsNot(0, SIG_SETMASK)]),
         // A panic disables core dumps.
         (SYS_prctl, vec![Is(0, PR_SET_DUMPABLE), Is(1, 0)]),
-        // Limits and scheduling of the calling thread only.
+        // The limits of this process, and the nice level that each pool thread sets for itself.
         (SYS_prlimit64, vec![Is(0, 0)]),
         (SYS_setpriority, vec![Is(0, 0), Is(1, 0)]),
-        (SYS_sched_setscheduler, vec![Is(0, 0)]),
-        (SYS_sched_setaffinity, vec![Is(0, 0)]),
         // Syslog and name services. `getaddrinfo` reads the host's addresses over netlink.
         (SYS_socket, vec![Is(0, AF_UNIX)]),
         (SYS_socket, vec![Is(0, AF_NETLINK), Is(2, NETLINK_ROUTE)]),
