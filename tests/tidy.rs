@@ -138,6 +138,19 @@ fn every_path_that_the_documentation_names_exists() {
 }
 
 #[test]
+fn every_recipe_that_the_documentation_or_the_workflow_names_exists() {
+    let (justfile, page) = (read(".justfile"), read("docs/CONTRIBUTING.md"));
+    let workflow = read(".github/workflows/ci.yml");
+    let steps = workflow.lines().filter_map(|line| line.trim().strip_prefix("- run: "));
+    let commands = quoted(&page).chain(steps).filter_map(|command| command.strip_prefix("just "));
+    let matrix = workflow.lines().find_map(|line| line.trim().strip_prefix("recipe: [")).unwrap();
+    let names = commands.filter_map(|arguments| arguments.split(' ').next()).filter(|name| *name != "${{");
+    let exists = |name: &str| justfile.lines().any(|line| line.split([' ', ':']).next() == Some(name));
+    let missing = names.chain(matrix.trim_end_matches(']').split(", ")).filter(|name| !exists(name));
+    assert_none(&missing.map(str::to_owned).collect::<Vec<_>>());
+}
+
+#[test]
 fn every_problem_code_has_an_alert_and_a_dashboard_title() {
     let dashboard = read("examples/monitoring/grafana-dashboard.json");
     // promtool verifies that each alert listed there fires for its code.
