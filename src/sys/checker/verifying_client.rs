@@ -93,6 +93,9 @@ mod tests {
             // The server presents the certificate `named` only to a client that sends its name as SNI.
             ("etcd.test", "right", Some("named"), None),
             ("other.test", "right", Some("right"), Some("hostname mismatch")),
+            // The common name counts only in a certificate without DNS names.
+            ("store", "right", Some("right"), None),
+            ("store", "named", Some("named"), Some("hostname mismatch")),
         ] {
             let serve = format!(
                 "s_server -accept 127.0.0.1:0 -www -cert {shown} -key {shown}.key -servername etcd.test -cert2 named \

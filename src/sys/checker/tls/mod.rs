@@ -6,11 +6,13 @@ mod files;
 mod pem;
 mod session;
 mod vendored;
+mod verification;
 
 pub(super) use self::context::TlsContext;
 pub use self::error::TlsError;
 pub use self::files::TlsFiles;
-pub(super) use self::session::{Progress, TlsSession, Verification};
+pub(super) use self::session::{Progress, TlsSession};
+pub(super) use self::verification::Verification;
 use super::dialogue::{Dialogue, Step};
 use super::error::ProbeError;
 

@@ -3,30 +3,20 @@
 use std::collections::VecDeque;
 use std::io::{self, Read, Write};
 use std::mem;
-use std::net::IpAddr;
 
 use openssl::error::ErrorStack;
-use openssl::ssl::{self, ErrorCode, Ssl, SslStream};
+use openssl::ssl::{self, ErrorCode, SslStream};
 use openssl::x509::X509VerifyResult;
-use openssl::x509::verify::X509VerifyFlags;
 
 use super::context::TlsContext;
 use super::error::{TlsError, first_reason};
+use super::verification::Verification;
 
 /// The client side of a TLS connection. The caller moves its records to and from the server.
 #[derive(Debug)]
 pub(in crate::checker) struct TlsSession {
     stream: SslStream<Buffers>,
     verifies: bool,
-}
-
-/// The IP address or host name that the server's certificate must be valid for. It needs a verifying context.
-#[derive(Clone, Copy, Debug)]
-pub(in crate::checker) struct Verification<'s> {
-    pub(in crate::checker) server: &'s str,
-    /// Whether a trusted certificate need not be a self-signed root. As with `curl --cacert`, the CA file may then
-    /// contain an intermediate certificate or the server's own.
-    pub(in crate::checker) allows_partial_chain: bool,
 }
 
 /// The result of one TLS operation.
@@ -111,19 +101,6 @@ impl TlsSession {
             Err(error) if error.code() == ErrorCode::WANT_READ => Ok(Progress::Wait),
             Err(error) if error.code() == ErrorCode::ZERO_RETURN => Ok(Progress::End),
             Err(error) => Err(TlsError::Protocol(error.ssl_error().map_or("error", first_reason).to_owned())),
-        }
-    }
-}
-
-impl Verification<'_> {
-    fn apply(self, ssl: &mut Ssl) -> Result<(), ErrorStack> {
-        let parameters = ssl.param_mut();
-        if self.allows_partial_chain {
-            parameters.set_flags(X509VerifyFlags::PARTIAL_CHAIN)?;
-        }
-        match self.server.parse::<IpAddr>() {
-            Ok(address) => parameters.set_ip(address),
-            Err(_) => parameters.set_host(self.server),
         }
     }
 }
