@@ -46,7 +46,8 @@ const CASES: [Case; 7] = [
         processes: &[MAIN, ("VRRP", "VRRP", &["Scripts of other users", "Notify FIFOs or dump paths"], true)],
     },
     Case {
-        blocks: "vrrp_takeover web {\nlease {\netcd 10.0.0.3:2379\nuser vrrpd\npassword_file DIRECTORY/password\n}\n}",
+        blocks: "vrrp_takeover web {\nlease {\netcd http://10.0.0.3:2379\non_store_loss release\n\
+                 user vrrpd\npassword_file DIRECTORY/password\n}\n}",
         instance: "",
         processes: &[
             MAIN,

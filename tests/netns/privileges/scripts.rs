@@ -24,9 +24,13 @@ pub(crate) struct Recorder(TempDir);
 impl Recorder {
     pub(crate) fn new() -> Self {
         let directory = TempDir::new().unwrap();
-        fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o777)).unwrap();
+        // An agent's own directory must not be writable by other users.
+        let runs = directory.path().join("runs");
+        fs::create_dir(&runs).unwrap();
+        fs::set_permissions(runs, fs::Permissions::from_mode(0o777)).unwrap();
+        fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o755)).unwrap();
         // The last line makes it a resource agent whose service is stopped until it has been started.
-        let commands = "cd ${0%/*}\ncat /proc/$$/status > new.$$\nmv new.$$ $1.$$\n\
+        let commands = "cd ${0%/*}/runs\ncat /proc/$$/status > new.$$\nmv new.$$ $1.$$\n\
                         [ $1 != monitor ] || ls start.* || exit 7";
         executable(directory.path(), "record", commands);
         Self(directory)
@@ -38,7 +42,7 @@ impl Recorder {
     }
 
     fn runs(&self, name: &str) -> Vec<Status> {
-        let paths = fs::read_dir(self.0.path()).unwrap().map(|entry| entry.unwrap().path());
+        let paths = fs::read_dir(self.0.path().join("runs")).unwrap().map(|entry| entry.unwrap().path());
         let runs = paths.filter(|path| path.file_stem() == Some(Path::new(name).as_os_str()));
         runs.map(|path| Status(fs::read_to_string(path).unwrap())).collect()
     }
