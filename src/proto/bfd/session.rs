@@ -321,7 +321,7 @@ impl Session {
             (_, State::AdminDown, _) => self.grace = Grace::AdminDown,
             (.., Grace::AdminDown) => {
                 let slower = self.tx_interval().max(self.rx_interval());
-                self.grace = Grace::Recovering(now + slower * RECOVERY_INTERVALS);
+                self.grace = Grace::Recovering(now + slower.saturating_mul(RECOVERY_INTERVALS));
             }
             (.., Grace::Recovering(_)) => {}
             (.., Grace::None) => self.report(false, out),
@@ -369,7 +369,7 @@ impl Session {
     /// Recomputes the detection time. It is not shortened during a Poll Sequence, when the neighbor may still
     /// send at its previous interval.
     fn update_detection_time(&mut self, packet: &Packet) {
-        let detection = self.rx_interval() * u32::from(self.peer.multiplier);
+        let detection = self.rx_interval().saturating_mul(self.peer.multiplier.into());
         let is_settled = !(packet.poll || packet.is_final) || self.state != State::Up;
         let detection = if is_settled { detection } else { detection.max(self.detection_time) };
         let before = std::mem::replace(&mut self.detection_time, detection);
@@ -420,7 +420,7 @@ impl Session {
             self.tx = self.tx.min(self.config.min_tx);
             self.rx = self.rx.max(self.config.min_rx);
             self.detection_time =
-                self.detection_time.max(self.rx_interval() * u32::from(self.peer.multiplier));
+                self.detection_time.max(self.rx_interval().saturating_mul(self.peer.multiplier.into()));
             self.is_polling = true;
         }
         self.reschedule_tx();
