@@ -29,7 +29,7 @@ mod incremental;
 #[cfg(test)]
 mod incremental_tests;
 mod invalid_probe;
-#[cfg(any(test, fuzzing))]
+#[doc(hidden)]
 pub mod invariants;
 mod keyword;
 #[cfg(test)]

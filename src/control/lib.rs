@@ -26,11 +26,9 @@ pub use api::{
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use server::{
     COMMAND_SOCKET, ControlService, StatusQuery, answer_handover_query, confirmed_outcome_of, handed_over,
-    outcome_of, read_command, serve, serve_privileged, serve_remote, write_outcome,
+    outcome_of, read_command, serve, serve_connection, serve_privileged, serve_remote, write_outcome,
 };
 pub use snmp::Agent;
-#[cfg(any(test, fuzzing))]
-pub use snmp::invariants as agentx_invariants;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
     NodeCondition, PollRound, RaisedAlert, ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,

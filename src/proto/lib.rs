@@ -13,3 +13,6 @@ pub mod packet;
 pub mod takeover;
 pub mod track;
 pub mod vrrp;
+
+#[doc(hidden)]
+pub use packet::invariants::hold as check_packet_invariants;

@@ -19,7 +19,7 @@ fn the_generated_files_are_up_to_date() {
         ("packaging/completions/vrrpd.bash".to_owned(), completions::script("bash")),
         ("packaging/completions/_vrrpd".to_owned(), completions::script("zsh")),
         ("packaging/completions/vrrpd.fish".to_owned(), completions::script("fish")),
-        ("tests/fuzz/keywords.dict".to_owned(), dictionary::dictionary()),
+        ("tests/fuzz/dictionaries/config.dict".to_owned(), dictionary::dictionary()),
     ]));
     assert!(stale.is_empty(), "{stale:#?} are stale; run `{COMMAND}`");
 }

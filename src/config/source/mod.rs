@@ -15,7 +15,6 @@ mod include;
 mod input;
 mod limits;
 mod lookalike;
-#[cfg(any(test, fuzzing))]
 pub(super) mod memory;
 mod nesting;
 mod pattern;

@@ -93,6 +93,13 @@ fn busy() -> Response {
     http::error_response(429, "busy", "too many connections to vrrpd; try again later")
 }
 
+/// Serves one connection as [`serve`] does for root. This is the entry point for `tests/fuzz`.
+#[doc(hidden)]
+pub async fn serve_connection(service: &ControlService, stream: &mut UnixStream) -> io::Result<()> {
+    let guard = service.connection_limits().admit(Peer::User(0)).ok_or(io::ErrorKind::ResourceBusy)?;
+    serve_local_request(service, &guard, stream).await
+}
+
 async fn serve_local_request(
     service: &ControlService,
     guard: &ConnectionGuard,

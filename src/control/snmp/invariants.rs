@@ -1,5 +1,4 @@
-//! Invariants that hold for any bytes from an AgentX master agent. Only property tests and the fuzz target
-//! compile this module.
+//! A property test: any bytes from an AgentX master agent get a well-formed response or none.
 
 use super::message::{HEADER_LEN, Header, Request};
 use super::objects::{Objects, Table};
@@ -11,7 +10,7 @@ use super::variable::Variable;
 ///
 /// # Panics
 /// The response is malformed.
-pub fn hold(bytes: &[u8]) {
+fn hold(bytes: &[u8]) {
     let Some(header) = bytes.first_chunk::<HEADER_LEN>().and_then(Header::read) else { return };
     // Use all remaining bytes as the payload, whatever length the header declares.
     let Some(request) = Request::read(&header, &bytes[HEADER_LEN..]) else { return };

@@ -4,8 +4,8 @@
 
 mod agent;
 mod interfaces;
-#[cfg(any(test, fuzzing))]
-pub mod invariants;
+#[cfg(test)]
+mod invariants;
 mod message;
 mod notifications;
 mod objects;

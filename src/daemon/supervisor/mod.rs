@@ -4,6 +4,7 @@
 mod children;
 mod commands;
 mod event_loop;
+pub(super) mod fuzz;
 pub(super) mod global_script;
 mod health;
 mod history;

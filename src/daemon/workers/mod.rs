@@ -5,4 +5,5 @@ pub(super) mod checker;
 pub(super) mod config_reader;
 pub(super) mod control;
 pub(super) mod etcd;
+pub(super) mod fuzz;
 pub(super) mod vrrp;

@@ -9,8 +9,7 @@ mod claim;
 mod datagram;
 mod decode_error;
 pub mod hmac_trailer;
-#[cfg(any(test, fuzzing))]
-pub mod invariants;
+pub(crate) mod invariants;
 mod listing;
 pub mod neighbour;
 mod password;

@@ -62,7 +62,7 @@ fn query(id: u16, kind: DnsType, name: &str) -> Result<Vec<u8>, ProbeError> {
 
 /// The result of a DNS check for a received datagram; `None` if the datagram is not the response to query
 /// `id`.
-fn evaluate(id: u16, response: &[u8]) -> Option<Result<(), ProbeError>> {
+pub(super) fn evaluate(id: u16, response: &[u8]) -> Option<Result<(), ProbeError>> {
     let (header, _) = response.split_first_chunk::<HEADER>()?;
     let [high, low, flags, code, ..] = *header;
     if u16::from_be_bytes([high, low]) != id || flags & RESPONSE == 0 {

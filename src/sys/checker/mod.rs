@@ -13,6 +13,8 @@ mod deadline;
 mod dialogue;
 mod dns;
 mod error;
+#[doc(hidden)]
+pub mod fuzz;
 mod genhash;
 mod http;
 mod misc;

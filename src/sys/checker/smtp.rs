@@ -24,7 +24,7 @@ enum Stage {
 }
 
 #[derive(Debug)]
-struct Smtp<'p> {
+pub(super) struct Smtp<'p> {
     helo_name: &'p str,
     step: Stage,
     /// The part of the current SMTP reply line that has been received so far.
@@ -32,7 +32,7 @@ struct Smtp<'p> {
 }
 
 impl<'p> Smtp<'p> {
-    fn new(helo_name: Option<&'p str>) -> Self {
+    pub(super) fn new(helo_name: Option<&'p str>) -> Self {
         Self { helo_name: helo_name.unwrap_or(HELO_NAME), step: Stage::Greeting, line: Vec::new() }
     }
 

@@ -36,7 +36,7 @@ pub(super) async fn check(
 impl Expected<'_> {
     /// Validates a UDP reply. As in keepalived, it may be shorter than the expected bytes, and the length
     /// limits apply only if bytes are expected.
-    fn evaluate(self, reply: &[u8]) -> Result<(), ProbeError> {
+    pub(super) fn evaluate(self, reply: &[u8]) -> Result<(), ProbeError> {
         let Self { prefix, min_len, max_len } = self;
         if prefix.is_empty() {
             return Ok(());

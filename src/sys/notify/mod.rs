@@ -8,5 +8,7 @@ mod queue;
 mod runner;
 
 pub use fifo::{FifoFiles, FifoWriters};
+#[doc(hidden)]
+pub use mail::fuzz;
 pub use mail::{Alert, Alerts, Envelope, Mailer};
 pub use runner::{NotifyRunEvent, NotifyRunner};

@@ -24,4 +24,6 @@ pub(super) use checker::CheckerProcess;
 pub(super) use control::ControlProcess;
 pub(super) use router::{Children, ChildrenEvent};
 pub(super) use seccomp_monitor::SeccompMonitor;
+pub(super) use server_overrides::OverrideFile;
+pub(super) use undo_log::StoredUndoLog;
 pub(super) use vrrp::{AfterExit, VrrpProcess};

@@ -15,9 +15,9 @@ use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the override file, which other versions also read.
 #[derive(Debug, Serialize, Deserialize)]
-struct OverrideFile {
+pub(crate) struct OverrideFile {
     #[serde(rename = "orders")]
-    overrides: Vec<RealServerOverride>,
+    pub(crate) overrides: Vec<RealServerOverride>,
 }
 
 /// The current overrides of real servers, and their file.

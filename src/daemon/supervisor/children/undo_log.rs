@@ -12,7 +12,7 @@ use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the undo log, which other versions also read.
 #[derive(Debug, Serialize, Deserialize)]
-struct StoredUndoLog {
+pub(crate) struct StoredUndoLog {
     /// Identifies the boot and the network namespace of the daemon that wrote this undo log.
     #[serde(rename = "here")]
     host_id: u64,

@@ -196,12 +196,16 @@ fn serialize(states: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> 
 }
 
 fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
-    let bytes = match fs::read(file) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Default::default()),
-        bytes => bytes?,
-    };
+    match fs::read(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Default::default()),
+        bytes => parse(&bytes?, boot),
+    }
+}
+
+/// Parses the maintenance file, and drops the entries that have ended if it is from a boot other than `boot`.
+pub(crate) fn parse(bytes: &[u8], boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
     let AdminFile { format, boot: stored_boot, mut instances, mut unmanaged_services } =
-        serde_json::from_slice(&bytes)?;
+        serde_json::from_slice(bytes)?;
     if format != FORMAT {
         return Err(io::Error::other(format!(
             "its format version is {format}, but only {FORMAT} is supported"

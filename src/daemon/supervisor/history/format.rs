@@ -14,7 +14,7 @@ use vrrpd_proto::engine::MAX_CAUSE_LEN;
 use vrrpd_proto::vrrp::{Reason, State};
 
 /// The first line of the file, with the format number.
-pub(super) const HEADER: &[u8] = b"{\"vrrpd_history\":1}\n";
+pub(crate) const HEADER: &[u8] = b"{\"vrrpd_history\":1}\n";
 /// Limit on the bytes that are written at once. The oldest changes are omitted.
 pub(super) const MAX_BATCH_LEN: usize = 4 << 20;
 /// Limit on the length of a text that is read. It allows for the ellipsis of a cause that has been shortened.
@@ -22,7 +22,7 @@ const MAX_TEXT_LEN: usize = MAX_CAUSE_LEN + "...".len();
 
 /// One line of the file after the header.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Entry {
+pub(crate) enum Entry {
     Instance(InstanceTransition),
     Server(ServerRecord),
 }
@@ -49,7 +49,7 @@ struct InstanceLine {
 
 /// What is wrong with the content of a history file.
 #[derive(Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Damage {
+pub(crate) enum Damage {
     #[error("it is damaged or has an unknown format")]
     Header,
     #[error("it has {0} damaged or unknown entries")]
@@ -57,7 +57,7 @@ pub(super) enum Damage {
 }
 
 /// Encodes entries, given oldest first. `unix_at_zero` is the wall-clock time at [`Instant::ZERO`] of this boot.
-pub(super) fn encode(entries: Vec<Entry>, unix_at_zero: Duration) -> Vec<u8> {
+pub(crate) fn encode(entries: Vec<Entry>, unix_at_zero: Duration) -> Vec<u8> {
     let (mut lines, mut size) = (Vec::new(), 0);
     // Serializing these types cannot fail.
     for mut line in entries.into_iter().rev().filter_map(|entry| encode_line(entry, unix_at_zero).ok()) {
@@ -90,7 +90,7 @@ fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u
 }
 
 /// Returns the readable entries in a file's `content`, as changes of an earlier run, and any damage.
-pub(super) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
+pub(crate) fn decode(content: &[u8]) -> (Vec<Entry>, Option<Damage>) {
     let Some(body) = content.strip_prefix(HEADER) else { return (Vec::new(), Some(Damage::Header)) };
     let (mut entries, mut damaged) = (Vec::new(), 0);
     for line in body.split_inclusive(|byte| *byte == b'\n') {

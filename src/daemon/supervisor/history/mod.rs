@@ -1,7 +1,7 @@
 //! The history of state changes that `vrrpd why` shows, and the file through which it survives a restart or a reboot.
 
 mod file;
-mod format;
+pub(super) mod format;
 mod store;
 
 pub(super) use file::history_path;

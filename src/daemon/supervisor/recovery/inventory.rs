@@ -38,10 +38,14 @@ impl Inventory {
         if inventory.host_id == host_id() { inventory } else { Self::default() }
     }
 
-    /// Adds the entries of the inventory file to `self`, up to the first damaged one.
+    /// Adds the entries of the inventory file to `self`.
     fn read_from(&mut self, file: &RunFile) -> io::Result<()> {
-        let bytes = file.read()?.unwrap_or_default();
-        for part in serde_json::Deserializer::from_slice(&bytes).into_iter::<Self>() {
+        Ok(self.add(&file.read()?.unwrap_or_default())?)
+    }
+
+    /// Adds the entries in the content of an inventory file, up to the first damaged one.
+    pub(crate) fn add(&mut self, bytes: &[u8]) -> serde_json::Result<()> {
+        for part in serde_json::Deserializer::from_slice(bytes).into_iter::<Self>() {
             let Self { host_id, models, settings } = part?;
             self.host_id = host_id;
             self.models.extend(models);

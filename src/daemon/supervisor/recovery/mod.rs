@@ -6,5 +6,7 @@ mod inventory;
 mod predecessor;
 mod state;
 
+pub(super) use cleanup::KernelEntries;
+pub(super) use inventory::Inventory;
 pub(crate) use predecessor::Predecessor;
 pub(super) use state::Recovery;

@@ -253,7 +253,7 @@ impl Handover {
     }
 
     /// Parses the state passed across an upgrade, which another version may have written.
-    pub(super) fn read(text: &[u8]) -> Result<Self, HandoverError> {
+    pub(crate) fn read(text: &[u8]) -> Result<Self, HandoverError> {
         /// The fields that every version of the upgrade handover format has.
         #[derive(Deserialize)]
         struct Header {

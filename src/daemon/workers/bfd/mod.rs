@@ -11,4 +11,5 @@ mod session_store;
 mod sockets;
 mod worker;
 
+pub(super) use session_store::SessionStore;
 pub(crate) use worker::run;

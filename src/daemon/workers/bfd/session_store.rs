@@ -26,15 +26,15 @@ const SOCKETS_PER_MESSAGE: usize = 8;
 
 /// The saved state of one BFD session.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct SavedSession {
-    pub(super) session: Session,
+pub(crate) struct SavedSession {
+    pub(crate) session: Session,
     /// The UDP source port of the BFD session.
     pub(super) port: u16,
 }
 
 /// A file with two copies of the BFD sessions that are written alternately, so that one is intact whenever
 /// the process dies.
-pub(super) struct SessionStore {
+pub(crate) struct SessionStore {
     file: File,
     generation: u64,
 }
@@ -42,7 +42,7 @@ pub(super) struct SessionStore {
 impl SessionStore {
     /// Blocks until the active BFD process exits and its lock is released. Returns the store and the saved
     /// sessions.
-    pub(super) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<SavedSession>)> {
+    pub(crate) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<SavedSession>)> {
         // A POSIX record lock, which belongs to a process. `flock` would not work, because both share the
         // open file description.
         let whole = libc::flock {
@@ -67,9 +67,9 @@ impl SessionStore {
     }
 
     /// Saves the BFD sessions, overwriting the older of the file's two copies.
-    pub(super) fn write(&mut self, sessions: &[SavedSession]) -> io::Result<()> {
+    pub(crate) fn write(&mut self, sessions: &[SavedSession]) -> io::Result<()> {
         let bytes = postcard::to_stdvec(sessions).map_err(io::Error::other)?;
-        let generation = self.generation + 1;
+        let generation = self.generation.saturating_add(1);
         let at = if generation.is_multiple_of(2) { 0 } else { SECOND_COPY };
         self.file.write_all_at(&[0; 8], at)?;
         self.file.write_all_at(&bytes, at + HEADER_LEN as u64)?;

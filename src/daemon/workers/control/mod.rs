@@ -11,4 +11,5 @@ mod queries;
 mod worker;
 
 pub(crate) use embedded::EmbeddedServer;
+pub(super) use poller::parse_node_reply;
 pub(crate) use worker::run;

@@ -11,4 +11,5 @@ mod secrets;
 mod transport;
 mod worker;
 
+pub(super) use transport::parse_response;
 pub(crate) use worker::run;

@@ -44,7 +44,7 @@ impl fmt::Display for Endpoint {
 
 /// Why an attempt at one endpoint failed.
 #[derive(Debug, thiserror::Error)]
-enum Failure {
+pub(crate) enum Failure {
     #[error(transparent)]
     Connection(#[from] io::Error),
     /// One side did not accept the other's certificate or TLS version.
@@ -250,13 +250,18 @@ impl Transport {
             }
             None => connection.request(request.as_bytes())?,
         };
-        let (status, page) = parse_http_response(&response).ok_or(Failure::NotHttp)?;
-        // A streaming response can contain several JSON values. The first one answers the request.
-        let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
-        let text = || Value::String(String::from_utf8_lossy(page).into_owned());
-        let body = first.filter(Value::is_object).unwrap_or_else(text);
-        etcd::check_response((status, body), &mut self.cluster).map_err(Failure::Response)
+        parse_response(&response, &mut self.cluster)
     }
+}
+
+/// Parses an HTTP response, which must come from the etcd cluster with the ID `cluster`.
+pub(crate) fn parse_response(response: &[u8], cluster: &mut Value) -> Result<Reply, Failure> {
+    let (status, page) = parse_http_response(response).ok_or(Failure::NotHttp)?;
+    // A streaming response can contain several JSON values. The first one answers the request.
+    let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);
+    let text = || Value::String(String::from_utf8_lossy(page).into_owned());
+    let body = first.filter(Value::is_object).unwrap_or_else(text);
+    etcd::check_response((status, body), cluster).map_err(Failure::Response)
 }
 
 /// A TCP connection with a deadline and a limit on the bytes received.

@@ -26,4 +26,5 @@ mod tokens;
 mod watches;
 mod worker;
 
+pub(super) use takeover_file::parse as parse_takeover_file;
 pub(crate) use worker::run;

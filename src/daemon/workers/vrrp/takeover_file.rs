@@ -19,9 +19,9 @@ use crate::daemon::process::run_files::RunFile;
 const FORMAT: u32 = 1;
 
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
-struct Content {
+pub(crate) struct Content {
     format: u32,
-    takeovers: Vec<SavedTakeover>,
+    pub(crate) takeovers: Vec<SavedTakeover>,
     /// The processes that run the resource agent calls in progress, by call ID.
     processes: Vec<(CallId, ProcessId)>,
     /// The last known addresses of etcd hosts, which let the next VRRP process renew its leases during a
@@ -113,8 +113,11 @@ fn is_saved(takeovers: &[SavedTakeover], id: CallId) -> bool {
 }
 
 fn read(path: &RunFile) -> io::Result<Content> {
-    let Some(text) = path.read()? else { return Ok(Content::default()) };
-    let content: Content = serde_json::from_slice(&text)?;
+    path.read()?.map_or_else(|| Ok(Content::default()), |text| parse(&text))
+}
+
+pub(crate) fn parse(text: &[u8]) -> io::Result<Content> {
+    let content: Content = serde_json::from_slice(text)?;
     if content.format != FORMAT {
         return Err(io::Error::other(format!("unsupported format {}", content.format)));
     }

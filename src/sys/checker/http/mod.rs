@@ -109,7 +109,7 @@ impl Dialogue for Recorder<'_> {
 
 /// The state of one HTTP request and its response.
 #[derive(Debug)]
-struct Http<'p> {
+pub(super) struct Http<'p> {
     probe: &'p HttpProbe,
     target: &'p Target,
     head: HeadReader,
@@ -121,7 +121,7 @@ struct Http<'p> {
 }
 
 impl<'p> Http<'p> {
-    fn new(probe: &'p HttpProbe, target: &'p Target) -> Self {
+    pub(super) fn new(probe: &'p HttpProbe, target: &'p Target) -> Self {
         Self { probe, target, head: HeadReader::default(), page: None, mismatch: None }
     }
 

@@ -44,7 +44,7 @@ impl ProbeFailure {
 
 /// Why one probe failed.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Cause {
+pub(in crate::checker) enum Cause {
     /// The HTTP status is not an accepted one.
     Status(u16),
     /// The HTTP body lacks the `contains` text. `is_truncated` means that the search ended at its size limit.

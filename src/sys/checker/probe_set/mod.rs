@@ -7,7 +7,7 @@ mod connection;
 mod echo;
 mod failure;
 mod request;
-mod response;
+pub(super) mod response;
 #[cfg(test)]
 mod test_support;
 

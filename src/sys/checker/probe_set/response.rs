@@ -12,7 +12,7 @@ const PROTOCOL: &[u8] = b"HTTP/";
 
 /// Reads an HTTP response until [`Response::result`] is known.
 #[derive(Debug)]
-pub(super) struct Response<'p> {
+pub(in crate::checker) struct Response<'p> {
     request: Vec<u8>,
     accepted: &'p RangeInclusive<u16>,
     /// The text that the body must contain; empty for none.
@@ -26,7 +26,11 @@ pub(super) struct Response<'p> {
 }
 
 impl<'p> Response<'p> {
-    pub(super) fn new(request: Vec<u8>, accepted: &'p RangeInclusive<u16>, text: &'p [u8]) -> Self {
+    pub(in crate::checker) fn new(
+        request: Vec<u8>,
+        accepted: &'p RangeInclusive<u16>,
+        text: &'p [u8],
+    ) -> Self {
         let head = HeadReader::default();
         Self { request, accepted, text, head, head_length: 0, body: None, is_closed: false }
     }
@@ -37,7 +41,7 @@ impl<'p> Response<'p> {
     }
 
     /// The result of the probe if the response ends now.
-    pub(super) fn result(&self) -> Result<(), Cause> {
+    pub(in crate::checker) fn result(&self) -> Result<(), Cause> {
         match &self.body {
             None => Err(self.head.closed().into()),
             Some((status, _)) if !self.accepted.contains(status) => Err(Cause::Status(*status)),

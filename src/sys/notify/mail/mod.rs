@@ -7,6 +7,7 @@ mod alert;
 mod alerts;
 mod dialogue;
 mod envelope;
+pub mod fuzz;
 mod mailer;
 mod send;
 

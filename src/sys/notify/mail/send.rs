@@ -3,7 +3,9 @@
 use std::io;
 use std::time::Duration;
 
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{
+    AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader,
+};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tracing::{debug, warn};
@@ -60,6 +62,15 @@ pub(super) async fn send(
 ) -> Result<(), SendError> {
     let stream = within(step_timeout, connect(server)).await?;
     debug!("Remote SMTP server [{}]:{} connected.", server.host, server.port);
+    transact(stream, step_timeout, mail).await
+}
+
+/// Runs the SMTP transaction of [`send`] on an open connection.
+pub(super) async fn transact(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    step_timeout: Duration,
+    mail: &mut Mail,
+) -> Result<(), SendError> {
     let mut stream = BufReader::new(stream);
     let mut dialogue = Dialogue::new(mail);
     let mut taken = false;
@@ -92,7 +103,7 @@ async fn within<T>(limit: Duration, step: impl Future<Output = io::Result<T>>) -
 }
 
 /// Reads a reply of one or more lines and returns its code (RFC 5321 §4.2).
-async fn reply(stream: &mut BufReader<TcpStream>) -> io::Result<u16> {
+async fn reply(stream: &mut (impl AsyncBufRead + Unpin)) -> io::Result<u16> {
     for _ in 0..MAX_LINES {
         let mut line = Vec::new();
         if (&mut *stream).take(MAX_LINE).read_until(b'\n', &mut line).await? == 0 {

@@ -3,4 +3,5 @@
 mod request;
 mod task;
 
+pub(crate) use request::parse as parse_node_reply;
 pub(super) use task::Poller;

@@ -24,7 +24,7 @@ const MAX_ERROR_LEN: usize = 100;
 
 /// Why a node is unknown.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum RequestError {
+pub(crate) enum RequestError {
     #[error("{}", describe(.0))]
     Connection(#[from] io::Error),
     #[error("timed out after 2 s")]
@@ -81,7 +81,7 @@ async fn exchange(address: SocketAddr, reply: &mut Vec<u8>) -> io::Result<()> {
     stream.take(MAX_REPLY_LEN as u64 + 1).read_to_end(reply).await.map(drop)
 }
 
-fn parse(reply: &[u8]) -> Result<NodeReport, RequestError> {
+pub(crate) fn parse(reply: &[u8]) -> Result<NodeReport, RequestError> {
     if reply.len() > MAX_REPLY_LEN {
         return Err(RequestError::TooLarge);
     }
