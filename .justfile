@@ -5,7 +5,7 @@ set shell := ["bash", "-euo", "pipefail", "-c"]
 set positional-arguments
 
 # The tests that need no root and no peer. A test fails without what it needs, so the others are left out by name.
-quick_tests := "--lib --test balance --test command_line --test docs --test sim --test tidy"
+quick_tests := "--lib --test balance --test command_line --test docs --test fuzz --test sim --test tidy"
 
 [private]
 default:
