@@ -8,6 +8,7 @@
 #
 # Needs an x86-64 host with Debian 12, and the tools that the packaging scripts name. It needs no root and is not part of
 # tests/run.sh. The guests' packages are downloaded once, into the target directory.
+# shellcheck disable=SC2329  # The test functions are called by name.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . packaging/tools.sh
