@@ -96,7 +96,8 @@ fn check(added: &str, names: &[&str], is_reloaded: bool) {
 
 #[test]
 fn scripts_and_agents_have_the_privileges_of_the_daemon_also_when_a_reload_adds_them() {
-    let checks = "vrrp_script own {\nscript \"RECORD own\"\n}\nvrrp_script other {\nscript \"RECORD other\"\nuser daemon\n}\n";
+    let checks = "vrrp_script own {\nscript \"RECORD own\"\ninterval 20\n}\n\
+                  vrrp_script other {\nscript \"RECORD other\"\nuser daemon\ninterval 20\n}\n";
     let tracked = format!("{checks}{}", instance("web", 100, "track_script {\nown\nother\n}"));
     let notified = instance("web", 100, "") + &instance("new", 101, "notify_backup \"RECORD backup\"");
     let service =
