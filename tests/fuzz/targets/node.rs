@@ -11,7 +11,7 @@ use vrrpd_control::text::{self, Style};
 use vrrpd_control::{ControlService, Description, serve_connection};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfIndex, IfName, Instant, MacAddr};
-use vrrpd_proto::balancer::{Balancer, StatusCursor};
+use vrrpd_proto::balancer::{self, Balancer, RealServerOverride, StatusCursor, StatusPage};
 use vrrpd_proto::engine::{Action, Engine, EtcdQuery, Event, Listen};
 use vrrpd_proto::takeover::fence::FenceCommand;
 use vrrpd_proto::takeover::services::{ServiceCommand, Task, ocf};
@@ -130,9 +130,7 @@ impl Node {
         service.update(|cache| {
             cache.set_clock(BOOT);
             cache.set_statuses(self.engine.statuses(0, usize::MAX));
-            cache
-                .virtual_servers
-                .add_page(Balancer::new(model, &[], START).status_page(StatusCursor::default(), 64));
+            cache.virtual_servers.add_page(server_status(Vec::new()));
             cache.nodes.find_own_addresses(|address| address == OWN);
         });
         let future = tokio::time::Instant::now() + Duration::from_secs(365 * 86_400);
@@ -142,6 +140,15 @@ impl Node {
         service.problems_polled(future, self.engine.problems(self.now, 0).0);
         service
     }
+}
+
+/// Returns the status of the virtual servers of a checker process that has started with these overrides.
+pub(super) fn server_status(overrides: Vec<RealServerOverride>) -> StatusPage {
+    let mut balancer = Balancer::new(&MODEL, &[], START);
+    for event in [balancer::Event::Overrides(overrides), balancer::Event::Due] {
+        balancer.handle(START, event, &mut Vec::new());
+    }
+    balancer.status_page(StatusCursor::default(), 64)
 }
 
 /// Renders `vrrpd status` and `vrrpd why`, and checks that their output is printable.

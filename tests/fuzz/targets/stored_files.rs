@@ -5,13 +5,13 @@ use std::time::Duration;
 use vrrpd::daemon::fuzz;
 use vrrpd_control::{History, InstanceTransition, ServerHistory, ServerRecord};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{self, Balancer, RealServerOverride, StatusCursor};
+use vrrpd_proto::balancer::RealServerOverride;
 use vrrpd_proto::engine::Event;
 use vrrpd_proto::takeover::lease::LeaseId;
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 
 use super::bfd;
-use super::node::{MODEL, Node, START, assert_status_is_printable};
+use super::node::{MODEL, Node, START, assert_status_is_printable, server_status};
 
 /// What a resumed BFD session receives: AdminDown, Down and Up from its neighbor, and then nothing.
 const BFD_MESSAGES: &[u8] = b"t\0\
@@ -74,12 +74,8 @@ fn resume(
 }
 
 fn apply_overrides(overrides: Vec<RealServerOverride>) {
-    let mut balancer = Balancer::new(&MODEL, &[], START);
-    for event in [balancer::Event::Overrides(overrides), balancer::Event::Due] {
-        balancer.handle(START, event, &mut Vec::new());
-    }
     let service = Node::start(&MODEL, [], &[]).service();
-    service.update(|cache| cache.virtual_servers.add_page(balancer.status_page(StatusCursor::default(), 64)));
+    service.update(|cache| cache.virtual_servers.add_page(server_status(overrides)));
     assert_status_is_printable(&service);
 }
 
