@@ -54,7 +54,8 @@ END_OF_MANIFEST
 fuzz() {
     local dictionary=tests/fuzz/dictionaries/$1.dict options=()
     [ ! -f "$dictionary" ] || options=(-dict="$dictionary")
-    FUZZ_TARGET=$1 "$fuzzer" "${options[@]}" -timeout=10 -len_control=100 -max_total_time="$seconds" \
+    # The entropic schedule is slow with tens of thousands of covered blocks, and a custom mutator turns len_control off.
+    FUZZ_TARGET=$1 "$fuzzer" "${options[@]}" -entropic=0 -len_control=100 -timeout=10 -max_total_time="$seconds" \
         -artifact_prefix="$work/crashes/$1-" "$work/found/$1" "tests/fuzz/seeds/$1"
 }
 
