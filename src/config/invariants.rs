@@ -77,7 +77,10 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
         let reading = read_from(&Memory::of(bytes), &request(), &Offline);
         let codes = reading.problems.iter().map(|problem| problem.code);
         // The formatter replaces lookalike whitespace, which removes these warnings.
-        (reading.model, codes.filter(|code| *code != "odd-character").collect::<Vec<_>>())
+        let mut codes: Vec<_> = codes.filter(|code| *code != "odd-character").collect();
+        // The line at which an unclosed block is reported depends on the indentation.
+        codes.sort_unstable();
+        (reading.model, codes)
     });
     assert_eq!(before, after, "{}", String::from_utf8_lossy(bytes));
 }
