@@ -35,7 +35,7 @@ pub(crate) enum Peer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Pool {
     Root,
-    /// The user of this process, who is the operator if the daemon does not run as root.
+    /// The user of this process: the operator's account if the daemon does not run as root.
     OwnUser,
     Shared,
 }

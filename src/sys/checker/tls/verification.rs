@@ -22,8 +22,8 @@ impl Verification<'_> {
     /// Makes the handshake fail for any other server.
     ///
     /// A host name may match the common name of a certificate that has no DNS names (RFC 6125, 6.4.4). OpenSSL 4.1
-    /// no longer has that rule: it compares the common name never or always. So it is told to compare it always, and
-    /// a certificate with DNS names is checked a second time.
+    /// no longer has that rule: it compares the common name never or always. The comparison is therefore always on,
+    /// and a certificate with DNS names is checked a second time.
     pub(super) fn apply(self, ssl: &mut Ssl) -> Result<(), ErrorStack> {
         let parameters = ssl.param_mut();
         if self.allows_partial_chain {
