@@ -16,6 +16,9 @@ pub(crate) const NO_NFTABLES: &str = "[('socket', {0: 16, 2: 12}, 'EPROTONOSUPPO
 /// Seccomp rules that imitate a kernel without seccomp. 22 is `PR_SET_SECCOMP`.
 pub(crate) const NO_SECCOMP: &str = "[('seccomp', {}, 'ENOSYS'), ('prctl', {0: 22}, 'EINVAL')]";
 
+/// A seccomp rule that imitates systemd's `SystemCallFilter=@system-service`, which kills a caller of `seccomp`.
+pub(crate) const SYSTEM_SERVICE: &str = "[('seccomp', {}, 'KILL')]";
+
 const FILTER: &str = r#"
 import ast, ctypes, errno, os, struct, sys
 LOAD, EQUAL, ANSWER = 0x20, 0x15, 0x06
@@ -26,7 +29,7 @@ for call, arguments, error in ast.literal_eval(sys.argv[1]):
     wanted = [(0, numbers[call])] + [(16 + 8 * place, value) for place, value in arguments.items()]
     for at, (offset, value) in enumerate(wanted):
         steps += [(LOAD, 0, 0, offset), (EQUAL, 0, 2 * (len(wanted) - at) - 1, value)]
-    steps += [(ANSWER, 0, 0, 0x50000 | getattr(errno, error))]
+    steps += [(ANSWER, 0, 0, 0x80000000 if error == "KILL" else 0x50000 | getattr(errno, error))]
 steps += [(ANSWER, 0, 0, 0x7fff0000)]
 code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *step) for step in steps))
 program = ctypes.create_string_buffer(struct.pack("HxxxxxxP", len(steps), ctypes.addressof(code)))

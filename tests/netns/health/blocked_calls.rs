@@ -13,7 +13,7 @@ use crate::cli::run_command;
 use crate::lab::Lab;
 use crate::metrics::get;
 use crate::node::{Node, Program};
-use crate::seccomp::{NO_SECCOMP, lacking};
+use crate::seccomp::{NO_SECCOMP, SYSTEM_SERVICE, lacking};
 
 /// Imitates a new libc, whose `clock_gettime` needs a call that the filters lack.
 const NEW_LIBC: &str = "
@@ -116,5 +116,16 @@ fn a_kernel_without_seccomp_gives_one_warning_and_a_working_daemon() {
     assert!(node.stop(LIMIT).success());
     node.wait_for_log("Stopped");
     node.assert_logged("Cannot install seccomp filters", 1);
+    assert_eq!(node.count_log("ended unexpectedly"), 0);
+}
+
+#[test]
+fn the_filters_are_installed_in_a_unit_that_forbids_the_seccomp_call() {
+    let lab = Lab::new(1);
+    let node = lab.host(1).start_wrapped(&lacking(SYSTEM_SERVICE), Program::Subject, &configuration("on"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    lab.wait(LIMIT, "the control process answers", || reported_processes(&node) == Some(Vec::new()));
+    assert!(has_filtered_process(&node));
+    assert_eq!(node.count_log("Cannot install seccomp filters"), 0);
     assert_eq!(node.count_log("ended unexpectedly"), 0);
 }

@@ -29,14 +29,33 @@ pub(super) fn check_support() -> Result<(), Errno> {
 }
 
 pub(super) fn install(profile: Profile) -> Result<(), Errno> {
-    let program = compile(profile).map_err(|_| Errno::EINVAL)?;
+    let mut program = compile(profile).map_err(|_| Errno::EINVAL)?;
     trap::install_handler(profile)?;
+    if !has_other_threads() {
+        return apply_to_this_thread(&mut program);
+    }
     seccompiler::apply_filter_all_threads(&program).map_err(|error| match error {
         seccompiler::Error::Prctl(error) | seccompiler::Error::Seccomp(error) => {
             Errno::from_raw(error.raw_os_error().unwrap_or_default())
         }
         _ => Errno::EINVAL,
     })
+}
+
+/// Whether a preloaded library or an emulator has started a thread.
+fn has_other_threads() -> bool {
+    std::fs::read_dir("/proc/self/task").is_ok_and(|threads| threads.count() > 1)
+}
+
+/// Installs the filter with `prctl`. seccompiler uses the `seccomp` call, for which a systemd unit with
+/// `SystemCallFilter=@system-service` kills the process.
+fn apply_to_this_thread(program: &mut BpfProgram) -> Result<(), Errno> {
+    nix::sys::prctl::set_no_new_privs()?;
+    let len = program.len().try_into().map_err(|_| Errno::EINVAL)?;
+    let filter = libc::sock_fprog { len, filter: program.as_mut_ptr().cast() };
+    let mode = libc::c_ulong::from(libc::SECCOMP_MODE_FILTER);
+    // SAFETY: seccompiler's instructions have the kernel's layout, and the kernel copies them during the call.
+    Errno::result(unsafe { libc::prctl(libc::PR_SET_SECCOMP, mode, &raw const filter) }).map(drop)
 }
 
 fn compile(profile: Profile) -> Result<BpfProgram, BackendError> {
