@@ -56,9 +56,12 @@ impl Confinement {
             None => "root without capabilities".to_owned(),
         };
         if self.named.is_none() {
+            let remedy = match self.account {
+                Some(_) => format!("create it with `useradd --system {USER_NAME}` and reload"),
+                None => "changing the user also requires CAP_SETUID, CAP_SETGID and CAP_KILL".to_owned(),
+            };
             warn!(
-                "there is no dedicated user `{USER_NAME}`, so the unprivileged processes run as {substitute}; create it \
-                 with `useradd --system {USER_NAME}` and reload"
+                "there is no dedicated user `{USER_NAME}`, so the unprivileged processes run as {substitute}; {remedy}"
             );
         } else if self.named != self.account {
             info!(
