@@ -17,6 +17,8 @@ use crate::seccomp::lacking;
 const NET_BIND_SERVICE: u32 = 10;
 const NET_RAW: u32 = 13;
 const IPC_LOCK: u32 = 14;
+/// Keeps a session up while a loaded host stalls one of its processes.
+const TOLERANT: &str = "multiplier 10\nmin_rx 500\nmin_tx 500";
 
 #[test]
 fn the_bfd_process_works_without_privileges() {
@@ -25,11 +27,11 @@ fn the_bfd_process_works_without_privileges() {
         // Only root can enter this directory.
         let logs = TempDir::new().unwrap();
         let configuration = |global: &str, more: &str| {
-            format!("global_defs {{\nbfd_priority -5\n{global}\n}}\n{}{more}", block("a", 2, false, ""))
+            format!("global_defs {{\nbfd_priority -5\n{global}\n}}\n{}{more}", block("a", 2, false, TOLERANT))
         };
         let option = format!("--log-file={}/daemon.log", logs.path().display());
         let ours = lab.host(1).start_with(Program::Subject, &configuration("", ""), &[&option]);
-        let theirs = lab.host(2).start(Program::Subject, &block("a", 1, false, ""));
+        let theirs = lab.host(2).start(Program::Subject, &block("a", 1, false, TOLERANT));
         wait_until_up(&lab, &[&ours, &theirs], &["a"]);
         let first = bfd_process(&ours).unwrap();
         assert_ne!(proc_field(first, "status", "Uid"), "0 0 0 0");
