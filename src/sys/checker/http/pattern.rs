@@ -1,7 +1,5 @@
 //! `regex`: a pattern that a response must, or must not, contain.
 
-use std::net::SocketAddr;
-
 use vrrpd_model::config::virtual_server::Url;
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
@@ -111,7 +109,7 @@ impl Subject {
             // `regex_stack` is sized for keepalived's JIT matcher, which needs less memory.
             kibibytes: url.regex_stack.map_or(0, |(_, most)| most / 1024).max(DEFAULT_KIBIBYTES),
         };
-        search.run_within(target.timeout, SocketAddr::new(target.address, target.port)).await
+        search.run_within(target.timeout).await
     }
 }
 

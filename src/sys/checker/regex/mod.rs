@@ -3,23 +3,21 @@
 
 mod options;
 mod raw;
-mod running;
 
-use std::net::SocketAddr;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use pcre2::bytes::RegexBuilder;
 use vrrpd_host::resources::blocking;
 
 pub(super) use self::options::Options;
-use self::running::RunningSearch;
 use super::deadline::Deadline;
 use super::error::ProbeError;
 
 /// Memory limit of a search in KiB, unless `regex_stack` allows more.
 pub(super) const DEFAULT_KIBIBYTES: u32 = 64 * 1024;
-/// Number of matching steps for a whole text, if a search must be quick. PCRE2 allows as many for each start offset.
-const QUICK_STEPS: usize = 10_000_000;
+/// Maximum length of a text for the pcre2 crate, whose searches cannot be interrupted.
+const SHORT_TEXT: usize = 16 * 1024;
+/// Number of matching steps that the pcre2 crate may take in a whole text.
+const SHORT_TEXT_STEPS: usize = 1_000_000;
 
 /// One search for a pattern in a text.
 #[derive(Clone, Debug)]
@@ -35,22 +33,15 @@ pub(super) struct Search {
     pub(super) kibibytes: u32,
 }
 
-/// How much backtracking a search may do.
-#[derive(Clone, Copy, Debug)]
-enum Effort {
-    /// PCRE2's default limit. It applies to each start offset, so a search of a long text can take very long.
-    Full,
-    /// [`QUICK_STEPS`] in total.
-    Quick,
-}
-
-/// An error code of PCRE2.
+/// Why PCRE2 has no result.
 #[derive(Clone, Copy, Debug)]
 enum Pcre2Error {
     /// The pattern is invalid at `offset`.
     Compile { code: i32, offset: usize },
     /// The search failed on this text, for example by exceeding a limit.
     Match { code: i32 },
+    /// The search was interrupted at its deadline.
+    TimedOut,
 }
 
 impl Search {
@@ -58,66 +49,47 @@ impl Search {
     pub(super) fn compile_error(pattern: Vec<u8>, options: Options) -> Option<ProbeError> {
         let search =
             Self { pattern, options, text: Vec::new(), first: 0, last: None, kibibytes: DEFAULT_KIBIBYTES };
-        search.run(Effort::Full).err().filter(|error| matches!(error, ProbeError::Host(_)))
+        search.run(Instant::now()).err().filter(|error| matches!(error, ProbeError::Host(_)))
     }
 
-    /// Returns whether the pattern matches the text, which came from `server`. The search runs on another thread,
-    /// because a pattern can be slow.
-    ///
-    /// A search that times out cannot be interrupted. Until it ends, the searches for that server must be quick, so
-    /// that the server can recover but cannot occupy more and more threads.
-    pub(super) async fn run_within(self, timeout: Duration, server: SocketAddr) -> Result<bool, ProbeError> {
-        let effort = match running::overdue(server) {
-            0 => Effort::Full,
-            1..running::MAX_OVERDUE => Effort::Quick,
-            _ => return Err(match_error("earlier searches have timed out and are still running")),
-        };
-        let running = RunningSearch::register(server, timeout);
-        let task = blocking::try_spawn(move || {
-            let _running = running;
-            self.run(effort)
-        });
+    /// Returns whether the pattern matches the text. The search runs on another thread, because a pattern can be slow.
+    pub(super) async fn run_within(self, timeout: Duration) -> Result<bool, ProbeError> {
+        let until = Instant::now() + timeout;
+        let task = blocking::try_spawn(move || self.run(until));
         let task = task.map_err(|error| ProbeError::not_started(&error))?;
-        Deadline::after(timeout).limit(task).await.unwrap_or_else(|| Err(match_error("the search timed out")))
+        Deadline::after(timeout).limit(task).await.unwrap_or_else(|| Err(Pcre2Error::TimedOut.into()))
     }
 
-    fn run(&self, effort: Effort) -> Result<bool, ProbeError> {
+    fn run(&self, until: Instant) -> Result<bool, ProbeError> {
         if self.first > self.text.len() || self.last.is_some_and(|last| last < self.first) {
             return Ok(false);
         }
-        let limits = self.limits(effort);
-        let pattern = [limits.as_bytes(), &self.pattern].concat();
-        let result = match (str::from_utf8(&pattern), self.options.builder(), self.last) {
-            (Ok(pattern), Some(builder), None) => self.find(&builder, pattern),
-            _ => raw::find(&pattern, self.options.bits(), &self.text, self.first, self.last),
-        };
-        result.map_err(|error| match error {
+        self.find_in_short_text().map_or_else(|| Ok(raw::find(self, until)?), Ok)
+    }
+
+    /// Searches with the pcre2 crate, which decides the usual case: a short response and a simple pattern. Returns
+    /// `None` in any other case, including an error.
+    fn find_in_short_text(&self) -> Option<bool> {
+        if self.text.len() > SHORT_TEXT || self.last.is_some() {
+            return None;
+        }
+        // The step limit applies to each start offset, and does not count what a possessive repeat consumes.
+        let (steps, heap) = (SHORT_TEXT_STEPS / self.text.len().max(1), self.kibibytes);
+        let pattern = str::from_utf8(&self.pattern).ok()?;
+        let pattern = format!("(*NO_AUTO_POSSESS)(*LIMIT_MATCH={steps})(*LIMIT_HEAP={heap}){pattern}");
+        self.options.builder()?.build(&pattern).ok()?.is_match_at(&self.text, self.first).ok()
+    }
+}
+
+impl From<Pcre2Error> for ProbeError {
+    fn from(error: Pcre2Error) -> Self {
+        match error {
             Pcre2Error::Compile { code, offset } => {
-                let offset = offset.saturating_sub(limits.len());
-                ProbeError::Host(format!("{} at offset {offset} of the regex", raw::message(code)))
+                Self::Host(format!("{} at offset {offset} of the regex", raw::message(code)))
             }
             Pcre2Error::Match { code } => match_error(&raw::message(code)),
-        })
-    }
-
-    /// Returns the limits as a prefix for the pattern, which is the only way to set them through the pcre2 crate.
-    fn limits(&self, effort: Effort) -> String {
-        let heap = format!("(*LIMIT_HEAP={})", self.kibibytes);
-        match effort {
-            Effort::Full => heap,
-            // PCRE2 does not count the characters that a possessive repeat consumes.
-            Effort::Quick => {
-                format!("{heap}(*NO_AUTO_POSSESS)(*LIMIT_MATCH={})", QUICK_STEPS / self.text.len().max(1))
-            }
+            Pcre2Error::TimedOut => match_error("the search timed out"),
         }
-    }
-
-    fn find(&self, builder: &RegexBuilder, pattern: &str) -> Result<bool, Pcre2Error> {
-        let regex = builder.build(pattern).map_err(|error| Pcre2Error::Compile {
-            code: error.code(),
-            offset: error.offset().unwrap_or_default(),
-        })?;
-        regex.is_match_at(&self.text, self.first).map_err(|error| Pcre2Error::Match { code: error.code() })
     }
 }
 

@@ -1,34 +1,60 @@
-//! A search through pcre2-sys, for what keepalived's configuration allows and the pcre2 crate cannot express: most
-//! `regex_options`, a limit on the offset of a match, and patterns that are not UTF-8.
+//! A search through pcre2-sys, for what the pcre2 crate cannot express: a deadline, most `regex_options`, a limit on
+//! the offset of a match, and patterns that are not UTF-8.
 
 #![allow(unsafe_code)]
 
+use std::ffi::{c_int, c_void};
 use std::ptr::{NonNull, null_mut};
+use std::time::Instant;
 
 use pcre2_sys as sys;
 
-use super::Pcre2Error;
+use super::{Pcre2Error, Search};
 
-/// Returns whether a match of `pattern` starts in `text` between the offsets `first` and `last`.
-pub(super) fn find(
-    pattern: &[u8],
-    options: u32,
-    text: &[u8],
-    first: usize,
-    last: Option<usize>,
-) -> Result<bool, Pcre2Error> {
-    let options = if last.is_some() { options | sys::PCRE2_USE_OFFSET_LIMIT } else { options };
+unsafe extern "C" {
+    /// Callouts are the only way to interrupt a search. pcre2-sys links this function, but does not declare it.
+    fn pcre2_set_callout_8(
+        context: *mut sys::pcre2_match_context_8,
+        callout: unsafe extern "C" fn(*mut c_void, *mut c_void) -> c_int,
+        data: *mut c_void,
+    ) -> c_int;
+}
+
+/// Returns whether the pattern of `search` matches its text. Gives up at `until`.
+pub(super) fn find(search: &Search, until: Instant) -> Result<bool, Pcre2Error> {
+    let offset_limit = if search.last.is_some() { sys::PCRE2_USE_OFFSET_LIMIT } else { 0 };
+    let options = search.options.bits() | offset_limit | sys::PCRE2_AUTO_CALLOUT;
     let code = if options & sys::PCRE2_UTF == 0 {
-        Code::compile(pattern, options)?
+        Code::compile(&search.pattern, options)?
     } else {
         // With this option, the text around invalid UTF-8 is still searched. PCRE2 before 10.34 rejects it.
-        Code::compile(pattern, options | sys::PCRE2_MATCH_INVALID_UTF)
-            .or_else(|_| Code::compile(pattern, options))?
+        Code::compile(&search.pattern, options | sys::PCRE2_MATCH_INVALID_UTF)
+            .or_else(|_| Code::compile(&search.pattern, options))?
     };
-    match code.search(text, first, last) {
+    match code.search(search, Timer { until, steps: 0 }) {
         0.. => Ok(true),
         sys::PCRE2_ERROR_NOMATCH => Ok(false),
+        sys::PCRE2_ERROR_CALLOUT => Err(Pcre2Error::TimedOut),
         code => Err(Pcre2Error::Match { code }),
+    }
+}
+
+/// The state of the callout that interrupts a search at its deadline.
+struct Timer {
+    until: Instant,
+    steps: u32,
+}
+
+impl Timer {
+    /// Number of matching steps between two readings of the clock.
+    const STEPS_PER_READING: u32 = 256;
+
+    unsafe extern "C" fn step(_: *mut c_void, timer: *mut c_void) -> c_int {
+        // SAFETY: `Code::search` passes a pointer to its own timer, and does not access that during the match.
+        let timer = unsafe { &mut *timer.cast::<Self>() };
+        timer.steps = timer.steps.wrapping_add(1);
+        let is_late = timer.steps.is_multiple_of(Self::STEPS_PER_READING) && Instant::now() >= timer.until;
+        if is_late { sys::PCRE2_ERROR_CALLOUT } else { 0 }
     }
 }
 
@@ -55,9 +81,10 @@ impl Code {
     }
 
     /// Returns the result of `pcre2_match`.
-    fn search(&self, text: &[u8], first: usize, last: Option<usize>) -> i32 {
-        // SAFETY: the code is valid, and the text has the stated length. Both allocations are checked before use and
-        // freed once, by functions that accept null.
+    fn search(&self, search: &Search, mut timer: Timer) -> i32 {
+        let Search { ref text, first, last, kibibytes, .. } = *search;
+        // SAFETY: the code is valid, the text has the stated length, and the timer outlives the match. Both allocations
+        // are checked before use and freed once, by functions that accept null.
         unsafe {
             let data = sys::pcre2_match_data_create_from_pattern_8(self.0.as_ptr(), null_mut());
             let context = sys::pcre2_match_context_create_8(null_mut());
@@ -65,6 +92,8 @@ impl Code {
                 sys::PCRE2_ERROR_NOMEMORY
             } else {
                 sys::pcre2_set_offset_limit_8(context, last.unwrap_or(sys::PCRE2_UNSET));
+                sys::pcre2_set_heap_limit_8(context, kibibytes);
+                pcre2_set_callout_8(context, Timer::step, (&raw mut timer).cast());
                 sys::pcre2_match_8(self.0.as_ptr(), address(text), text.len(), first, 0, data, context)
             };
             sys::pcre2_match_context_free_8(context);

@@ -29,7 +29,7 @@ fn match_respects_the_offset_limits() {
         (99, None, false),
     ] {
         let search = Search { first, last, ..search(b"hello", "", b"say hello") };
-        assert_eq!(search.run(Effort::Full), Ok(want), "{first} {last:?}");
+        assert_eq!(search.run(Instant::now() + LONG), Ok(want), "{first} {last:?}");
     }
 }
 
@@ -46,11 +46,16 @@ fn patterns_are_those_of_pcre2() {
         (b"a.b", "utf", b"\xff a\xc3\xa4b"),
     ];
     for (pattern, options, text) in cases {
-        assert_eq!(search(pattern, options, text).run(Effort::Full), Ok(true), "{}", pattern.escape_ascii());
+        assert_eq!(
+            search(pattern, options, text).run(Instant::now() + LONG),
+            Ok(true),
+            "{}",
+            pattern.escape_ascii()
+        );
     }
     for options in ["", "utf"] {
         let invalid = ProbeError::Host("missing closing parenthesis at offset 3 of the regex".to_owned());
-        assert_eq!(search(b"a(b", options, b"").run(Effort::Full), Err(invalid));
+        assert_eq!(search(b"a(b", options, b"").run(Instant::now() + LONG), Err(invalid));
     }
 }
 
@@ -79,7 +84,7 @@ fn options_change_the_result() {
         ("ungreedy", "^(?>a+)a", b"aa", Some(true)),
     ];
     for (option, pattern, text, want) in cases {
-        let run = |options| search(pattern.as_bytes(), options, text).run(Effort::Full).ok();
+        let run = |options| search(pattern.as_bytes(), options, text).run(Instant::now() + LONG).ok();
         assert_eq!(run(option), want, "{option}");
         assert_ne!(run(""), want, "{option}");
     }
@@ -89,34 +94,26 @@ fn options_change_the_result() {
 fn backtracking_is_limited_in_steps_and_memory() {
     for options in ["", "dupnames"] {
         let exponential = search(b"(x+x+)+[yz]", options, &[b'x'; 100]);
-        assert_eq!(exponential.run(Effort::Full), Err(match_error("match limit exceeded")));
+        assert_eq!(exponential.run(Instant::now() + LONG), Err(match_error("match limit exceeded")));
         let deep = search(b"^(x|y)*$", options, &[b'x'; 10_000]);
-        assert_eq!(deep.run(Effort::Full), Ok(true));
+        assert_eq!(deep.run(Instant::now() + LONG), Ok(true));
         let deep = Search { kibibytes: 100, ..deep };
-        assert_eq!(deep.run(Effort::Full), Err(match_error("heap limit exceeded")));
+        assert_eq!(deep.run(Instant::now() + LONG), Err(match_error("heap limit exceeded")));
     }
 }
 
 #[tokio::test]
 async fn slow_search_times_out() {
-    // This takes about a second, and stays below the limit for each start offset.
-    let quadratic = search(b"x.*[yz]", "", &[b'x'; 10_000]);
-    let result = quadratic.run_within(Duration::ZERO, "192.0.2.1:80".parse().unwrap()).await;
-    assert_eq!(result, Err(match_error("the search timed out")));
+    // This would take hours, and stays below the limit for each start offset.
+    let quadratic = search(b"x.*[yz]", "", &vec![b'x'; 1_000_000]);
+    let timed_out = Err(match_error("the search timed out"));
+    assert_eq!(quadratic.run(Instant::now() + Duration::from_millis(10)), timed_out);
+    assert_eq!(quadratic.run_within(Duration::ZERO).await, timed_out);
 }
 
-#[tokio::test]
-async fn timed_out_searches_restrict_later_ones_for_the_same_server_until_they_end() {
-    let [server, other] = ["192.0.2.2:80", "192.0.2.3:80"].map(|address| address.parse().unwrap());
-    let easy = search(b"ok", "", b"is ok");
-    let hard = search(b"^x.*[yz]", "", &[b'x'; 10_000]);
-    let register = || RunningSearch::register(server, Duration::ZERO);
-    let mut overdue = vec![register()];
-    assert_eq!(easy.clone().run_within(LONG, server).await, Ok(true));
-    assert_eq!(hard.clone().run_within(LONG, server).await, Err(match_error("match limit exceeded")));
-    assert_eq!(hard.clone().run_within(LONG, other).await, Ok(false));
-    overdue.resize_with(running::MAX_OVERDUE, register);
-    assert!(easy.run_within(LONG, server).await.unwrap_err().to_string().ends_with("still running"));
-    drop(overdue);
-    assert_eq!(hard.run_within(LONG, server).await, Ok(false));
+#[test]
+fn a_short_text_that_needs_many_steps_is_searched_to_its_end() {
+    let search = search(b"^o.*x.*!", "", &[b"ok x", &[b' '; 5_000][..], b"!", &[b' '; 5_000]].concat());
+    assert_eq!(search.find_in_short_text(), None);
+    assert_eq!(search.run(Instant::now() + LONG), Ok(true));
 }
