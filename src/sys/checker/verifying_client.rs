@@ -70,6 +70,13 @@ mod tests {
     use super::*;
 
     #[test]
+    fn an_empty_server_name_is_rejected() {
+        let client = VerifyingClient::new(&TlsClient::default()).unwrap();
+        let result = client.request("", b"GET / HTTP/1.0\r\n\r\n", &mut |_| Ok(Vec::new()));
+        assert!(matches!(result, Err(TlsError::ServerName(_))), "{result:?}");
+    }
+
+    #[test]
     fn request_is_sent_only_to_a_verified_server() {
         let directory = tempfile::tempdir().unwrap();
         let openssl = |args: &str| {

@@ -48,7 +48,10 @@ impl TlsSession {
             let _ = ssl.set_hostname(name);
         }
         if let Some(verification) = verification {
-            verification.apply(&mut ssl).map_err(|_| TlsError::ServerName(verification.server.to_owned()))?;
+            // An empty name would turn OpenSSL's comparison of names off.
+            if verification.server.is_empty() || verification.apply(&mut ssl).is_err() {
+                return Err(TlsError::ServerName(verification.server.to_owned()));
+            }
         }
         let stream = SslStream::new(ssl, Buffers::default()).map_err(TlsError::setup)?;
         Ok(Self { stream, verifies: verification.is_some() })
