@@ -2,9 +2,13 @@
 //!
 //! A process cannot regain what it has dropped, so the supervisor replaces it when a reload needs more.
 
+use std::fs;
+use std::os::unix::fs::MetadataExt;
+
 use caps::errors::CapsError;
 use caps::{CapSet, Capability, CapsHashSet};
 use nix::sys::prctl::{get_no_new_privs, set_no_new_privs};
+use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};
 use tracing::debug;
 
@@ -62,7 +66,9 @@ impl Privileges {
             // The daemon was started with `no_new_privs`, so scripts could not regain a dropped capability.
             return;
         }
-        if let Err(error) = self.drop_other_capabilities() {
+        // Child processes and scripts are started by executing this binary.
+        let kept = self.with(is_binary_private_to_another_user(), [Capability::CAP_DAC_OVERRIDE]);
+        if let Err(error) = kept.drop_other_capabilities() {
             debug!("cannot drop capabilities: {error}");
         }
         if !self.starts_scripts
@@ -87,6 +93,13 @@ impl Privileges {
         permitted.retain(|capability| wanted.has(*capability));
         permitted
     }
+}
+
+/// Whether another user owns the running binary and has not made it executable for all, as after `cargo install` with a
+/// strict umask.
+fn is_binary_private_to_another_user() -> bool {
+    fs::metadata("/proc/self/exe")
+        .is_ok_and(|binary| binary.uid() != geteuid().as_raw() && binary.mode() & libc::S_IXOTH == 0)
 }
 
 #[cfg(test)]

@@ -116,3 +116,18 @@ fn scripts_and_agents_have_the_privileges_of_the_daemon_also_when_a_reload_adds_
         }
     });
 }
+
+#[test]
+fn a_private_binary_starts_scripts_and_reads_a_configuration_below_proc() {
+    let (lab, recorder, home) = (Lab::new(1), Recorder::new(), TempDir::new().unwrap());
+    // Runs a copy that belongs to the user `daemon`, on the configuration as the test process sees it.
+    let private = format!(
+        r#"install -m 700 -o daemon "$1" "$0/vrrpd" && shift &&
+           exec "$0/vrrpd" $(echo "$@" | sed "s|-f |-f /proc/{}/root|")"#,
+        std::process::id()
+    );
+    let wrapper = ["sh", "-c", &private, home.path().to_str().unwrap()];
+    let text = recorder.insert_into(&instance("web", 100, "notify_backup \"RECORD backup\" root"));
+    let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &text);
+    recorder.assert_unrestricted(&lab, &node, "backup");
+}

@@ -137,6 +137,10 @@ impl ReadRequest {
     /// # Errors
     /// The configuration needs these privileges, so another process must read it.
     pub(super) fn read_restricted(self, before_lookups: impl FnOnce()) -> Result<ReadResult, Privileges> {
+        if self.command_line.file().starts_with("/proc") {
+            // Reading through another process's `root`, `cwd` or `fd` takes all of that process's capabilities.
+            return Ok(self.read(before_lookups));
+        }
         let granted = self.privileges;
         granted.apply();
         let allowed = Access { agents: granted.starts_scripts(), namespaces: granted.has(CAP_SYS_ADMIN) };
