@@ -365,14 +365,20 @@ pub struct LogThread(LogHandle);
 /// How long to wait for the log file thread to write the remaining lines.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
+impl LogThread {
+    /// Ends the thread, and waits at most `timeout` for it to write the remaining lines.
+    pub fn end(&mut self, timeout: Duration) {
+        let threaded = self.0.sinks().threaded_file.take();
+        if let Some(file) = threaded.and_then(|threaded| threaded.into_inner().end(timeout)) {
+            self.0.sinks().file = Some(Lossy::new(file));
+        }
+    }
+}
+
 /// Waits until the log thread has written the remaining lines. Later lines are written directly.
 impl Drop for LogThread {
     fn drop(&mut self) {
-        let threaded = self.0.sinks().threaded_file.take();
-        let file = threaded.and_then(|threaded| threaded.into_inner().end(FLUSH_TIMEOUT));
-        if let Some(file) = file {
-            self.0.sinks().file = Some(Lossy::new(file));
-        }
+        self.end(FLUSH_TIMEOUT);
     }
 }
 

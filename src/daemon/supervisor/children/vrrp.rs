@@ -264,7 +264,7 @@ impl VrrpProcess {
         systemd::extend_timeout(limit + KILL_TIMEOUT);
         self.process.send(&ToVrrp::Stop);
         if let Some(status) = self.process.wait_for_exit(limit, &mut on_message).await {
-            return check_exit(status);
+            return self.check_exit(status);
         }
         self.process.force_stop(on_message).await;
         false
@@ -285,18 +285,19 @@ impl VrrpProcess {
             let next_check = self.process.time_to_next_check();
             systemd::extend_timeout(next_check + expected + STOP_GRACE);
             if let Some(status) = self.process.wait_for_exit(next_check, &mut on_message).await {
-                return check_exit(status);
+                return self.check_exit(status);
             }
         }
         self.process.kill_and_wait(on_message).await;
         false
     }
-}
 
-/// Returns whether the VRRP process exited successfully, and logs its status if not.
-fn check_exit(status: ExitStatus) -> bool {
-    if !status.success() {
-        Supervised::<Kind>::log_unexpected_exit(status);
+    /// Returns whether the VRRP process exited successfully, and logs its status if that is unexpected.
+    fn check_exit(&self, status: ExitStatus) -> bool {
+        // A process that is being replaced kills itself.
+        if !status.success() && !self.is_being_replaced {
+            Supervised::<Kind>::log_unexpected_exit(status);
+        }
+        status.success()
     }
-    status.success()
 }

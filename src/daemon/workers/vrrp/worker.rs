@@ -44,6 +44,8 @@ use crate::exit::Exit;
 
 /// Time spent on queued address and route changes before packets and timers are handled again.
 const BACKLOG_BUDGET: Duration = Duration::from_millis(2);
+/// How long a VRRP process that is being replaced waits for its log file. It sends no advert meanwhile.
+const RETIREMENT_FLUSH_TIMEOUT: Duration = Duration::from_millis(20);
 /// Time spent on link and address events before packets and timers are handled again.
 const NETLINK_BUDGET: Duration = Duration::from_millis(1);
 /// Time spent on captured adverts before packets and timers are handled again.
@@ -457,8 +459,9 @@ impl Worker {
             && !self.reporter.is_blocked()
             && self.executor.is_settled()
         {
-            // Flushes the log file.
-            self.log_thread = None;
+            if let Some(thread) = &mut self.log_thread {
+                thread.end(RETIREMENT_FLUSH_TIMEOUT);
+            }
             // Any other exit would tell a supervisor that is stopping that the VIPs have been released.
             signals::raise_sigkill();
         }
