@@ -84,7 +84,7 @@ msrv:
 # Check the code for one release target, such as aarch64-unknown-linux-gnu
 [group('check')]
 cross-check TARGET:
-    PATH=$PWD/target/tools/bin:$PATH packaging/binary.sh --check "$1"
+    packaging/binary.sh --check "$1"
 
 # Check the dependencies for advisories, licenses, duplicates and sources
 [group('check')]

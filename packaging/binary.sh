@@ -36,7 +36,7 @@ case $target in
         ;;
     x86_64-unknown-linux-musl | aarch64-unknown-linux-musl | armv7-unknown-linux-musleabihf)
         kind=static
-        needs+=("cargo-zigbuild (pip install cargo-zigbuild ziglang)" "make (package make)" "perl (package perl)")
+        needs+=("cargo-zigbuild (packaging/install-tools.sh)" "make (package make)" "perl (package perl)")
         ;;
     *) fail "unknown target $target; the targets are listed at the top of this script" ;;
 esac
@@ -44,7 +44,7 @@ require "${needs[@]}"
 case $kind in
     # Without its development package, PCRE2 would silently be built from source.
     native) pkg-config --exists openssl libpcre2-8 || fail "missing: OpenSSL or PCRE2 (packages libssl-dev, libpcre2-dev)" ;;
-    static) run_zig version > /dev/null 2>&1 || fail "missing: zig (pip install ziglang)" ;;
+    static) run_zig version > /dev/null 2>&1 || fail "missing: zig (packaging/install-tools.sh)" ;;
 esac
 
 cargo=(cargo "$action")

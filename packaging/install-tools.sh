@@ -1,6 +1,6 @@
 #!/bin/bash
 # Installs what packaging/release.sh needs besides Rust, on Debian for amd64. The Debian packages need root or sudo. The
-# tools from PyPI go into a virtual environment, target/tools, which packaging/release.sh adds to PATH.
+# tools from PyPI go into a virtual environment, target/tools, which the packaging scripts add to PATH.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 

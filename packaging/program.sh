@@ -44,6 +44,9 @@ program=$(realpath -e "$program")
 if [ "$libc" = musl ] && links_to "$program" lib; then
     fail "$program is not static; build it with packaging/binary.sh $target"
 fi
+if [ "$libc" = gnu ] && ! links_to "$program" libssl.so; then
+    echo "$0: warning: $program contains its own OpenSSL, which the system's updates do not patch" >&2
+fi
 # Make the packages reproducible.
 SOURCE_DATE_EPOCH=${SOURCE_DATE_EPOCH:-$(git log -1 --format=%ct 2> /dev/null || echo 0)}
 export SOURCE_DATE_EPOCH

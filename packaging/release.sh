@@ -9,7 +9,6 @@
 # packaging/install-tools.sh installs the tools on Debian.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-PATH=$PWD/target/tools/bin:$PATH
 . packaging/tools.sh
 # Variables of the other scripts that would change what is built.
 unset PROFILE CHECK_TOOLS

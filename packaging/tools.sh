@@ -1,6 +1,9 @@
 # Functions for the packaging scripts, which source this file from the root of the repository.
 # shellcheck shell=bash
 
+# packaging/install-tools.sh puts the tools from PyPI here.
+PATH=$PWD/target/tools/bin:$PATH
+
 fail() {
     printf '%s: %s\n' "$0" "$*" >&2
     exit 1
