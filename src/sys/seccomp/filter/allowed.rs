@@ -17,7 +17,7 @@ pub(super) enum Argument {
 /// Calls that every profile allows with any arguments.
 #[rustfmt::skip]
 const COMMON: &[c_long] = &[
-    // Memory. It may be executable, for PCRE2's JIT compiler and for loading NSS modules and OpenSSL providers.
+    // Memory. It may be executable, for loading NSS modules and OpenSSL providers.
     SYS_brk, SYS_mmap, SYS_mremap, SYS_munmap, SYS_mprotect, SYS_madvise, SYS_membarrier, SYS_memfd_create,
     // Threads.
     SYS_futex, SYS_rseq, SYS_set_robust_list, SYS_sched_yield, SYS_exit, SYS_exit_group,
