@@ -20,6 +20,18 @@ fn global_scripts_are_validated_like_the_others() {
     assert_eq!(reading_offline(&text).0.exit_status(), 0);
 }
 
+#[test]
+fn the_scripts_of_a_virtual_server_never_fall_back_to_root() {
+    let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\nalpha\n\
+                  quorum_up /bin/check\nquorum_down /bin/check root\nreal_server 192.0.2.2 80 {\n\
+                  notify_up /bin/check\nMISC_CHECK {\nmisc_path /bin/check\n}\n}\n}\n";
+    for (line, commands) in [("enable_script_security", 1), ("script_user who", 1), ("script_user root", 4)] {
+        let (reading, problems) = on_fake_host(&format!("global_defs {{\n{line}\n}}\n{server}"));
+        let model = reading.for_start().unwrap();
+        assert_eq!(model.virtual_servers[0].commands().count(), commands, "{line}: {problems}");
+    }
+}
+
 /// Tests that an unknown script user fails a reload but not a start. The user database may be down only briefly, and a
 /// reload that dropped a failing track script could make the node MASTER.
 #[test]

@@ -47,6 +47,9 @@ pub(super) fn complete(
                 missing.push((command.clone(), position));
             }
         }
+        if missing.iter().any(|(command, _)| scripts::lacks_user(command, global, context)) {
+            remove_commands_without_account(&mut server);
+        }
         remove_checks(&mut server, &missing, context);
         mark_unproven(&mut server, usable, global, context);
         done.push(Located::new(ServerUpdate::Parsed(Box::new(server), None), position));
@@ -55,6 +58,19 @@ pub(super) fn complete(
         context.problems.add(position, ProblemKind::NoScriptSecurity);
     }
     done
+}
+
+/// Removes the scripts and `MISC_CHECK`s that name no user, when there is no default user. They would run as root.
+fn remove_commands_without_account(server: &mut VirtualServer) {
+    let has_no_account = |command: &mut Command| command.account.is_none();
+    server.quorum_up.take_if(has_no_account);
+    server.quorum_down.take_if(has_no_account);
+    for real in &mut server.real_servers {
+        real.notify_up.take_if(has_no_account);
+        real.notify_down.take_if(has_no_account);
+        real.checkers
+            .retain(|checker| !matches!(checker, Checker::Misc(check) if check.command.account.is_none()));
+    }
 }
 
 /// Removes each `MISC_CHECK` whose command is in `commands`, the commands that cannot run. A check with
