@@ -38,6 +38,32 @@ count_tests() {
     list_tests "$@" | wc -l
 }
 
+# in_background NAME COMMAND...: starts a command, whose output and exit status `wait_for NAME` passes on.
+declare -A background
+in_background() {
+    "${@:2}" > "$scratch/$1.log" 2>&1 &
+    background[$1]=$!
+}
+
+wait_for() {
+    local status=0
+    wait "${background[$1]}" || status=$?
+    cat "$scratch/$1.log"
+    return "$status"
+}
+
+has_released_version() {
+    [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available
+}
+
+# Builds everything before any daemon runs, whose timing the compiler would disturb.
+build() {
+    cargo test --release --workspace --no-run || return
+    if [ -z "${RELEASED_VRRPD:-}" ] && has_released_version; then tests/upgrade/released.sh; fi
+}
+
+# The installation leaves most of the CPU time free.
+in_background build build
 tests/install-packages.sh build-essential keepalived frr tcpdump tshark nftables iproute2 iputils-arping iputils-ping \
     python3-scapy procps openssl user-mode-linux kmod ipvsadm busybox-static libip4tc2 libip6tc2 libkmod2 libmagic1 \
     prometheus dbus snmpd snmp snmptrapd corosync etcd-server patroni python3-etcd postgresql curl fence-agents \
@@ -51,24 +77,24 @@ tests/newest-etcd.sh > /dev/null 2>&1 &
 
 [ -n "${KEEPALIVED:-}" ] || command -v keepalived >/dev/null || fail "keepalived is missing; the tests use it as the peer"
 heading "peer: ${KEEPALIVED:-$(command -v keepalived)}, subject: ${SUBJECT:-vrrpd}"
-# One build of all test programs keeps every CPU busy, which one build per program does not.
-cargo test --release --workspace --no-run
+# The first attempt fails if the compiler had yet to be installed.
+wait_for build || build
 heading "all tests except the network tests"
 cargo test --release --workspace --lib --bins --examples
 cargo test --release --doc
 for test in tests/*.rs tests/*/main.rs; do
     name=${test#tests/} name=${name%/main.rs} name=${name%.rs}
     case $name in
-        netns | long | health_checks) ;;
+        netns | long | allocations | health_checks) ;;
         *) cargo test --release --test "$name" ;;
     esac
 done
-# The long simulations only compute, and the health checks mostly wait.
-nice -n 19 cargo test --release --test long > "$scratch/long.log" 2>&1 &
-simulations=$!
+# The long simulations only compute, and the other two mostly wait.
+in_background long nice -n 19 cargo test --release --test long
+in_background allocations cargo test --release --test allocations
 cargo test --release --test health_checks
-wait "$simulations" || { cat "$scratch/long.log"; fail "the long simulations failed"; }
-cat "$scratch/long.log"
+wait_for allocations
+wait_for long
 heading "the network tests: real daemons in namespaces"
 # keepalived before 2.4 has neither auth_hmac nor v3_checksum_as_v2, and takes over when a reload changes the advertised
 # addresses. A second vrrpd can be the peer in those tests.
@@ -78,23 +104,22 @@ needs_current_peer=(hmac replayed_signed_adverts replays_are_known modes_go_toge
 needs_keepalived_2_4=(configurations_do_what_they_do keepalived_2_4::)
 left_out=
 tests/newest-etcd.sh > /dev/null || fail "cannot download the etcd of Debian unstable"
+skip_2_4=() skip_current_peer=()
 if "${KEEPALIVED:-keepalived}" -v 2>&1 | grep -E '^Keepalived v(1|2\.[0-3])\.' > /dev/null; then
-    skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}")
-    network_tests --skip conformance:: --skip released:: "${needs_current_peer[@]/#/--skip=}" "${skip_2_4[@]}"
-    heading "features that this keepalived lacks, with vrrpd as the peer"
-    SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
+    skip_2_4=("${needs_keepalived_2_4[@]/#/--skip=}") skip_current_peer=("${needs_current_peer[@]/#/--skip=}")
     left_out+="; $(count_tests "${needs_keepalived_2_4[@]}") left out because KEEPALIVED does not name keepalived 2.4"
-else
-    network_tests --skip conformance:: --skip released::
 fi
-heading "an upgrade from the released version, and a rollback"
-if [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh --available; then
-    # Build it before any daemon runs, whose timing the compiler would disturb.
-    [ -n "${RELEASED_VRRPD:-}" ] || tests/upgrade/released.sh > /dev/null
-    SUBJECT=vrrpd network_tests released::
+network_tests --skip conformance:: --skip released:: "${skip_current_peer[@]}" "${skip_2_4[@]}"
+heading "an upgrade from the released version and a rollback, and features that this keepalived lacks"
+if has_released_version; then
+    SUBJECT=vrrpd in_background released cargo test --release --test netns -- --test-threads=3 released::
 else
     left_out+="; $(count_tests released::) left out because this clone lacks the released commit"
 fi
+if [ ${#skip_current_peer[@]} -gt 0 ]; then
+    SUBJECT=vrrpd PEER=vrrpd network_tests "${needs_current_peer[@]}" "${skip_2_4[@]}"
+fi
+[ -z "${background[released]:-}" ] || wait_for released
 heading "the published list of 22 tests: vrrpd, and keepalived as a control"
 for subject in vrrpd keepalived; do
     SUBJECT=$subject network_tests conformance::
