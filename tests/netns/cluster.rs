@@ -192,14 +192,21 @@ impl EtcdCluster {
 
     /// Returns the index of the etcd leader, counted from 0.
     pub(crate) fn leader(&self, lab: &Lab) -> usize {
-        let leads = |number: &usize| {
-            let url = format!("http://10.0.0.{number}:2379/v3/maintenance/status");
-            let output = lab.host(*number).output(&format!("curl --silent --max-time 2 --data {{}} {url}"));
-            let output: serde_json::Value = serde_json::from_str(&output).unwrap();
-            output["leader"].is_string() && output["leader"] == output["header"]["member_id"]
-        };
-        ETCD_NODES.iter().position(leads).expect("etcd has a leader")
+        ETCD_NODES.iter().position(|number| is_etcd_leader(lab, *number)).expect("etcd has a leader")
     }
+
+    /// Waits until another member has replaced the dead leader with the index `dead`.
+    pub(crate) fn wait_for_new_leader(&self, lab: &Lab, dead: usize) {
+        let others = || ETCD_NODES.iter().filter(|number| **number != ETCD_NODES[dead]);
+        lab.wait(LIMIT, "etcd has a new leader", || others().any(|number| is_etcd_leader(lab, *number)));
+    }
+}
+
+fn is_etcd_leader(lab: &Lab, number: usize) -> bool {
+    let url = format!("http://10.0.0.{number}:2379/v3/maintenance/status");
+    let output = lab.host(number).output(&format!("curl --silent --max-time 10 --data {{}} {url}"));
+    let output: serde_json::Value = serde_json::from_str(&output).unwrap();
+    output["leader"].is_string() && output["leader"] == output["header"]["member_id"]
 }
 
 impl Drop for EtcdCluster {
