@@ -206,6 +206,8 @@ impl Driver {
         if turn.packets < PACKETS_PER_TIMER
             && let Some(received) = self.sockets.try_receive()
         {
+            // Read after `waited` was, so that a preemption in between cannot make the packet seem older than it is.
+            let now = kernel::now();
             turn.packets += 1;
             turn.is_flooded |= turn.packets == PACKETS_PER_TIMER;
             turn.first_arrival.get_or_insert_with(|| now - received.waited);
