@@ -16,6 +16,7 @@ use vrrpd_sys::seccomp::{self, Profile};
 
 use super::account::{Account, USER_NAME};
 use super::context::Context;
+use super::privileges::reduce_capabilities;
 use super::procfs;
 
 /// How the unprivileged processes of a daemon are confined. A process that runs with another value must be replaced.
@@ -141,10 +142,7 @@ fn switch_user(account: Account, keeps_capabilities: bool) -> nix::Result<()> {
 }
 
 fn keep_capabilities(keep: &CapsHashSet) -> Result<(), caps::errors::CapsError> {
-    let kept = caps::read(None, CapSet::Permitted)?.intersection(keep).copied().collect();
-    // The effective set must stay a subset of the permitted one, so it is set first.
-    caps::set(None, CapSet::Effective, &kept)?;
-    caps::set(None, CapSet::Permitted, &kept)?;
+    reduce_capabilities(|permitted| &permitted & keep)?;
     // This also clears the ambient set.
     caps::clear(None, CapSet::Inheritable)
 }

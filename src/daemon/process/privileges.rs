@@ -66,9 +66,12 @@ impl Privileges {
             // The daemon was started with `no_new_privs`, so scripts could not regain a dropped capability.
             return;
         }
-        // Child processes and scripts are started by executing this binary.
-        let kept = self.with(is_binary_private_to_another_user(), [Capability::CAP_DAC_OVERRIDE]);
-        if let Err(error) = kept.drop_other_capabilities() {
+        let kept = self
+            // Child processes and scripts are started by executing this binary.
+            .with(is_binary_private_to_another_user(), [Capability::CAP_DAC_OVERRIDE])
+            // The scripts of a daemon without root regain nothing on `execve`; they inherit the ambient set.
+            .with(self.starts_scripts, caps::read(None, CapSet::Ambient).unwrap_or_default());
+        if let Err(error) = reduce_capabilities(|permitted| kept.select(permitted)) {
             debug!("cannot drop capabilities: {error}");
         }
         if !self.starts_scripts
@@ -76,13 +79,6 @@ impl Privileges {
         {
             debug!("cannot set no_new_privs: {error}");
         }
-    }
-
-    fn drop_other_capabilities(self) -> Result<(), CapsError> {
-        let kept = self.select(caps::read(None, CapSet::Permitted)?);
-        // The effective set must be a subset of the permitted one, so it is reduced first.
-        caps::set(None, CapSet::Effective, &kept)?;
-        caps::set(None, CapSet::Permitted, &kept)
     }
 
     /// Returns the capabilities to keep of those that the process is `permitted`.
@@ -93,6 +89,14 @@ impl Privileges {
         permitted.retain(|capability| wanted.has(*capability));
         permitted
     }
+}
+
+/// Reduces this thread's permitted and effective capabilities to those that `select` picks from the permitted ones.
+pub(super) fn reduce_capabilities(select: impl FnOnce(CapsHashSet) -> CapsHashSet) -> Result<(), CapsError> {
+    let kept = select(caps::read(None, CapSet::Permitted)?);
+    // The effective set must be a subset of the permitted one, so it is reduced first.
+    caps::set(None, CapSet::Effective, &kept)?;
+    caps::set(None, CapSet::Permitted, &kept)
 }
 
 /// Whether another user owns the running binary and has not made it executable for all, as after `cargo install` with a

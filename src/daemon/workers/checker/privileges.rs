@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::MetadataExt;
 
-use caps::{CapSet, Capability};
+use caps::Capability;
 use nix::unistd::geteuid;
 use vrrpd_sys::kernel::Ipvs;
 
@@ -18,7 +18,5 @@ pub(super) fn restrict(needed: Privileges, has_log_file: bool) {
     needed
         // Log rotation may create the new file for another user.
         .with(has_log_file || has_foreign_dump_directory, [Capability::CAP_DAC_OVERRIDE])
-        // The scripts of a daemon without root regain nothing on `execve`; they inherit the ambient set.
-        .with(needed.starts_scripts(), caps::read(None, CapSet::Ambient).unwrap_or_default())
         .apply();
 }
