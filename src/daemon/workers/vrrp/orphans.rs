@@ -128,7 +128,9 @@ impl Candidate {
         let is_call = self.runs(&program) && self.ends_with(&arguments);
         match &service.agent {
             // Release 788821e calls systemctl directly.
-            Agent::Systemd(unit) => is_call || self.ends_with(&[&task.to_string(), "--quiet", "--", unit]),
+            Agent::Systemd(unit) => {
+                is_call || self.ends_with(&[task.to_string().as_str(), "--quiet", "--", unit])
+            }
             Agent::Ocf { .. } | Agent::Program(_) => {
                 is_call && self.has(script::SERVICE_VARIABLE, &service.name)
             }
