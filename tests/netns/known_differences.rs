@@ -336,6 +336,13 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "it treats the address as removed by another program",
     ),
     ("with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries", "the others go as well"),
+    ("a_backup_waits_for_a_master_that_was_paused_along_with_it", "it takes over at once"),
+    ("a_script_of_another_user_inherits_no_descriptor_or_signal_setting", "its scripts keep the OOM score"),
+    (
+        "the_vrrp_process_keeps_its_core_dumps_and_small_pages_after_a_script_of_another_user",
+        "it uses huge pages",
+    ),
+    ("status_shows_why_a_script_cannot_be_executed", "it has no status interface"),
 ];
 
 /// Runs `test`. If keepalived is the program under test, asserts instead that `test` fails, as

@@ -7,11 +7,12 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use tempfile::TempDir;
 
+use crate::bench::{Bench, HIGHEST};
 use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::Program;
 use crate::pair::{Pair, SubjectIs};
-use crate::protocol::{HIGH, Protocol};
+use crate::protocol::{HIGH, LOW, Protocol};
 use crate::script::executable;
 
 #[test]
@@ -73,6 +74,30 @@ fn a_backup_that_was_stopped_reads_its_queued_adverts_before_its_timers() {
     assert_eq!(pair.backup.worker(), Some(worker), "the VRRP process was replaced");
     let frames = pair.validated_frames();
     assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
+}
+
+/// The pause ends so soon after the master down interval that, by this timer alone, it looks like a scheduling delay.
+#[test]
+fn a_backup_waits_for_a_master_that_was_paused_along_with_it() {
+    fails_in_keepalived("a_backup_waits_for_a_master_that_was_paused_along_with_it", || {
+        let bench = Bench::new(Protocol::V3);
+        let (advert, interval) = (bench.advert(HIGHEST), bench.protocol.interval());
+        let node = bench.start_backup(LOW, &[]);
+        let worker = node.worker().expect("the vrrp pid file names a process");
+        bench.send(&advert);
+        let resume_at = Instant::now() + bench.protocol.master_down(LOW) + interval / 50;
+        thread::sleep(interval / 2);
+        kill(worker, Signal::SIGSTOP).unwrap();
+        thread::sleep(resume_at.saturating_duration_since(Instant::now()));
+        kill(worker, Signal::SIGCONT).unwrap();
+        bench.lab.assert_holds(interval / 2, "the router stays BACKUP", || bench.adverts().is_empty());
+        bench.advertise(&advert, 4);
+        bench.assert_advertises(
+            bench.last_sent(),
+            bench.protocol.master_down(LOW),
+            "the router takes over on time",
+        );
+    });
 }
 
 #[test]

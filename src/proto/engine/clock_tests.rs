@@ -34,9 +34,15 @@ fn announced(engine: &mut Engine, milliseconds: u64, unix_at_zero: Duration) -> 
 fn late_wakeup_extends_the_master_down_timer_once() {
     // The advert interval in centiseconds, then the wake-up delay and the expected timer extension in
     // milliseconds.
-    for (interval, late, more) in
-        [(1, 35, 20), (1, 0, 0), (10, 35, 200), (10, 4, 0), (100, 35, 0), (100, 1_500, 2_000)]
-    {
+    for (interval, late, more) in [
+        (1, 35, 20),
+        (1, 4, 0),
+        (10, 49, 0),
+        (10, 60, 120),
+        (10, 350, 200),
+        (100, 35, 0),
+        (100, 1_500, 2_000),
+    ] {
         let advert_interval = AdvertInterval::V3(Centiseconds::new(interval).unwrap());
         let priority = Priority::clamped(100);
         let backup = VrrpInstance { advert_interval, priority, ..multicast(51, &["10.0.0.100"]) };
@@ -52,6 +58,19 @@ fn late_wakeup_extends_the_master_down_timer_once() {
         engine.handle(ends + late, Event::WokeLate(late), &mut Vec::new());
         assert_eq!(engine.deadline().unwrap().max(now), ends, "only once");
     }
+}
+
+#[test]
+fn a_pause_that_ends_just_after_the_master_down_interval_is_detected() {
+    let interval = Duration::from_secs(1);
+    let mut engine =
+        started([VrrpInstance { priority: Priority::clamped(100), ..multicast(51, &["10.0.0.100"]) }]);
+    let (check, expiry) = (engine.pause_check().unwrap(), engine.deadline().unwrap());
+    assert_eq!(check + interval, expiry);
+    let resumed = expiry + Duration::from_micros(1);
+    engine.handle(resumed, Event::WokeLate(resumed.since(check)), &mut Vec::new());
+    assert_eq!(engine.deadline(), Some(resumed + interval * 2));
+    assert_eq!(masters([multicast(51, &["10.0.0.100"])]).pause_check(), None);
 }
 
 #[test]

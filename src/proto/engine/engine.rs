@@ -169,6 +169,12 @@ impl Engine {
         Instant::earliest(&[self.instances.deadline(), self.other_deadline]).filter(|_| self.is_running())
     }
 
+    /// Returns a time before the next takeover at which the process should wake up, only to report a delay as
+    /// [`Event::WokeLate`]. It may have passed.
+    pub fn pause_check(&self) -> Option<Instant> {
+        self.instances.pause_check()
+    }
+
     /// Whether the shutdown that [`Event::Stop`] began is complete.
     pub fn is_finished(&self) -> bool {
         self.stage == Stage::Stopped

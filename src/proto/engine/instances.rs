@@ -209,6 +209,11 @@ impl Instances {
         self.timers.first().map(|(_, at)| at)
     }
 
+    /// Returns the [`Instance::pause_check`] of the instance with the earliest timer.
+    pub(super) fn pause_check(&self) -> Option<Instant> {
+        self.timers.first().and_then(|(slot, _)| self[slot].pause_check())
+    }
+
     /// Returns the index of the earliest timer, if that timer has expired.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
         self.timers.due(now)

@@ -1666,20 +1666,34 @@ impl Instance {
         self.detect_stall(now);
     }
 
+    /// Returns when the process should wake up to detect a pause: one advert interval before a backup declares the
+    /// master down.
+    ///
+    /// A pause that lasts until the master-down timer expires makes that wake-up at least one interval late. A wake-up at
+    /// the expiry itself could be late by as little as an ordinary scheduling delay.
+    pub fn pause_check(&self) -> Option<Instant> {
+        let Phase::Backup(backup) = &self.phase else { return None };
+        let ends = match self.preempted_master() {
+            Some(_) => backup.lower_master_until?,
+            None if backup.wait == Wait::MasterDown => backup.since + self.wait(backup.wait),
+            None => return None,
+        };
+        Some(ends - self.master_interval.duration())
+    }
+
     /// Handles a wake-up of the process that was delayed by `late`. Returns whether the master-down timer was
     /// extended.
     ///
-    /// If a backup's timer has expired or is about to, the backup waits two more advert intervals. The cause
-    /// is often a pause of the hypervisor, which paused the master too. The timer is extended only once. The
-    /// same applies to the timeout for a lower-priority master that the backup is preempting.
+    /// A delay of half an advert interval or more is often a pause of the hypervisor, which paused the master too. A
+    /// backup then waits for at least twice the delay, up to two intervals. The timer is extended only once. The same
+    /// applies to the timeout for a lower-priority master that the backup is preempting.
     pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
         let interval = self.master_interval.duration();
-        let threshold = if is_short(interval) { interval / 20 } else { interval };
         let Phase::Backup(backup) = self.phase else { return false };
-        if late < threshold || backup.is_extended {
+        if late < interval / 2 || backup.is_extended {
             return false;
         }
-        let until = now + interval * 2;
+        let until = now + late.min(interval) * 2;
         if self.preempted_master().is_some() {
             let is_near = backup.lower_master_until.is_some_and(|ends| ends < until);
             if is_near {

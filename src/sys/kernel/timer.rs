@@ -51,9 +51,9 @@ impl DeadlineTimer {
     }
 
     /// Sets the timer like [`Self::set`], but may leave it at an earlier deadline. It is rearmed only once
-    /// its remaining time falls below a third of the time to `deadline`.
+    /// its remaining time falls below three fifths of the time to `deadline`.
     ///
-    /// This saves most system calls for a deadline that each advert postpones. A BACKUP waits for three
+    /// This saves system calls for a deadline that each advert postpones. A BACKUP sleeps for at least two
     /// advert intervals, so the timer still never expires early while adverts arrive on time.
     ///
     /// # Errors
@@ -61,7 +61,7 @@ impl DeadlineTimer {
     pub fn set_no_later_than(&mut self, now: Instant, deadline: Instant) -> io::Result<()> {
         let left = |at: Instant| at.as_nanos().saturating_sub(now.as_nanos());
         match self.armed {
-            Some(armed) if armed <= deadline && left(armed) >= left(deadline) / 3 => Ok(()),
+            Some(armed) if armed <= deadline && left(armed) >= left(deadline) / 5 * 3 => Ok(()),
             _ => self.set(Some(deadline)),
         }
     }
@@ -233,7 +233,7 @@ mod tests {
         run(async {
             let mut timer = DeadlineTimer::new().unwrap();
             let at = |seconds| Instant::ZERO + Duration::from_secs(seconds);
-            for (now, deadline, armed) in [(0, 30, 30), (10, 40, 30), (21, 51, 51), (22, 25, 25)] {
+            for (now, deadline, armed) in [(0, 30, 30), (10, 40, 30), (13, 43, 43), (22, 25, 25)] {
                 timer.set_no_later_than(at(now), at(deadline)).unwrap();
                 assert_eq!(timer.armed, Some(at(armed)), "at {now} s");
             }

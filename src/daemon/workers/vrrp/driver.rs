@@ -32,8 +32,8 @@ const TIMERS_PER_TURN: usize = 16;
 const ADVERTS_PER_TIMESTAMP: usize = 8;
 /// Capacity to which the buffer of engine actions is shrunk; enough for the adverts of a thousand instances.
 const RETAINED_ACTIONS: usize = 1024;
-/// Smallest wake-up delay that is reported to the engine. With the shortest advert interval, it can cost an advert.
-const MIN_OVERSLEEP: Duration = Duration::from_micros(500);
+/// Smallest wake-up delay that is reported to the engine. It is half of the shortest advert interval.
+const MIN_OVERSLEEP: Duration = Duration::from_millis(5);
 
 /// The engine with its sockets, its timer and its clocks.
 pub(super) struct Driver {
@@ -138,7 +138,8 @@ impl Driver {
         let mut now = kernel::now();
         loop {
             let started = now;
-            let deadlines = [self.engine.deadline(), self.sockets.deadline(), until];
+            let pause_check = self.engine.pause_check().filter(|at| *at > now);
+            let deadlines = [self.engine.deadline(), pause_check, self.sockets.deadline(), until];
             let deadline =
                 Instant::earliest(&deadlines).unwrap_or(Instant::MAX).min(now + heartbeat::INTERVAL);
             if let Some(pause) = burst.pause(now, deadline) {
