@@ -7,7 +7,7 @@ use nix::unistd::{Gid, Group, Uid, User, getegid, geteuid, getgrouplist, getgrou
 use serde::{Deserialize, Serialize};
 
 /// The numeric user and group IDs that a process runs with.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Identity {
     pub uid: u32,
     /// Primary group ID.

@@ -123,6 +123,14 @@ pub async fn signal_pending(signals: &SigSet) -> io::Result<()> {
     signals.readable().await.map(drop)
 }
 
+/// Reaps the child `pid` if it has exited. nix's `waitpid` loses the status after a real-time signal.
+pub(crate) fn try_reap(pid: Pid) -> io::Result<Option<ExitStatus>> {
+    let mut status = 0;
+    // SAFETY: the kernel writes one integer to `status`.
+    let reaped = Errno::result(unsafe { libc::waitpid(pid.as_raw(), &raw mut status, libc::WNOHANG) })?;
+    Ok((reaped != 0).then(|| ExitStatus::from_raw(status)))
+}
+
 /// A pidfd (Linux 5.3), which refers to a process that need not be our child.
 pub struct PidFd(AsyncFd<OwnedFd>);
 

@@ -102,6 +102,7 @@ mod reload_options;
 mod reset_connections;
 mod routing;
 mod script_groups;
+mod script_start;
 mod service_commands;
 mod services;
 mod shared_resources;

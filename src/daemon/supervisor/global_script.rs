@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tracing::{error, info, warn};
 use vrrpd_model::config::TimedCommand;
-use vrrpd_sys::script::{Leader, ScriptPermissions};
+use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
 
 use crate::daemon::systemd;
 
@@ -28,12 +28,16 @@ pub(crate) async fn run(
     };
     info!("Running {keyword} {}", permission.called.display());
     systemd::extend_timeout(script.timeout + GRACE);
-    let mut leader = match tokio::time::timeout(script.timeout, Leader::start(permission, args)).await {
+    let (starter, group) = (Starter::default(), Group::default());
+    let start = starter.start_retrying(group.clone(), permission.clone(), args.to_vec(), Vec::new());
+    let mut leader = match tokio::time::timeout(script.timeout, start).await {
         Ok(Ok(leader)) => leader,
         Ok(Err(error)) => return error!("{keyword} could not be started: {error}"),
-        Err(_) => return error!("{keyword} could not be started within {} s", script.timeout.as_secs()),
+        Err(_) => {
+            group.end(Signal::SIGKILL);
+            return error!("{keyword} could not be started within {} s", script.timeout.as_secs());
+        }
     };
-    let group = leader.group();
     tokio::select! {
         ended = leader.ended() => return log_result(keyword, ended),
         () = cancelled => info!("Terminating {keyword}, because the daemon is stopping"),

@@ -16,9 +16,10 @@ use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, RunningCa
 use vrrpd_proto::track::Outcome;
 
 use super::exit_reason::ExitReason;
+use super::group::Group;
 use super::orphan::Orphan;
 use super::runner::outcome;
-use super::spawn::{Group, Launch};
+use super::spawn::Launch;
 use super::starter::Starter;
 use super::stderr::{StderrCapture, wait_capturing};
 use super::tasks::{TaskEvent, Tasks};

@@ -4,22 +4,20 @@
 //! original limit, since some close every descriptor below it or cannot handle large numbers. Transparent
 //! huge pages are disabled because the kernel would clear 2 MB where a few hundred kB are used.
 
-use std::ffi::OsString;
-use std::fmt::Display;
-use std::sync::{LazyLock, OnceLock};
-use std::{fs, io};
+use std::fs;
+use std::sync::{LazyLock, Mutex, OnceLock, PoisonError};
 
-use nix::sys::prctl::{get_thp_disable, set_thp_disable};
+use nix::fcntl::{OFlag, open};
+use nix::sys::prctl::{get_dumpable, get_thp_disable, set_dumpable, set_thp_disable};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use nix::sys::stat::Mode;
+use nix::unistd::write;
 use tracing::{debug, warn};
 
 /// The soft open file limit before it was raised.
 static FILES: OnceLock<u64> = OnceLock::new();
 /// Set if transparent huge pages were enabled before vrrpd disabled them for itself.
 static HUGE_PAGES: OnceLock<()> = OnceLock::new();
-
-/// The argument that makes `vrrpd __script` enable transparent huge pages again.
-const HUGE: &str = "huge-pages";
 
 /// Raises the soft limit of open files to the hard limit.
 pub fn raise_open_file_limit() {
@@ -43,58 +41,82 @@ pub fn disable_huge_pages() {
 }
 
 /// The original process settings to restore in a child.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug)]
 pub(super) struct Inherited {
     /// The soft limit of open files.
-    pub(super) files: Option<u64>,
-    pub(super) huge_pages: bool,
+    files: Option<u64>,
+    huge_pages: bool,
+    /// Whether the daemon is protected from the OOM killer. The unit's `OOMScoreAdjust` is not meant for scripts.
+    resets_oom_score: bool,
 }
 
 impl Inherited {
-    /// The original open file limit and huge page setting, as far as vrrpd has changed them for itself.
     pub(super) fn of_children() -> Self {
-        Self { files: FILES.get().copied(), huge_pages: HUGE_PAGES.get().is_some() }
-    }
-
-    /// Encodes the original open file limit and huge page setting as command-line arguments.
-    pub(super) fn to_args(self) -> impl Iterator<Item = OsString> {
-        let huge = self.huge_pages.then(|| HUGE.to_owned());
-        self.files.map(|files| files.to_string()).into_iter().chain(huge).map(OsString::from)
-    }
-
-    /// Parses the open file limit and huge page setting from command-line arguments built by [`Self::to_args`].
-    pub(super) fn from_args(args: &[OsString]) -> Option<Self> {
-        let (huge_pages, files) = match args {
-            [files @ .., last] if last == HUGE => (true, files),
-            files => (false, files),
-        };
-        let files = match files {
-            [] => None,
-            [files] => Some(files.to_str()?.parse().ok()?),
-            _ => return None,
-        };
-        Some(Self { files, huge_pages })
-    }
-
-    /// Restores the original open file limit and huge page setting in this process.
-    pub(super) fn apply(self) -> io::Result<()> {
-        if self.huge_pages {
-            set_thp_disable(false)?;
+        static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
+            fs::read_to_string("/proc/self/oom_score_adj")
+                .is_ok_and(|score| score.trim_start().starts_with('-'))
+        });
+        Self {
+            files: FILES.get().copied(),
+            huge_pages: HUGE_PAGES.get().is_some(),
+            resets_oom_score: *PROTECTED,
         }
-        let Some(soft) = self.files else { return Ok(()) };
-        let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
-        Ok(setrlimit(Resource::RLIMIT_NOFILE, soft.min(hard), hard)?)
+    }
+
+    /// Restores the original settings in a new child, without allocating. Its program runs even if that fails.
+    pub(super) fn apply(self) {
+        if self.huge_pages {
+            let _ = set_thp_disable(false);
+        }
+        if let (Some(soft), Ok((_, hard))) = (self.files, getrlimit(Resource::RLIMIT_NOFILE)) {
+            let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.min(hard), hard);
+        }
+        if self.resets_oom_score {
+            let score = open(c"/proc/self/oom_score_adj", OFlag::O_WRONLY | OFlag::O_CLOEXEC, Mode::empty());
+            let _ = score.and_then(|score| write(score, b"0"));
+        }
     }
 }
 
-/// Resets the OOM score of a child, since the unit's `OOMScoreAdjust` is meant only for the daemon. `process`
-/// is a PID or `self`.
-pub(super) fn reset_oom_score(process: &dyn Display) {
-    static PROTECTED: LazyLock<bool> = LazyLock::new(|| {
-        fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.trim_start().starts_with('-'))
-    });
-    if *PROTECTED {
-        // The process may already have exited.
-        let _ = fs::write(format!("/proc/{process}/oom_score_adj"), "0");
+/// Exists while a new child shares this process's address space.
+///
+/// Two settings belong to the address space, so the child changes them for its parent too: it enables huge pages, and the
+/// kernel disables core dumps and tracing when the child changes its user. They are restored when no such child is left.
+/// Any earlier, that child's user could trace it and thereby write to this process's memory.
+pub(super) struct SharedAddressSpace(());
+
+/// The children that share the address space.
+struct Sharing {
+    children: usize,
+    /// Whether this process was dumpable before the first of them started.
+    was_dumpable: bool,
+}
+
+static SHARING: Mutex<Sharing> = Mutex::new(Sharing { children: 0, was_dumpable: false });
+
+impl SharedAddressSpace {
+    pub(super) fn begin() -> Self {
+        let mut sharing = SHARING.lock().unwrap_or_else(PoisonError::into_inner);
+        if sharing.children == 0 {
+            sharing.was_dumpable = get_dumpable() == Ok(true);
+        }
+        sharing.children += 1;
+        Self(())
+    }
+}
+
+impl Drop for SharedAddressSpace {
+    fn drop(&mut self) {
+        let mut sharing = SHARING.lock().unwrap_or_else(PoisonError::into_inner);
+        sharing.children -= 1;
+        if sharing.children > 0 {
+            return;
+        }
+        if sharing.was_dumpable {
+            let _ = set_dumpable(true);
+        }
+        if HUGE_PAGES.get().is_some() {
+            let _ = set_thp_disable(true);
+        }
     }
 }

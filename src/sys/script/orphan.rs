@@ -8,8 +8,8 @@ use futures_util::future::BoxFuture;
 use vrrpd_proto::takeover::services::CallResult;
 
 use super::exit_reason::ExitReason;
+use super::group::Group;
 use super::runner::outcome;
-use super::spawn::Group;
 use super::stderr::{StderrCapture, wait_capturing};
 
 /// A running resource agent or fence agent that a previous worker process started.

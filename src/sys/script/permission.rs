@@ -58,7 +58,7 @@ pub struct ScriptPermissions {
     /// The resolved users of commands and owners of FIFOs.
     accounts: FxHashMap<Account, Result<Identity, AccountError>>,
     /// The users of the allowed track scripts and notify scripts of VRRP instances.
-    vrrp_users: FxHashSet<u32>,
+    vrrp_users: FxHashSet<Identity>,
 }
 
 impl ScriptPermissions {
@@ -80,7 +80,8 @@ impl ScriptPermissions {
         for command in checks.chain(scripts.map(Cow::Borrowed)) {
             permissions.add(command);
         }
-        permissions.vrrp_users = permissions.known.values().flatten().map(|one| one.identity.uid).collect();
+        permissions.vrrp_users =
+            permissions.known.values().flatten().map(|one| one.identity.clone()).collect();
         for command in readers.chain(balancing) {
             permissions.add(Cow::Borrowed(command));
         }
@@ -183,10 +184,9 @@ impl ScriptPermissions {
         !self.vrrp_users.is_empty()
     }
 
-    /// Whether any of those scripts runs as a user other than that of this process.
+    /// Whether any of those scripts has another user or other groups than this process.
     pub fn has_vrrp_scripts_of_others(&self) -> bool {
-        let own = Identity::own().uid;
-        self.vrrp_users.iter().any(|uid| *uid != own)
+        self.vrrp_users.iter().any(|identity| !identity.is_own())
     }
 
     /// Logs the disabled commands and security warnings, in keepalived's wording where it has one.

@@ -20,8 +20,9 @@ use vrrpd_proto::track::{Outcome, Signal};
 
 use super::ScriptPermissions;
 use super::check_output::CheckOutput;
+use super::group::Group;
 use super::permission::executed;
-use super::spawn::{Group, Launch};
+use super::spawn::Launch;
 use super::starter::Starter;
 use super::tasks::{TaskEvent, Tasks};
 

@@ -1,4 +1,4 @@
-//! Starts processes on a helper thread. `posix_spawn` blocks until the child calls `exec`, which a busy CPU
+//! Starts processes on a helper thread. A start blocks until the child has executed its program, which a busy CPU
 //! or a slow file server can delay, and adverts must not wait for that.
 
 use std::io;
@@ -10,7 +10,8 @@ use tokio::time::{sleep, timeout};
 use vrrpd_host::resources::{blocking, shortage};
 
 use super::ScriptPermission;
-use super::spawn::{Group, Launch, Leader, report_retry};
+use super::group::Group;
+use super::spawn::{Launch, Leader};
 
 /// Starts processes one at a time, in the order of the requests.
 #[derive(Clone, Debug, Default)]
@@ -22,18 +23,28 @@ pub struct Starter {
 }
 
 impl Starter {
-    /// The longest time for which a stalled process start, as on a dead file server, delays later starts.
+    /// The longest time that a start waits for earlier ones.
     const TURN_TIMEOUT: Duration = Duration::from_secs(1);
+    /// The time after which later starts no longer wait for a child that hangs in `execve`, as on a dead file server.
+    const EXEC_TIMEOUT: Duration = Duration::from_millis(100);
 
     /// Starts a script or agent as the leader of the process group `group`. Needs a tokio runtime.
     pub(crate) async fn start(&self, group: Group, launch: Launch) -> io::Result<Leader> {
         let turn = timeout(Self::TURN_TIMEOUT, self.turn.lock()).await;
-        let started = blocking::try_spawn(move || launch.spawn(group))?.await;
+        let leader_group = group.clone();
+        let mut started = blocking::try_spawn(move || launch.spawn(leader_group))?;
+        loop {
+            match timeout(Self::EXEC_TIMEOUT, &mut started).await {
+                Ok(result) => return result,
+                Err(_) if group.has_leader() => break,
+                Err(_) => {}
+            }
+        }
         drop(turn);
-        started?.executed().await
+        started.await
     }
 
-    /// Starts a notify script. While the host lacks the resources for that, it retries: a state change is reported only once.
+    /// Starts a script that runs only once, such as a notify script. Retries while the host lacks the resources.
     ///
     /// # Errors
     /// The script cannot be started for another reason.
@@ -50,7 +61,10 @@ impl Starter {
             let launch =
                 Launch { variables: variables.clone(), ..Launch::new(permission.clone(), args.clone()) };
             match self.start(group.clone(), launch).await {
-                Err(error) if shortage::is_shortage(&error) => report_retry(&permission, &error),
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
                 started => return started,
             }
             if place.is_none() {

@@ -170,8 +170,8 @@ mod tests {
 
     use super::*;
     use crate::script::exit_reason::ExitReason;
-    use crate::script::spawn::{Group, Launch};
     use crate::script::starter::Starter;
+    use crate::script::{Group, Launch};
     use crate::script::{ScriptPermissions, write_executable};
 
     const LIMIT: Duration = Duration::from_secs(10);

@@ -13,7 +13,7 @@ use vrrpd_sys::checker::CheckNeeds;
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::privileges::Privileges;
 
-/// What an unprivileged client process needs to switch its user.
+/// What a script or an unprivileged client process needs to switch its user.
 const SWITCH_USER: [Capability; 2] = [CAP_SETUID, CAP_SETGID];
 /// Binding a lower port needs `CAP_NET_BIND_SERVICE`.
 const FIRST_UNPRIVILEGED_PORT: u16 = 1024;
@@ -32,6 +32,7 @@ pub(super) fn of_vrrp<S>(config: &WorkerConfig<S>) -> Privileges {
         .with_scripts(starts_scripts)
         // Addresses, routes and the firewall; adverts and ARP.
         .with(true, [CAP_NET_ADMIN, CAP_NET_RAW])
+        .with(config.permissions.has_vrrp_scripts_of_others(), SWITCH_USER)
         // To kill the processes of other users on a timeout.
         .with(config.permissions.has_vrrp_scripts_of_others() || runs_agents || has_lease, [CAP_KILL])
         // Without `no_new_privs`, the etcd clients regain these on `execve`.
@@ -65,7 +66,7 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
         .with(true, sockets.capabilities())
         // The kernel binds the sync daemon's socket with the credentials of this process.
         .with(sync_port.is_some_and(|port| port < FIRST_UNPRIVILEGED_PORT), [CAP_NET_BIND_SERVICE])
-        .with(has_client, SWITCH_USER)
+        .with(has_client || starts_scripts, SWITCH_USER)
         .with(has_client || starts_scripts, [CAP_KILL])
         // FIFOs, dump files, tracked files, keys and certificates may belong to other users.
         .with(!config.fifos.is_empty() || has_dump_path(&model.global), [CAP_DAC_OVERRIDE])

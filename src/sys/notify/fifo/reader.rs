@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::config::Command;
 
-use crate::script::{Leader, ScriptPermission, ScriptPermissions};
+use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
 
 /// The handle of a running FIFO reader script.
 #[derive(Debug)]
@@ -70,10 +70,18 @@ impl Script {
             sleep(Reader::GRACE).await;
             (&mut stop_request).await
         };
+        let (starter, group) = (Starter::default(), Group::default());
+        let start = starter.start_retrying(
+            group.clone(),
+            self.permission.clone(),
+            self.arguments.clone(),
+            Vec::new(),
+        );
         let started = tokio::select! {
             biased;
-            started = Leader::start(&self.permission, &self.arguments) => started,
+            started = start => started,
             _ = cancelled => {
+                group.end(Signal::SIGKILL);
                 return warn!("FIFO script {} could not be started before the reload or shutdown", self.command_line);
             }
         };
@@ -81,7 +89,6 @@ impl Script {
             Ok(leader) => leader,
             Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.command_line),
         };
-        let group = leader.group();
         let exit_timeout = tokio::select! {
             ended = leader.ended() => {
                 if self.stops.load(Ordering::Relaxed) {
