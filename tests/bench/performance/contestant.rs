@@ -64,6 +64,16 @@ impl Contestant {
     pub(crate) fn start_at(&self, host: u8, configuration: &str) -> io::Result<Daemon<'_>> {
         Daemon::start(&self.hosts[usize::from(host)], &self.program, self.directory.path(), configuration)
     }
+
+    /// Starts another daemon of this program, on its own host and with its files in `directory`.
+    pub(crate) fn start_in<'a>(
+        &self,
+        host: &'a Host,
+        directory: &Path,
+        configuration: &str,
+    ) -> io::Result<Daemon<'a>> {
+        Daemon::start(host, &self.program, directory, configuration)
+    }
 }
 
 pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {

@@ -1,4 +1,5 @@
-//! `latency [RUNS]`: how late a BACKUP takes over after its MASTER has failed.
+//! `latency [RUNS]`: how late a BACKUP takes over after its MASTER has failed. `busy [ROUNDS]`: the latest of 200
+//! takeovers beside four busy loops per CPU.
 //!
 //! This program plays the MASTER, so the time of its last advert is known exactly. Zero is the master-down
 //! time: last advert + 3 x interval + skew (RFC 9568 §6.1). Frames carry kernel timestamps from the BACKUP's
@@ -12,7 +13,11 @@ use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::Daemon;
 use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
 
+use crate::busy::Busy;
 use crate::contestant::{Contestant, advert_frame, contestants, median};
+use crate::load::millis;
+use crate::rounds::Rounds;
+use crate::table;
 
 const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
 const VRID: u8 = 51;
@@ -20,7 +25,9 @@ const MASTER: u8 = 200;
 const BACKUP: u8 = 100;
 const INTERVALS: [Duration; 2] = [Duration::from_millis(100), Duration::from_millis(10)];
 /// Adverts that the MASTER sends before it fails: enough for the daemon to return to BACKUP.
-const ADVERTS: u32 = 10;
+const ADVERTS: u32 = 3;
+const BUSY_TAKEOVERS: usize = 200;
+const LOOPS_PER_CPU: usize = 4;
 const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The steps of one takeover, in milliseconds after the master-down time.
@@ -74,6 +81,37 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
         ))?;
     }
     Ok(())
+}
+
+pub(crate) fn run_busy(rounds: usize) -> io::Result<()> {
+    let (contestants, interval) = (contestants()?, INTERVALS[0]);
+    let _busy = Busy::start(LOOPS_PER_CPU * std::thread::available_parallelism()?.get())?;
+    let of = |contestant: &Contestant| {
+        let mut backup = Backup::start(contestant, interval)?;
+        let delay = |_| Ok(backup.takeover().map_err(|error| backup.daemon.with_log(&error))?.advert);
+        let delays: Vec<f64> = (0..BUSY_TAKEOVERS).map(delay).collect::<io::Result<_>>()?;
+        backup.daemon.stop()?;
+        Ok(delays)
+    };
+    let results =
+        Rounds::measure_with_baseline(&contestants, rounds, of, || Ok(longest_oversleep(interval)))?;
+    table::print_header()?;
+    results.row("busy: median takeover delay, ms", |delays| median(delays.iter().copied())).print()?;
+    let longest = |delays: &Vec<f64>| delays.iter().copied().fold(f64::MIN, f64::max);
+    results
+        .row_with_baseline(&format!("busy: longest delay of {BUSY_TAKEOVERS} takeovers, ms"), longest)
+        .print()?;
+    table::finish()
+}
+
+/// Returns the milliseconds by which the latest of as many sleeps as there are takeovers ends late.
+fn longest_oversleep(interval: Duration) -> f64 {
+    let oversleep = |_| {
+        let due = Instant::now() + interval;
+        std::thread::sleep(interval);
+        due.elapsed()
+    };
+    (0..BUSY_TAKEOVERS).map(oversleep).max().map_or(f64::NAN, millis)
 }
 
 /// A daemon whose simulated MASTER repeatedly appears and fails.

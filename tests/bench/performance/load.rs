@@ -5,9 +5,9 @@ use std::net::Ipv4Addr;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use vrrpd_test_support::lan::Host;
+use vrrpd_test_support::lan::{Daemon, Host};
 
-use crate::contestant::advert_frame;
+use crate::contestant::{Contestant, advert_frame};
 
 /// Timeout for each wait in the steady-state benchmark.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
@@ -18,6 +18,14 @@ pub(crate) const VRIDS_PER_LINK: u32 = 255;
 pub(crate) const GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);
 /// Address of vrrpd's metrics endpoint inside its namespace.
 pub(crate) const METRICS: &str = "127.0.0.1:9165";
+
+/// The priority of a MASTER.
+pub(crate) const PRIORITY: u8 = 200;
+/// Delay before a benchmark measurement. It outlasts a new master's two gratuitous ARP bursts and the idle threads of
+/// vrrpd's pool, whose wake-ups would otherwise vanish from the count when they exit. It ends between adverts.
+pub(crate) const SETTLE_TIME: Duration = Duration::from_millis(11_450);
+/// Interval at which a condition is polled.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A number of virtual routers and their advert interval in centiseconds.
 #[derive(Clone, Copy)]
@@ -52,7 +60,12 @@ impl Load {
         all.chunks(VRIDS_PER_LINK as usize).map(<[_]>::to_vec).collect()
     }
 
+    /// Returns the instances and, for vrrpd, a metrics endpoint.
     pub(crate) fn configuration(self, priority: u8) -> String {
+        format!("global_defs {{\n@vrrpd metrics {METRICS}\n}}\n{}", self.instances(priority))
+    }
+
+    pub(crate) fn instances(self, priority: u8) -> String {
         let instance = |router: u32| {
             let ((link, vrid, address), interval) = (place(router), self.interval().as_secs_f64());
             format!(
@@ -60,8 +73,7 @@ impl Load {
                  priority {priority}\n    advert_int {interval}\n    virtual_ipaddress {{\n        {address}/16\n    }}\n}}\n"
             )
         };
-        let global = format!("global_defs {{\n@vrrpd metrics {METRICS}\n}}\n");
-        [global].into_iter().chain((0..self.routers).map(instance)).collect()
+        (0..self.routers).map(instance).collect()
     }
 }
 
@@ -74,6 +86,35 @@ fn place(router: u32) -> (u8, u8, Ipv4Addr) {
 /// Returns `count` VIPs for a single instance.
 pub(crate) fn addresses(count: u16) -> impl Iterator<Item = Ipv4Addr> {
     (0..count).map(u16::to_be_bytes).map(|[high, low]| Ipv4Addr::new(10, 100, high, low))
+}
+
+/// Starts the daemon, waits until all instances of `load` have settled as MASTER, and calls `measure`.
+pub(crate) fn with_masters<T>(
+    contestant: &Contestant,
+    load: Load,
+    configuration: &str,
+    measure: impl FnOnce(&Daemon<'_>) -> io::Result<T>,
+) -> io::Result<T> {
+    let host = &contestant.hosts[1];
+    let all = host.addresses()? + load.routers as usize;
+    let mut daemon = contestant.start(configuration)?;
+    until(&daemon, || Ok(host.addresses()? >= all))?;
+    sleep(SETTLE_TIME);
+    let found = measure(&daemon)?;
+    daemon.stop()?;
+    Ok(found)
+}
+
+/// Polls until `condition` finds the VIPs of `daemon`.
+pub(crate) fn until(daemon: &Daemon<'_>, mut condition: impl FnMut() -> io::Result<bool>) -> io::Result<()> {
+    let began = Instant::now();
+    while !condition()? {
+        if began.elapsed() > TIMEOUT {
+            return Err(io::Error::other(format!("not all VIPs were added\n{}", daemon.log())));
+        }
+        sleep(POLL_INTERVAL);
+    }
+    Ok(())
 }
 
 /// Calls `work` at the start of each `interval`, for the duration `time`.

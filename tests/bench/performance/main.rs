@@ -2,19 +2,24 @@
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
 //! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits the
-//! largest configurations, load balancing, BFD and probes.
+//! largest configurations, busy hosts, scripts, load balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
 
 mod balancing;
+mod busy;
 mod check_speed;
 mod contestant;
+mod daemons;
 mod footprint;
 mod guest;
 mod latency;
+mod load;
 mod probes;
 mod reaction;
+mod rounds;
+mod scripts;
 mod sessions;
 mod steady;
 mod table;
@@ -28,16 +33,21 @@ use std::time::Duration;
 use vrrpd_test_support::command::{bench_main, print_line};
 use vrrpd_test_support::keepalived;
 
+use crate::rounds::ROUNDS;
+
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
-    reaction [RUNS] | footprint [quick] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | \
-    probes [SECONDS]]";
+    busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | check_speed [--all] | \
+    balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
 
 /// The benchmarks, each with its arguments, that are run when none is named.
 const ALL: &[&str] = &[
     "steady",
     "steady here",
     "latency",
+    "busy",
     "reaction",
+    "scripts",
+    "daemons",
     "footprint",
     "check_speed",
     "balancing",
@@ -55,6 +65,9 @@ fn main() -> ExitCode {
             steady::run(options.contains(&"quick"), options.contains(&"here"))
         }
         ["latency", runs @ ..] => latency::run(number_or(runs, 20)?),
+        ["busy", rounds @ ..] => latency::run_busy(number_or(rounds, ROUNDS)?),
+        ["scripts", rounds @ ..] => scripts::run(number_or(rounds, ROUNDS)?),
+        ["daemons", rounds @ ..] => daemons::run(number_or(rounds, ROUNDS)?),
         ["reaction", runs @ ..] => reaction::run(number_or(runs, 20)?),
         ["footprint"] => footprint::run(false),
         ["footprint", "quick"] => footprint::run(true),

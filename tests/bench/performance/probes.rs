@@ -3,7 +3,6 @@
 //!
 //! The CPU time is that of all the daemon's processes and their children. The server is a thread of this program.
 
-use std::fs;
 use std::io::{self, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
 use std::path::Path;
@@ -13,7 +12,6 @@ use std::thread::{self, sleep};
 use std::time::Duration;
 
 use vrrpd_test_support::command::{find, print_line};
-use vrrpd_test_support::lan::Host;
 use vrrpd_test_support::lan::observer::Tap;
 
 use crate::contestant::{Contestant, contestants};
@@ -25,8 +23,6 @@ const SERVER: &str = "127.0.0.1:8080";
 const BOUND: f64 = 0.05;
 /// Delay before a measurement. It outlasts the election and a new master's two gratuitous ARP bursts.
 const SETTLE_TIME: Duration = Duration::from_secs(10);
-/// The unit of the times in `/proc/PID/stat` (`USER_HZ`).
-const TICK: Duration = Duration::from_millis(10);
 
 /// One VRRP instance and the checks that it tracks. Intervals are in seconds.
 #[derive(Clone, Copy)]
@@ -131,10 +127,10 @@ impl Site {
         let tap = Tap::on(&self.contestant.hosts[0], "eth0")?;
         sleep(SETTLE_TIME);
         tap.drain();
-        let (cpu_time, requests) = (cpu_time_with_children(host), self.requests.load(Ordering::Relaxed));
+        let (cpu_time, requests) = (host.cpu_time_with_children(), self.requests.load(Ordering::Relaxed));
         sleep(window);
         let requests = self.requests.load(Ordering::Relaxed) - requests;
-        let cpu_time = cpu_time_with_children(host).saturating_sub(cpu_time);
+        let cpu_time = host.cpu_time_with_children().saturating_sub(cpu_time);
         let gaps: Vec<Duration> = advert_gaps(&tap.drain()).collect();
         // A daemon that skips checks or stops advertising would look better than it is.
         let is_enough = |count: f64, interval: f64| count + 1.0 >= 0.9 * window.as_secs_f64() / interval;
@@ -154,15 +150,4 @@ fn answer(mut stream: TcpStream) -> io::Result<()> {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
     stream.write_all(b"HTTP/1.1 200 OK\r\nContent-Length: 3\r\nConnection: close\r\n\r\nok\n")
-}
-
-/// Returns the CPU time of the processes on `host`, and of the children that they have reaped.
-fn cpu_time_with_children(host: &Host) -> Duration {
-    let reaped = |pid| {
-        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
-        // `cutime` and `cstime` are fields 16 and 17, and the command name is field 2.
-        let ticks = stat.rsplit_once(')')?.1.split_whitespace().skip(13).take(2);
-        Some(TICK * ticks.filter_map(|field| field.parse::<u32>().ok()).sum::<u32>())
-    };
-    host.cpu_time() + host.processes().into_iter().filter_map(reaped).sum::<Duration>()
 }

@@ -4,13 +4,13 @@
 //! sessions, the CPU time per packet and how late a link failure is detected.
 
 use std::io;
-use std::process::{Child, Command};
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use vrrpd_test_support::command::print_line;
 use vrrpd_test_support::lan::{Daemon, Host};
 
+use crate::busy::Busy;
 use crate::contestant::{Contestant, contestants, median};
 
 const SESSIONS: u8 = 100;
@@ -35,7 +35,7 @@ pub(crate) fn run(time: Duration) -> io::Result<()> {
     for host in contestants.iter().flat_map(|contestant| &contestant.hosts) {
         host.add_addresses(SESSIONS)?;
     }
-    let _busy = Busy::start()?;
+    let _busy = Busy::start(LOOPS)?;
     let outcomes =
         contestants.iter().map(|contestant| outcome(contestant, time)).collect::<io::Result<Vec<_>>>()?;
     print_line(&format!(
@@ -105,23 +105,4 @@ fn configuration(end: u8) -> String {
     };
     let sessions: String = (0..SESSIONS).map(session).collect();
     format!("global_defs {{\n bfd_rt_priority 50\n bfd_no_swap\n}}\n{sessions}")
-}
-
-/// Busy loops that load the CPUs until they are dropped.
-struct Busy(Vec<Child>);
-
-impl Busy {
-    fn start() -> io::Result<Self> {
-        let one = |_| Command::new("sh").args(["-c", "while :; do :; done"]).spawn();
-        (0..LOOPS).map(one).collect::<io::Result<_>>().map(Self)
-    }
-}
-
-impl Drop for Busy {
-    fn drop(&mut self) {
-        for child in &mut self.0 {
-            let _gone_already = child.kill();
-            let _status = child.wait();
-        }
-    }
 }

@@ -1,38 +1,90 @@
-//! Prints a table that compares vrrpd with keepalived, one measurement per row.
+//! Prints a table that compares vrrpd with keepalived, one figure per row.
 
-use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::{fmt, io};
 
+use crate::contestant::median;
 use crate::guest::row;
 
 /// Whether any benchmark could not be measured. The run continues, because the other results are still useful.
 static IS_INCOMPLETE: AtomicBool = AtomicBool::new(false);
 
+/// The values of one figure in all rounds. NaN marks a round with too few samples.
+#[derive(Clone, Default)]
+pub(crate) struct Samples(Vec<f64>);
+
+impl Samples {
+    fn median(&self) -> f64 {
+        if self.0.iter().any(|value| value.is_nan()) { f64::NAN } else { median(self.0.iter().copied()) }
+    }
+}
+
+impl FromIterator<f64> for Samples {
+    fn from_iter<I: IntoIterator<Item = f64>>(values: I) -> Self {
+        Self(values.into_iter().collect())
+    }
+}
+
+/// Shows the median, followed by the range if there are several rounds.
+impl fmt::Display for Samples {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let median = self.median();
+        let places = if median < 100.0 { 2 } else { 0 };
+        let [least, most] = [f64::min, f64::max].map(|pick| self.0.iter().copied().fold(median, pick));
+        match self.0.len() {
+            0 => Ok(()),
+            1 => write!(f, "{median:.places$}"),
+            _ => write!(f, "{median:.places$} ({least:.places$}-{most:.places$})"),
+        }
+    }
+}
+
+/// One figure of vrrpd and keepalived.
+pub(crate) struct Row {
+    name: String,
+    daemons: [Samples; 2],
+    /// The largest ratio that meets the goal.
+    goal: Option<f64>,
+    /// The cost of the essential system calls alone.
+    baseline: Samples,
+}
+
+impl Row {
+    pub(crate) fn new(name: &str, daemons: [Samples; 2]) -> Self {
+        Self { name: name.to_owned(), daemons, goal: None, baseline: Samples::default() }
+    }
+
+    pub(crate) fn with_goal(self, ratio: impl Into<Option<f64>>) -> Self {
+        Self { goal: ratio.into(), ..self }
+    }
+
+    pub(crate) fn with_baseline(self, baseline: Samples) -> Self {
+        Self { baseline, ..self }
+    }
+
+    pub(crate) fn print(&self) -> io::Result<()> {
+        let [ours, theirs] = self.daemons.each_ref().map(Samples::median);
+        let cell = |value: Option<f64>| value.map_or(String::new(), |value| format!("{value:.2}"));
+        let ratio = if ours.is_nan() || theirs.is_nan() || self.baseline.0.iter().any(|value| value.is_nan())
+        {
+            IS_INCOMPLETE.store(true, Ordering::Relaxed);
+            " too few samples".to_owned()
+        } else {
+            cell((theirs > 0.0).then(|| ours / theirs))
+        };
+        let [ours, theirs] = self.daemons.each_ref().map(Samples::to_string);
+        line(&self.name, [ours, theirs, ratio, cell(self.goal), self.baseline.to_string()])
+    }
+}
+
 /// Prints the column headings of the table of benchmark results.
 pub(crate) fn print_header() -> io::Result<()> {
-    line("", ["vrrpd", "keepalived", "ratio", "at most", "bare loop"].map(str::to_owned))
+    line("median (range)", ["vrrpd", "keepalived", "ratio", "goal", "bare loop"].map(str::to_owned))
 }
 
-/// Prints the values of vrrpd and keepalived, their ratio and its target. NaN marks a failed measurement.
-pub(crate) fn compare(name: &str, both: [f64; 2], bound: Option<f64>) -> io::Result<()> {
-    compare_with_baseline(name, both, bound, None)
-}
-
-/// Prints a benchmark row that compares vrrpd with keepalived, as [`compare`] does. An extra column shows `baseline`,
-/// the cost of the essential system calls alone.
-pub(crate) fn compare_with_baseline(
-    name: &str,
-    [ours, theirs]: [f64; 2],
-    bound: Option<f64>,
-    baseline: Option<f64>,
-) -> io::Result<()> {
-    if ours.is_nan() || theirs.is_nan() || baseline.is_some_and(f64::is_nan) {
-        IS_INCOMPLETE.store(true, Ordering::Relaxed);
-        return row(&format!("{name:<48}{ours:>11.2}{theirs:>11.2}  too few samples"));
-    }
-    let ratio = (theirs > 0.0).then(|| ours / theirs);
-    let cell = |value: Option<f64>| value.map_or(String::new(), |value| format!("{value:.2}"));
-    line(name, [Some(ours), Some(theirs), ratio, bound, baseline].map(cell))
+/// Prints a row with one value for each of vrrpd and keepalived.
+pub(crate) fn compare(name: &str, both: [f64; 2], goal: Option<f64>) -> io::Result<()> {
+    Row::new(name, both.map(|value| Samples(vec![value]))).with_goal(goal).print()
 }
 
 /// Returns an error if any row had too few samples.
@@ -44,6 +96,6 @@ pub(crate) fn finish() -> io::Result<()> {
     }
 }
 
-fn line(name: &str, [ours, theirs, ratio, bound, baseline]: [String; 5]) -> io::Result<()> {
-    row(&format!("{name:<48}{ours:>11}{theirs:>11}{ratio:>7}{bound:>9}{baseline:>11}"))
+fn line(name: &str, [ours, theirs, ratio, goal, baseline]: [String; 5]) -> io::Result<()> {
+    row(&format!("{name:<48}{ours:>22}{theirs:>22}{ratio:>7}{goal:>6}{baseline:>22}"))
 }

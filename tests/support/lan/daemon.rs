@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 
 use super::host::{Host, now};
 
-/// Name of the optional directory, next to a daemon's configuration, with private copies of its libraries.
+/// Name of the optional directory, next to a daemon's program, with private copies of its libraries.
 pub const LIBRARIES: &str = "libraries";
 /// The first argument with which [`Daemon::start_embedded`] runs the current executable.
 const DAEMON: &str = "daemon";
@@ -68,7 +68,7 @@ impl<'a> Daemon<'a> {
         }
         // Dumps are written to TMPDIR, and the history to STATE_DIRECTORY.
         command.env("TMPDIR", directory).env("STATE_DIRECTORY", directory);
-        let libraries = directory.join(LIBRARIES);
+        let libraries = Path::new(command.get_program()).with_file_name(LIBRARIES);
         command.envs(libraries.exists().then_some(("LD_LIBRARY_PATH", libraries)));
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(File::create(file("log"))?);
         let began = Instant::now();
@@ -104,8 +104,13 @@ impl<'a> Daemon<'a> {
         Ok(kill(self.pid(), Signal::SIGHUP)?)
     }
 
-    /// Sends SIGTERM and waits for the daemon to exit.
+    /// Sends SIGTERM and waits for the daemon to exit. Fails if it has exited before.
     pub fn stop(&mut self) -> io::Result<()> {
+        if let Some(status) = self.child.try_wait()? {
+            return Err(
+                self.with_log(&io::Error::other(format!("the daemon has exited by itself: {status}")))
+            );
+        }
         kill(self.pid(), Signal::SIGTERM)?;
         self.child.wait().map(|_status| ())
     }

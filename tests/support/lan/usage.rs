@@ -15,6 +15,19 @@ impl Host {
         self.processes().into_iter().map(cpu_time).sum()
     }
 
+    /// Returns the CPU time of the processes on this host, and of the children that they have reaped.
+    pub fn cpu_time_with_children(&self) -> Duration {
+        /// The unit of the times in `/proc/PID/stat` (`USER_HZ`).
+        const TICK: Duration = Duration::from_millis(10);
+        let reaped = |pid| {
+            let stat = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+            // `cutime` and `cstime` are fields 16 and 17, and the command name is field 2.
+            let ticks = stat.rsplit_once(')')?.1.split_whitespace().skip(13).take(2);
+            Some(TICK * ticks.filter_map(|field| field.parse::<u32>().ok()).sum::<u32>())
+        };
+        self.cpu_time() + self.processes().into_iter().filter_map(reaped).sum::<Duration>()
+    }
+
     /// Counts the voluntary context switches of all threads on this host.
     pub fn sleeps(&self) -> f64 {
         let threads = self.processes().into_iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/task")));

@@ -7,9 +7,9 @@ use std::time::Duration;
 use vrrpd_test_support::lan::Host;
 use vrrpd_test_support::lan::observer::Tap;
 
-use super::load::{GROUP, Load, WINDOW, cpu_time_during, every, micros};
-use super::{IDLE, masters};
+use super::IDLE;
 use crate::contestant::{Contestant, advert_frame};
+use crate::load::{GROUP, Load, PRIORITY, WINDOW, cpu_time_during, every, micros, with_masters};
 
 /// Time that the daemon gets to start before the measurement begins.
 const STARTUP_TIME: Duration = Duration::from_secs(4);
@@ -84,6 +84,7 @@ pub(crate) fn junk_cost(contestant: &Contestant, junk: Junk) -> io::Result<f64> 
     }
     let link = Tap::on(other, "eth0")?;
     let flood = || every(TIME * AT_ONCE / PACKETS, TIME, || (0..AT_ONCE).try_for_each(|_| link.send(&frame)));
-    Ok(micros(masters::with_masters(contestant, IDLE, |_| cpu_time_during(host, flood))?)
-        / f64::from(PACKETS))
+    let used =
+        with_masters(contestant, IDLE, &IDLE.configuration(PRIORITY), |_| cpu_time_during(host, flood))?;
+    Ok(micros(used) / f64::from(PACKETS))
 }

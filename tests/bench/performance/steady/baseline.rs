@@ -15,7 +15,7 @@ use socket2::{Domain, Protocol, SockAddr, Socket, Type};
 use vrrpd_test_support::lan::Host;
 
 use super::backups::Peer;
-use super::load::{GROUP, Load, WINDOW, addresses, every, millis};
+use crate::load::{GROUP, Load, WINDOW, addresses, every, millis};
 
 const VRRP: i32 = 112;
 /// Length of the Ethernet header.

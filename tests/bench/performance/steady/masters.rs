@@ -4,24 +4,18 @@ use std::collections::{HashMap, HashSet};
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread::sleep;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use vrrpd_test_support::lan::Daemon;
 use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Tap};
 
 use super::ONE;
-use super::load::{
-    Load, METRICS, TIMEOUT, VRIDS_PER_LINK, WINDOW, addresses, cpu_time_during, every, micros, millis,
-};
 use crate::contestant::Contestant;
-
-pub(crate) const PRIORITY: u8 = 200;
-/// Delay before a benchmark measurement. It outlasts a new master's two gratuitous ARP bursts and the idle threads of
-/// vrrpd's pool, whose wake-ups would otherwise vanish from the count when they exit. It ends between adverts.
-const SETTLE_TIME: Duration = Duration::from_millis(11_450);
-/// Interval at which a condition is polled.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+use crate::load::{
+    Load, METRICS, PRIORITY, TIMEOUT, VRIDS_PER_LINK, WINDOW, addresses, cpu_time_during, every, micros,
+    millis, until,
+};
 
 #[derive(Clone, Copy)]
 pub(crate) struct Cost {
@@ -31,33 +25,6 @@ pub(crate) struct Cost {
     pub(crate) wake_ups: f64,
     /// The daemon's memory use (proportional set size) in megabytes.
     pub(crate) memory: f64,
-}
-
-/// Starts the daemon, waits until all instances have settled as MASTER, and calls `measure`.
-pub(crate) fn with_masters<T>(
-    contestant: &Contestant,
-    load: Load,
-    measure: impl FnOnce(&Daemon<'_>) -> io::Result<T>,
-) -> io::Result<T> {
-    let host = &contestant.hosts[1];
-    let all = host.addresses()? + load.routers as usize;
-    let mut daemon = contestant.start(&load.configuration(PRIORITY))?;
-    until(&daemon, || Ok(host.addresses()? >= all))?;
-    sleep(SETTLE_TIME);
-    let found = measure(&daemon)?;
-    daemon.stop()?;
-    Ok(found)
-}
-
-fn until(daemon: &Daemon<'_>, mut condition: impl FnMut() -> io::Result<bool>) -> io::Result<()> {
-    let began = Instant::now();
-    while !condition()? {
-        if began.elapsed() > TIMEOUT {
-            return Err(io::Error::other(format!("not all VIPs were added\n{}", daemon.log())));
-        }
-        sleep(POLL_INTERVAL);
-    }
-    Ok(())
 }
 
 pub(crate) fn cost(contestant: &Contestant, load: Load) -> io::Result<Cost> {

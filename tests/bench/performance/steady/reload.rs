@@ -9,9 +9,9 @@ use std::time::{Duration, Instant};
 use vrrpd_test_support::lan::observer::{NetworkEvent, Tap};
 use vrrpd_test_support::lan::{Daemon, now};
 
-use super::load::{Load, TIMEOUT, millis};
-use super::masters::{PRIORITY, gaps};
+use super::masters::gaps;
 use crate::contestant::{Contestant, median};
+use crate::load::{Load, PRIORITY, TIMEOUT, millis};
 
 const RELOADS: u8 = 3;
 /// Time that the benchmark allows a reload to finish its remaining work after the new VIP has appeared.
@@ -66,7 +66,11 @@ pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> 
         _ => None,
     });
     let last: HashMap<u8, Duration> = adverts.collect();
-    gaps.extend((1..=u8::MAX).map(|vrid| ended.saturating_sub(*last.get(&vrid).unwrap_or(&tapped))));
+    gaps.extend(
+        (1..=u8::MAX)
+            .take(load.routers as usize)
+            .map(|vrid| ended.saturating_sub(*last.get(&vrid).unwrap_or(&tapped))),
+    );
     // Measure memory in a separate reload, because sampling it slows the reload down.
     reload(RELOADS + 1)?;
     let (mut peak, until) = (0.0, Instant::now() + AFTERMATH);
