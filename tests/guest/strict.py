@@ -89,6 +89,7 @@ virtual_server {VIP} 80 {{
 """
 
 TRY_WRITING = """#!/bin/sh
+cat /proc/self/oom_score_adj /proc/$PPID/oom_score_adj > /run/oom-scores
 for directory in /etc /usr/bin /root /run /run/systemd/system /var/lib /proc/sys/kernel; do
     test ! -w $directory || echo $directory
 done > /run/writable.new
@@ -135,6 +136,7 @@ def test_features(guest):
     expect("the FIFO has its owner", guest.run("stat -c %U /run/states"), "daemon")
     wait_for("the notify script has run", lambda: guest.succeeds("test -e /run/writable"))
     expect("a notify script is confined", guest.run("cat /run/writable"), "/run")
+    expect("only the daemon is protected from the OOM killer", guest.run("cat /run/oom-scores").split(), ["0", "-900"])
     guest.run("systemctl kill --kill-who=main --signal=USR1 vrrpd")
     wait_for("the dumps are written", lambda: guest.succeeds("ls /tmp/keepalived.data /tmp/keepalived_bfd.data"))
 

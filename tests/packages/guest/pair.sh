@@ -18,7 +18,11 @@ done
 
 # A script without an interpreter line, which glibc runs with the shell and musl does not.
 echo 'echo "$1" >> /tmp/pair.notified' > /notify
-chmod 755 /notify
+echo 'grep -E "^(Uid|Gid|Groups)" /proc/self/status | xargs > /tmp/pair.identity' > /identify
+chmod 755 /notify /identify
+# The original system calls of 32-bit ARM would truncate these IDs to 16 bits.
+echo other:x:70001:70002::/:/bin/sh >> /etc/passwd
+printf 'other:x:70002:\nextra:x:70003:other\n' >> /etc/group
 # The intervals allow for an emulated CPU on a loaded host.
 cat > /pair.conf << 'END'
 global_defs {
@@ -48,6 +52,7 @@ vrrp_instance web {
     }
     @d1 notify_master "/notify d1"
     @d2 notify_master "/notify d2"
+    @d2 notify_backup /identify other
 }
 virtual_server 10.0.0.100 80 {
     lb_algo rr
@@ -89,6 +94,7 @@ on d2 -n -l -D > /tmp/pair-d2.log 2>&1 &
 eventually "the second node is the backup" "on d2 status" "web +BACKUP"
 eventually "the BFD session is up" "on d1 status" "peer +(UP|Up|up)"
 eventually "the notify script has run" "cat /tmp/pair.notified" "^d1$"
+eventually "a script gets its user and groups" "cat /tmp/pair.identity" "^Uid:( 70001){4} Gid:( 70002){4} Groups:.* 70003$"
 check "the VRRP process has its real-time priority" "$(cut -d ' ' -f 40,41 /proc/$(cat /run/d1.r)/stat)" "^10 2$"
 eventually "both real servers get traffic" answers "rs1 rs2"
 
