@@ -13,12 +13,12 @@ pub(in crate::checker) struct HeadReader {
 }
 
 impl HeadReader {
-    /// Adds received bytes, and skips header sections for which `is_final` is false. Returns the final header
-    /// section and the first body bytes once it is complete.
+    /// Adds received bytes, and skips header sections for which `is_final`, which also gets their text, is false.
+    /// Returns the final header section and the first body bytes once it is complete.
     pub(in crate::checker) fn read(
         &mut self,
         bytes: &[u8],
-        is_final: impl Fn(Head) -> bool,
+        is_final: impl Fn(Head, &[u8]) -> bool,
     ) -> Result<Option<(Head, Vec<u8>)>, ProbeError> {
         // The empty line may be split across two reads.
         let mut scanned = self.text.len().saturating_sub(3);
@@ -26,7 +26,7 @@ impl HeadReader {
         while let Some(end) = head::end(&self.text, scanned) {
             let rest = self.text.split_off(end);
             let head = Head::read(&self.text)?;
-            if is_final(head) {
+            if is_final(head, &self.text) {
                 return Ok(Some((head, rest)));
             }
             self.text = rest;

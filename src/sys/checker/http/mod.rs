@@ -129,7 +129,7 @@ impl<'p> Http<'p> {
     fn read_head(&mut self, bytes: &[u8]) -> Result<Option<Vec<u8>>, ProbeError> {
         let url = &self.probe.url;
         // An interim status that `status_code` lists is final, as in keepalived.
-        let is_final = |head: Head| !head.is_interim() || head.check_status(url).is_ok();
+        let is_final = |head: Head, _: &[u8]| !head.is_interim() || head.check_status(url).is_ok();
         let Some((head, rest)) = self.head.read(bytes, is_final)? else { return Ok(None) };
         head.check_status(url)?;
         let text = self.head.text();

@@ -63,7 +63,9 @@ impl<'p> Response<'p> {
     }
 
     fn read_head(&mut self, bytes: &[u8]) -> Result<(), ProbeError> {
-        let is_final = |head: Head| !head.is_interim() || self.accepted.contains(&head.status);
+        let is_final = |head: Head, text: &[u8]| {
+            !head.is_interim() || self.accepted.contains(&head.status) || !text.starts_with(PROTOCOL)
+        };
         let complete = self.head.read(bytes, is_final)?;
         // Real server checks accept any protocol name, for keepalived's sake. A probe replaces curl, which does not.
         let text = self.head.text();

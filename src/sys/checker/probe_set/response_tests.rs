@@ -36,6 +36,7 @@ async fn status_and_text_are_checked_however_the_response_is_split() {
         (200..=299, "", "", "closed the connection without a response"),
         (200..=299, "", "HTTP/1.1 200 OK", "closed the connection within the header: `HTTP/1.1 200 OK`"),
         (200..=299, "", "ICY 200 OK\r\n\r\n", "the response is not HTTP: `I"),
+        (200..=299, "", "ICY 100 Continue\r\n\r\nHTTP/1.1 200 OK\r\n\r\n", "the response is not HTTP: `I"),
         (200..=299, "", "\x1b[2J", r"the response is not HTTP: `\u{1b}"),
     ] {
         for size in 1..=response.len().max(1) {
