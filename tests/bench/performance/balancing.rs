@@ -107,7 +107,7 @@ fn measure_round(contestant: &Contestant) -> io::Result<Figures> {
     let memory = host.memory("Pss:");
     // Measure the baseline now, because IPVS inspects every packet while virtual servers exist.
     let bare = host.inside(bare_connection)?;
-    daemon.stop()?;
+    daemon.finish()?;
     let gaps = adverts.windows(2).map(|pair| (pair[1] - pair[0]).as_secs_f64() * 1000.0);
     Ok(Figures {
         start,
@@ -144,7 +144,7 @@ fn measure_start_and_reload(contestant: &Contestant) -> io::Result<(f64, f64)> {
     let began = Instant::now();
     daemon.reload()?;
     let reload = until(began, MANY.servers / 2, &|weights| weights.contains(&2))?;
-    daemon.stop()?;
+    daemon.finish()?;
     Ok((start, reload))
 }
 

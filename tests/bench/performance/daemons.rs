@@ -52,7 +52,7 @@ fn memory(contestant: &Contestant, routers: &[Router]) -> io::Result<f64> {
     all_are_master()?;
     // keepalived takes a second to stop.
     std::thread::scope(|scope| {
-        let stopping: Vec<_> = daemons.iter_mut().map(|daemon| scope.spawn(|| daemon.stop())).collect();
+        let stopping: Vec<_> = daemons.iter_mut().map(|daemon| scope.spawn(|| daemon.finish())).collect();
         stopping
             .into_iter()
             .try_for_each(|stop| stop.join().map_err(|_| io::Error::other("a thread panicked"))?)

@@ -76,7 +76,7 @@ fn masters(contestant: &Contestant, instances: u32) -> io::Result<Footprint> {
     sleep(SETTLE_TIME);
     let (shared, private) = (host.memory("Pss:"), host.memory("Private_Dirty:"));
     let began = Instant::now();
-    daemon.stop()?;
+    daemon.finish()?;
     Ok(Footprint { shared, private, stop: began.elapsed().as_secs_f64() })
 }
 
@@ -87,7 +87,7 @@ fn first_advert(contestant: &Contestant) -> io::Result<f64> {
     let began = now();
     let mut daemon = contestant.start(&configuration(1, 255))?;
     let advert = observer.wait(TIMEOUT, |what| what.is_advert_of(host))?.at;
-    daemon.stop()?;
+    daemon.finish()?;
     Ok((advert.as_secs_f64() - began.as_secs_f64()) * 1000.0)
 }
 

@@ -66,7 +66,7 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
             }
         }
         for mut backup in backups {
-            backup.daemon.stop()?;
+            backup.daemon.finish()?;
         }
         for (contestant, takeovers) in contestants.iter().zip(&takeovers) {
             report(interval, contestant.name, takeovers)?;
@@ -90,7 +90,7 @@ pub(crate) fn run_busy(rounds: usize) -> io::Result<()> {
         let mut backup = Backup::start(contestant, interval)?;
         let delay = |_| Ok(backup.takeover().map_err(|error| backup.daemon.with_log(&error))?.advert);
         let delays: Vec<f64> = (0..BUSY_TAKEOVERS).map(delay).collect::<io::Result<_>>()?;
-        backup.daemon.stop()?;
+        backup.daemon.finish()?;
         Ok(delays)
     };
     let results =

@@ -101,7 +101,7 @@ pub(crate) fn with_masters<T>(
     until(&daemon, || Ok(host.addresses()? >= all))?;
     sleep(SETTLE_TIME);
     let found = measure(&daemon)?;
-    daemon.stop()?;
+    daemon.finish()?;
     Ok(found)
 }
 

@@ -140,7 +140,7 @@ impl Site {
             let error = format!("only {requests} requests and {} adverts in {window:?}", gaps.len());
             return Err(daemon.with_log(&io::Error::other(error)));
         }
-        daemon.stop()?;
+        daemon.finish()?;
         Ok(Sample { cpu_time, requests, largest_gap: gaps.into_iter().max().unwrap_or_default() })
     }
 }

@@ -64,7 +64,7 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
         let cell = |(median, largest): (f64, f64)| format!("{median:.3} / {largest:.3}");
         print_line(&format!("{name:<28}{:>20}{:>20}{:>8.2}", cell(ours), cell(theirs), ours.0 / theirs.0))?;
     }
-    masters.iter_mut().try_for_each(|master| master.daemon.stop())
+    masters.iter_mut().try_for_each(|master| master.daemon.finish())
 }
 
 struct Master<'a> {

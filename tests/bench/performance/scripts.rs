@@ -83,7 +83,8 @@ impl Scripts {
         let adverts =
             if load.routers > 1 { measure(&load.configuration(PRIORITY))?.0 } else { Duration::ZERO };
         let expected = f64::from(SCRIPTS) * WINDOW.div_duration_f64(INTERVAL);
-        Ok(if runs >= expected * 0.85 { micros(used.saturating_sub(adverts)) / runs } else { f64::NAN })
+        let used = used.checked_sub(adverts).filter(|_| runs >= expected * 0.85);
+        Ok(used.map_or(f64::NAN, |used| micros(used) / runs))
     }
 
     /// Returns a configuration whose first instance tracks all scripts, and is MASTER only while they succeed.

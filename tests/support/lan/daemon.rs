@@ -115,6 +115,19 @@ impl<'a> Daemon<'a> {
         self.child.wait().map(|_status| ())
     }
 
+    /// Like [`Self::stop`], but also fails if a worker process has been restarted, which invalidates a measurement.
+    pub fn finish(&mut self) -> io::Result<()> {
+        let log = self.log();
+        for worker in ["VRRP", "Healthcheck"] {
+            if log.matches(&format!("Starting {worker} child process")).count() > 1 {
+                return Err(
+                    self.with_log(&io::Error::other(format!("the {worker} process has been restarted")))
+                );
+            }
+        }
+        self.stop()
+    }
+
     /// Kills every process on the host at once, and returns the time at which that was done.
     pub fn kill(&mut self) -> Duration {
         self.host.kill_all();

@@ -46,7 +46,7 @@ pub(crate) fn receive_cost(contestant: &Contestant, load: Load) -> io::Result<f6
     let before = dropped(host)?;
     let used = cpu_time_during(host, || peer.advertise(WINDOW))?;
     let (log, lost) = (daemon.log(), dropped(host)? - before);
-    daemon.stop()?;
+    daemon.finish()?;
     let received_all =
         lost <= load.adverts() / 100 && log.contains("BACKUP STATE") && !log.contains("MASTER STATE");
     Ok(if received_all { load.per_advert(used) } else { f64::NAN })

@@ -112,6 +112,6 @@ pub(crate) fn takeover(contestant: &Contestant, count: u16) -> io::Result<f64> {
         }
         Ok(left.is_empty())
     })?;
-    daemon.stop()?;
+    daemon.finish()?;
     Ok(last.checked_sub(first).map_or(f64::NAN, millis))
 }
