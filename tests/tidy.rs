@@ -19,6 +19,7 @@ const UNSAFE_FILES: &[&str] = &[
     "src/sys/kernel/sys.rs",
     "src/sys/checker/regex/raw.rs",
     "src/sys/checker/tls/vendored.rs",
+    "src/sys/script/exec.rs",
     "src/sys/seccomp/filter/mod.rs",
     "src/sys/seccomp/filter/tests.rs",
     "src/sys/seccomp/filter/trap.rs",

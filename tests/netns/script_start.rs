@@ -79,6 +79,15 @@ fn the_vrrp_process_keeps_its_core_dumps_and_small_pages_after_a_script_of_anoth
 }
 
 #[test]
+fn a_script_of_another_user_does_not_inherit_roots_ambient_capabilities() {
+    let (lab, home) = (Lab::new(1), home());
+    let text =
+        tracking(&executable(home.path(), "check", "grep -E '^CapPrm:.0+$' /proc/self/status"), "daemon");
+    let wrapper = ["setpriv", "--inh-caps=+net_raw", "--ambient-caps=+net_raw"];
+    wait_for_vip(&lab, &lab.host(1).start_wrapped(&wrapper, Program::Subject, &text));
+}
+
+#[test]
 fn root_runs_a_script_in_the_private_directory_of_another_user() {
     let (lab, home) = (Lab::new(1), home());
     let node =
@@ -97,6 +106,21 @@ fn status_shows_why_a_script_cannot_be_executed() {
         let reason = format!("cannot execute {}: No such file or directory", script.display());
         lab.wait(LIMIT, "the reason is shown", || run_command(&node, &["why"]).1.contains(&reason));
     });
+}
+
+#[test]
+fn a_daemon_in_the_background_starts_scripts_after_its_startup_script() {
+    let (lab, home) = (Lab::new(1), home());
+    let (script, fifo) = (executable(home.path(), "read", "cat $1 > $0.lines"), home.path().join("fifo"));
+    let global = format!(
+        "global_defs {{\nscript_user root\nstartup_script /bin/true\nnotify_fifo {}\nnotify_fifo_script {}\n}}\n",
+        fifo.display(),
+        script.display()
+    );
+    let _node =
+        lab.host(1).start_forking(Program::Subject, &(global + &Protocol::V3.configuration(1, HIGH, &[])));
+    let lines = || fs::read_to_string(script.with_extension("lines")).unwrap_or_default();
+    lab.wait(LIMIT, "the FIFO script has read the state", || lines().contains("MASTER"));
 }
 
 /// A write lease on the script blocks `execve` for 45 s, as a dead file server would.

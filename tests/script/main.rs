@@ -1,6 +1,6 @@
-//! Runs scripts as another user, for which vrrpd re-executes its own binary as a helper process.
+//! Runs scripts as another user. The tests need root and fail without it.
 //!
-//! This test program acts as that helper in the same way. The tests need root and fail without it.
+//! They run one at a time, because a script cannot be executed while the child of another test has it open for writing.
 
 #![allow(clippy::print_stdout, reason = "it is its own test harness")]
 
@@ -10,7 +10,6 @@ use std::fs;
 use std::num::NonZeroU32;
 use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
-use std::process::ExitCode;
 use std::time::Duration;
 
 use tokio::runtime::Builder;
@@ -19,22 +18,14 @@ use vrrpd::config::model::{Account, Command, Test, VrrpScript};
 use vrrpd::units::Weight;
 use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
-use vrrpd_sys::script::{Progress, Runner, SCRIPT_ROLE, script_role};
+use vrrpd_sys::script::{Progress, Runner};
 
 const CHECK: ScriptId = ScriptId(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
 
-fn main() -> ExitCode {
-    let mut args = env::args_os().skip(1);
-    match args.next() {
-        Some(argument) if argument == SCRIPT_ROLE => ExitCode::from(script_role(args)),
-        _ => tests(),
-    }
-}
-
 type Case = (&'static str, fn(&Path));
 
-fn tests() -> ExitCode {
+fn main() {
     let cases: [Case; 5] = [
         ("a_script_runs_with_user_groups_and_arguments", a_script_runs_with_user_groups_and_arguments),
         ("dangerous_variables_do_not_reach_a_script", dangerous_variables_do_not_reach_a_script),
@@ -49,7 +40,6 @@ fn tests() -> ExitCode {
         case(directory.path());
         println!("test {name} ... ok");
     }
-    ExitCode::SUCCESS
 }
 
 fn a_script_runs_with_user_groups_and_arguments(directory: &Path) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use tracing::{error, info, warn};
 use vrrpd_model::config::TimedCommand;
-use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
+use vrrpd_sys::script::{Group, ScriptPermissions, start_without_pool};
 
 use crate::daemon::systemd;
 
@@ -28,8 +28,9 @@ pub(crate) async fn run(
     };
     info!("Running {keyword} {}", permission.called.display());
     systemd::extend_timeout(script.timeout + GRACE);
-    let (starter, group) = (Starter::default(), Group::default());
-    let start = starter.start_retrying(group.clone(), permission.clone(), args.to_vec(), Vec::new());
+    let group = Group::default();
+    // The daemon forks into the background after its startup script.
+    let start = start_without_pool(&group, permission, args);
     let mut leader = match tokio::time::timeout(script.timeout, start).await {
         Ok(Ok(leader)) => leader,
         Ok(Err(error)) => return error!("{keyword} could not be started: {error}"),

@@ -53,8 +53,8 @@ impl DeadlineTimer {
     /// Sets the timer like [`Self::set`], but may leave it at an earlier deadline. It is rearmed only once
     /// its remaining time falls below three fifths of the time to `deadline`.
     ///
-    /// This saves system calls for a deadline that each advert postpones. A BACKUP sleeps for at least two
-    /// advert intervals, so the timer still never expires early while adverts arrive on time.
+    /// This saves system calls for a deadline that each advert postpones. By default a BACKUP sleeps for two
+    /// advert intervals or more, so the timer still never expires early while adverts arrive on time.
     ///
     /// # Errors
     /// `timerfd_settime` failed.

@@ -1,24 +1,24 @@
 //! Starts a program in a child that shares this process's memory until `execve`, as `posix_spawn` does.
 //!
 //! `posix_spawn` cannot change the user or the limits, and `fork` copies the page tables while adverts are due. The child
-//! may be killed at any moment, so it must neither allocate nor lock: it only makes system calls on prepared data.
+//! can be killed, also by the script's user, so it must not allocate or lock: it only makes system calls on prepared data.
 #![allow(unsafe_code)]
 
 use std::cell::Cell;
 use std::convert::Infallible;
-use std::ffi::{CString, OsString, c_char};
+use std::ffi::{CString, OsString, c_char, c_int, c_uint, c_ulong};
 use std::os::fd::BorrowedFd;
 use std::os::unix::ffi::OsStringExt;
 use std::{io, mem, ptr};
 
 #[cfg(not(any(target_arch = "arm", target_arch = "x86")))]
-use libc::{SYS_setgid, SYS_setgroups, SYS_setuid};
+use libc::{SYS_setgid, SYS_setgroups, SYS_setresuid};
 #[cfg(any(target_arch = "arm", target_arch = "x86"))]
-use libc::{SYS_setgid32 as SYS_setgid, SYS_setgroups32 as SYS_setgroups, SYS_setuid32 as SYS_setuid};
+use libc::{SYS_setgid32 as SYS_setgid, SYS_setgroups32 as SYS_setgroups, SYS_setresuid32 as SYS_setresuid};
 use nix::errno::Errno;
 use nix::sched::{CloneFlags, clone};
 use nix::sys::signal::{SigSet, SigmaskHow};
-use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, getpid, setpgid};
+use nix::unistd::{Pid, dup2_stderr, dup2_stdin, dup2_stdout, geteuid, getpid, setpgid};
 
 use super::Identity;
 use super::child::Child;
@@ -27,8 +27,13 @@ use super::inherited::{Inherited, SharedAddressSpace};
 
 /// Exit status when the program cannot be executed, as in a shell.
 pub(super) const CANNOT_EXECUTE: u8 = 126;
-/// Size of the child's stack in bytes. An unoptimized build uses a tenth of it.
+/// Size of the child's stack in bytes, most of which is for a signal frame.
 const STACK_SIZE: usize = 32 * 1024;
+/// The signals whose default action is a core dump. Before Linux 5.16, that kills every process that shares the memory.
+const DUMPING_SIGNALS: [c_int; 10] = {
+    use libc::{SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGQUIT, SIGSEGV, SIGSYS, SIGTRAP, SIGXCPU, SIGXFSZ};
+    [SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGQUIT, SIGSEGV, SIGSYS, SIGTRAP, SIGXCPU, SIGXFSZ]
+};
 
 /// Strings in the form that `execve` takes for arguments and environment variables.
 pub(super) struct StringArray {
@@ -121,6 +126,7 @@ impl Exec<'_> {
         dup2_stdin(stdin)?;
         dup2_stdout(stdout)?;
         dup2_stderr(stderr)?;
+        close_other_descriptors();
         inherited.apply();
         // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
         if switches_user
@@ -136,27 +142,54 @@ impl Exec<'_> {
     }
 }
 
-/// Restores the default action of all signals that have a handler, and of SIGPIPE, which Rust programs ignore.
+/// Replaces the parent's signal handlers. After `execve`, only the signals that the parent ignores differ from the default,
+/// except for SIGPIPE, which Rust programs ignore by themselves.
 fn reset_signal_handlers() {
+    extern "C" fn exit(_: c_int) {
+        // SAFETY: `_exit` runs no destructors.
+        unsafe { libc::_exit(CANNOT_EXECUTE.into()) }
+    }
     for signal in 1..=libc::SIGRTMAX() {
-        // SAFETY: all zeros are a valid `sigaction`, namely the default action, which runs no code of this process.
+        let wanted =
+            if DUMPING_SIGNALS.contains(&signal) { exit as *const () as usize } else { libc::SIG_DFL };
+        // SAFETY: all zeros are a valid `sigaction`, and `exit` touches no memory.
         unsafe {
-            let (default, mut current): (libc::sigaction, libc::sigaction) = mem::zeroed();
-            libc::sigaction(signal, ptr::null(), &raw mut current);
-            if signal == libc::SIGPIPE || ![libc::SIG_DFL, libc::SIG_IGN].contains(&current.sa_sigaction) {
-                libc::sigaction(signal, &raw const default, ptr::null_mut());
+            let mut action: libc::sigaction = mem::zeroed();
+            libc::sigaction(signal, ptr::null(), &raw mut action);
+            if signal == libc::SIGPIPE || ![wanted, libc::SIG_IGN].contains(&action.sa_sigaction) {
+                action.sa_sigaction = wanted;
+                action.sa_flags = 0;
+                libc::sigaction(signal, &raw const action, ptr::null_mut());
             }
         }
     }
 }
 
+/// Closes the copies of the parent's sockets and locks now, because `execve` may hang. Needs Linux 5.9; otherwise `execve`
+/// closes them.
+fn close_other_descriptors() {
+    // SAFETY: the child has its own descriptor table, and uses none of these again.
+    unsafe { libc::syscall(libc::SYS_close_range, 3 as c_uint, c_uint::MAX, 0 as c_uint) };
+}
+
 /// Switches the calling process to the user and groups of `identity`. libc's functions would also try to switch all
 /// threads that they find in the shared memory, which are the parent's.
+///
+/// The saved user ID stays until `execve` overwrites it, so that the new user cannot trace the child and thereby write to
+/// the parent's memory.
 fn switch_user(identity: &Identity) -> nix::Result<()> {
-    // SAFETY: the kernel reads as many IDs as `groups` has. The other calls take only an integer.
+    const UNCHANGED: libc::uid_t = libc::uid_t::MAX;
+    let leaves_root = geteuid().is_root() && identity.uid != 0;
+    // SAFETY: the kernel reads as many IDs as `groups` has. The other calls take only integers.
     unsafe {
         Errno::result(libc::syscall(SYS_setgroups, identity.groups.len(), identity.groups.as_ptr()))?;
         Errno::result(libc::syscall(SYS_setgid, identity.gid))?;
-        Errno::result(libc::syscall(SYS_setuid, identity.uid)).map(drop)
+        Errno::result(libc::syscall(SYS_setresuid, identity.uid, identity.uid, UNCHANGED))?;
+        if leaves_root {
+            // The kernel does this only when the saved user ID changes too. It fails where there is no ambient set.
+            let (clear, unused) = (libc::PR_CAP_AMBIENT_CLEAR_ALL as c_ulong, 0 as c_ulong);
+            libc::prctl(libc::PR_CAP_AMBIENT, clear, unused, unused, unused);
+        }
     }
+    Ok(())
 }

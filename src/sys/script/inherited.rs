@@ -68,12 +68,13 @@ impl Inherited {
         if self.huge_pages {
             let _ = set_thp_disable(false);
         }
-        if let (Some(soft), Ok((_, hard))) = (self.files, getrlimit(Resource::RLIMIT_NOFILE)) {
-            let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.min(hard), hard);
-        }
         if self.resets_oom_score {
             let score = open(c"/proc/self/oom_score_adj", OFlag::O_WRONLY | OFlag::O_CLOEXEC, Mode::empty());
             let _ = score.and_then(|score| write(score, b"0"));
+        }
+        // Last, because more descriptors than the original limit may be open.
+        if let (Some(soft), Ok((_, hard))) = (self.files, getrlimit(Resource::RLIMIT_NOFILE)) {
+            let _ = setrlimit(Resource::RLIMIT_NOFILE, soft.min(hard), hard);
         }
     }
 }
@@ -82,7 +83,6 @@ impl Inherited {
 ///
 /// Two settings belong to the address space, so the child changes them for its parent too: it enables huge pages, and the
 /// kernel disables core dumps and tracing when the child changes its user. They are restored when no such child is left.
-/// Any earlier, that child's user could trace it and thereby write to this process's memory.
 pub(super) struct SharedAddressSpace(());
 
 /// The children that share the address space.

@@ -37,7 +37,7 @@ pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};
 pub(crate) use spawn::Launch;
 pub use spawn::Leader;
-pub use starter::Starter;
+pub use starter::{Starter, start_without_pool};
 pub use stderr::STDERR_MODE;
 pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
 pub(crate) use tasks::{TaskEvent, Tasks};

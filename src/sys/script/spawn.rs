@@ -85,7 +85,7 @@ impl Launch {
         }
         let in_shell = CommandLine::new(SHELL, [SHELL.into(), program.into()].into_iter().chain(args()))?;
         let mut fallbacks = vec![(Errno::ENOEXEC, in_shell)];
-        if identity.has_own_ids() {
+        if identity.uid == 0 {
             // This process has dropped `CAP_DAC_OVERRIDE`, which root regains by executing the wrapper.
             fallbacks.push((Errno::EACCES, wrapped()?));
         }

@@ -1,11 +1,11 @@
 //! Starts processes on a helper thread. A start blocks until the child has executed its program, which a busy CPU
 //! or a slow file server can delay, and adverts must not wait for that.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{io, thread};
 
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, oneshot};
 use tokio::time::{sleep, timeout};
 use vrrpd_host::resources::{blocking, shortage};
 
@@ -61,10 +61,7 @@ impl Starter {
             let launch =
                 Launch { variables: variables.clone(), ..Launch::new(permission.clone(), args.clone()) };
             match self.start(group.clone(), launch).await {
-                Err(error) if shortage::is_shortage(&error) => {
-                    let script = permission.called.display();
-                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
-                }
+                Err(error) if shortage::is_shortage(&error) => report_retry(&permission, &error),
                 started => return started,
             }
             if place.is_none() {
@@ -73,4 +70,35 @@ impl Starter {
             sleep(shortage::RETRY_INTERVAL).await;
         }
     }
+}
+
+/// Starts a script like [`Starter::start_retrying`], but leaves no idle pool thread behind, so that the caller can fork
+/// afterwards.
+///
+/// # Errors
+/// The script cannot be started, and not for lack of resources.
+pub async fn start_without_pool(
+    group: &Group,
+    permission: &ScriptPermission,
+    args: &[String],
+) -> io::Result<Leader> {
+    loop {
+        let (launch, group) = (Launch::new(permission.clone(), args.to_vec()), group.clone());
+        let start = async {
+            let (sender, receiver) = oneshot::channel();
+            let thread = thread::Builder::new().spawn(move || drop(sender.send(launch.spawn(group))))?;
+            let started = receiver.await.map_err(io::Error::other)?;
+            drop(thread.join());
+            started
+        };
+        match start.await {
+            Err(error) if shortage::is_shortage(&error) => report_retry(permission, &error),
+            started => return started,
+        }
+        sleep(shortage::RETRY_INTERVAL).await;
+    }
+}
+
+fn report_retry(permission: &ScriptPermission, error: &io::Error) {
+    shortage::report(format_args!("Cannot start script {}, retrying", permission.called.display()), error);
 }

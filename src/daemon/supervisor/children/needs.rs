@@ -125,7 +125,7 @@ mod tests {
             ("", "SSL_GET {\nurl {\npath /\n}\n}", &[&client, &[CAP_DAC_READ_SEARCH]]),
             ("net_namespace_ipvs other", "", &[&[CAP_SYS_ADMIN]]),
             ("global_defs {\nlvs_sync_daemon eth0 port 848\n}", "", &[&[CAP_NET_BIND_SERVICE]]),
-            ("global_defs {\nchecker_priority 5\n}", "notify_up /bin/true", &[&[CAP_KILL, CAP_SYS_NICE]]),
+            ("global_defs {\nchecker_priority 5\n}", "notify_up /bin/true", &[&client, &[CAP_SYS_NICE]]),
         ];
         for (global, real_server, added) in cases {
             let expected = added.concat().into_iter().chain([CAP_NET_ADMIN]).collect();
