@@ -48,6 +48,14 @@ fn lines_are_indented_by_block_depth() {
 }
 
 #[test]
+fn a_comment_that_cuts_a_value_stays_attached_to_it() {
+    assert_eq!(
+        formatted("params {#a\npassword  Str0ng!pass\n}"),
+        "params { #a\n    password Str0ng!pass\n}\n"
+    );
+}
+
+#[test]
 fn unbalanced_braces_are_an_error() {
     let error = |text: &str| format(text.as_bytes().to_vec()).unwrap_err().to_string();
     assert_eq!(error("a {\n b {\n }\n"), "the block that starts on line 1 is never closed");

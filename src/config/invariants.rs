@@ -76,8 +76,8 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     let [before, after] = [bytes, &once].map(|bytes| {
         let reading = read_from(&Memory::of(bytes), &request(), &Offline);
         let codes = reading.problems.iter().map(|problem| problem.code);
-        // The formatter replaces lookalike whitespace, which removes these warnings.
-        let mut codes: Vec<_> = codes.filter(|code| *code != "odd-character").collect();
+        // The formatter replaces lookalike whitespace and separates `value# text`, which removes these warnings.
+        let mut codes: Vec<_> = codes.filter(|code| !["odd-character", "cut-value"].contains(code)).collect();
         // The line at which an unclosed block is reported depends on the indentation.
         codes.sort_unstable();
         (reading.model, codes)

@@ -90,9 +90,15 @@ fn row<'t>(line: &'t str, code: &str, context: LineNesting, above: Option<&Row<'
     if code.is_empty() && !continues_comment {
         return Row { indent, code: text.to_owned(), comment: None, before: line };
     }
+    let spaced_code = spaced(code.trim_start_matches(is_blank));
+    // In `pass!word`, the comment may be meant as part of the value. A space before it would silence the warning about that.
+    let is_inside_word = rest == text && !text.chars().nth(1).is_some_and(is_blank);
+    if is_inside_word && !code.is_empty() && !code.ends_with(['{', '}']) {
+        return Row { indent, code: spaced_code + text, comment: None, before: line };
+    }
     let column = (before + indent).saturating_sub(if code.is_empty() { indent } else { old_indent });
     let comment = (!text.is_empty()).then_some(Comment { text, before, column });
-    Row { indent, code: spaced(code.trim_start_matches(is_blank)), comment, before: line }
+    Row { indent, code: spaced_code, comment, before: line }
 }
 
 /// Returns the column at which `text` ends if it starts at column `from`.
