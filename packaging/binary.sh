@@ -48,6 +48,8 @@ case $kind in
 esac
 
 cargo=(cargo "$action")
+[ "$kind" != static ] || cargo=(cargo-zigbuild "${action/build/zigbuild}")
+rustc_options=()
 options=(--locked --bin vrrpd --target "$target" --profile "$profile")
 
 has_standard_library() { compgen -G "$(rustc --print sysroot)/lib/rustlib/$target/lib/libstd-*.rlib" > /dev/null; }
@@ -58,11 +60,15 @@ if ! has_standard_library; then
     # Building the standard library is an unstable feature of cargo.
     export RUSTC_BOOTSTRAP=1
     options+=("-Zbuild-std=std,panic_abort")
+    if [ "$kind" = static ] && [ "$action" = build ]; then
+        # Without rustup's copies of musl's startup files, the linker must use Zig's.
+        cargo=(cargo-zigbuild rustc)
+        rustc_options=(-- -Clink-self-contained=no)
+    fi
 fi
 [ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 
 if [ "$kind" = static ]; then
-    cargo=(cargo-zigbuild "${action/build/zigbuild}")
     export OPENSSL_NO_VENDOR=0 PCRE2_SYS_STATIC=1
 else
     options+=(--no-default-features)
@@ -75,7 +81,7 @@ if [ "$kind" = cross ]; then
         "CFLAGS_$suffix=-I$sysroot/usr/include/$cpu-linux-gnu" "PKG_CONFIG_SYSROOT_DIR_$suffix=$sysroot" \
         "PKG_CONFIG_LIBDIR_$suffix=$sysroot/usr/lib/$cpu-linux-gnu/pkgconfig"
 fi
-"${cargo[@]}" "${options[@]}" >&2
+"${cargo[@]}" "${options[@]}" "${rustc_options[@]}" >&2
 [ "$action" = build ] || exit 0
 
 [ "$profile" != dev ] || profile=debug
