@@ -6,9 +6,9 @@
 
 use std::cell::Cell;
 use std::convert::Infallible;
-use std::ffi::{CString, OsString, c_char, c_int, c_uint, c_ulong};
+use std::ffi::{CStr, c_char, c_int, c_uint, c_ulong};
+use std::marker::PhantomData;
 use std::os::fd::BorrowedFd;
-use std::os::unix::ffi::OsStringExt;
 use std::{io, mem, ptr};
 
 #[cfg(not(any(target_arch = "arm", target_arch = "x86")))]
@@ -36,42 +36,28 @@ const DUMPING_SIGNALS: [c_int; 10] = {
 };
 
 /// Strings in the form that `execve` takes for arguments and environment variables.
-pub(super) struct StringArray {
-    /// The memory that `pointers` refers to.
-    _strings: Vec<CString>,
+pub(super) struct StringArray<'a> {
     /// Ends with a null pointer.
     pointers: Vec<*const c_char>,
+    strings: PhantomData<&'a CStr>,
 }
 
-impl StringArray {
-    /// # Errors
-    /// A string contains a null byte.
-    pub(super) fn new(strings: impl IntoIterator<Item = OsString>) -> io::Result<Self> {
-        let strings = strings.into_iter().map(|string| CString::new(string.into_vec()));
-        let strings: Vec<CString> = strings.collect::<Result<_, _>>()?;
-        let pointers = strings.iter().map(|string| string.as_ptr()).chain([ptr::null()]).collect();
-        Ok(Self { _strings: strings, pointers })
+impl<'a> FromIterator<&'a CStr> for StringArray<'a> {
+    fn from_iter<I: IntoIterator<Item = &'a CStr>>(strings: I) -> Self {
+        let pointers = strings.into_iter().map(CStr::as_ptr).chain([ptr::null()]).collect();
+        Self { pointers, strings: PhantomData }
     }
 }
 
 /// The path of a program and its arguments, beginning with `argv[0]`.
-pub(super) struct CommandLine {
-    path: CString,
-    args: StringArray,
+pub(super) struct CommandLine<'a> {
+    pub(super) path: &'a CStr,
+    pub(super) args: StringArray<'a>,
 }
 
-impl CommandLine {
-    /// # Errors
-    /// The path or an argument contains a null byte.
-    pub(super) fn new(
-        path: impl Into<OsString>,
-        args: impl IntoIterator<Item = OsString>,
-    ) -> io::Result<Self> {
-        Ok(Self { path: CString::new(path.into().into_vec())?, args: StringArray::new(args)? })
-    }
-
+impl CommandLine<'_> {
     /// Replaces the calling process, or returns why that failed.
-    fn execute(&self, environment: &StringArray) -> Errno {
+    fn execute(&self, environment: &StringArray<'_>) -> Errno {
         // SAFETY: the path and the strings end with a null byte, and both arrays with a null pointer.
         unsafe {
             libc::execve(self.path.as_ptr(), self.args.pointers.as_ptr(), environment.pointers.as_ptr())
@@ -82,10 +68,10 @@ impl CommandLine {
 
 /// Everything that a child sets up before it executes its program.
 pub(super) struct Exec<'a> {
-    pub(super) command: CommandLine,
+    pub(super) command: CommandLine<'a>,
     /// Commands to execute instead, each with the error of `command` that selects it.
-    pub(super) fallbacks: Vec<(Errno, CommandLine)>,
-    pub(super) environment: StringArray,
+    pub(super) fallbacks: Vec<(Errno, CommandLine<'a>)>,
+    pub(super) environment: StringArray<'a>,
     /// Standard input, output and error.
     pub(super) streams: [BorrowedFd<'a>; 3],
     pub(super) identity: &'a Identity,
@@ -98,10 +84,10 @@ impl Exec<'_> {
     /// # Errors
     /// The process cannot be created.
     pub(super) fn spawn(&self, group: &Group) -> io::Result<(Child, Option<Errno>)> {
-        let (inherited, switches_user) = (Inherited::of_children(), !self.identity.is_own());
+        let inherited = Inherited::of_children();
         let failure = Cell::new(None);
         let run = Box::new(|| {
-            let Err(error) = self.run_child(group, inherited, switches_user);
+            let Err(error) = self.run_child(group, inherited);
             failure.set(Some(error));
             CANNOT_EXECUTE.into()
         });
@@ -117,7 +103,7 @@ impl Exec<'_> {
         Ok((child?, failure.get()))
     }
 
-    fn run_child(&self, group: &Group, inherited: Inherited, switches_user: bool) -> nix::Result<Infallible> {
+    fn run_child(&self, group: &Group, inherited: Inherited) -> nix::Result<Infallible> {
         reset_signal_handlers();
         setpgid(Pid::from_raw(0), Pid::from_raw(0))?;
         // From here on a timeout can kill the child, even if `execve` hangs on a dead file server.
@@ -128,9 +114,8 @@ impl Exec<'_> {
         dup2_stderr(stderr)?;
         close_other_descriptors();
         inherited.apply();
-        // An unprivileged daemon cannot change its supplementary groups, but it can still run scripts as its own user.
-        if switches_user
-            && let Err(error) = switch_user(self.identity)
+        // Without `CAP_SETGID`, this process can still run scripts as its own user.
+        if let Err(error) = switch_user(self.identity)
             && !self.identity.has_own_ids()
         {
             return Err(error);
@@ -154,12 +139,11 @@ fn reset_signal_handlers() {
             if DUMPING_SIGNALS.contains(&signal) { exit as *const () as usize } else { libc::SIG_DFL };
         // SAFETY: all zeros are a valid `sigaction`, and `exit` touches no memory.
         unsafe {
-            let mut action: libc::sigaction = mem::zeroed();
-            libc::sigaction(signal, ptr::null(), &raw mut action);
-            if signal == libc::SIGPIPE || ![wanted, libc::SIG_IGN].contains(&action.sa_sigaction) {
-                action.sa_sigaction = wanted;
-                action.sa_flags = 0;
-                libc::sigaction(signal, &raw const action, ptr::null_mut());
+            let (mut action, mut previous): (libc::sigaction, libc::sigaction) = mem::zeroed();
+            action.sa_sigaction = wanted;
+            libc::sigaction(signal, &raw const action, &raw mut previous);
+            if previous.sa_sigaction == libc::SIG_IGN && signal != libc::SIGPIPE {
+                libc::sigaction(signal, &raw const previous, ptr::null_mut());
             }
         }
     }

@@ -9,6 +9,7 @@ mod check_and_start_tests;
 mod check_output;
 mod child;
 mod exec;
+mod exec_strings;
 mod exit_reason;
 mod fence_agents;
 mod group;

@@ -55,10 +55,9 @@ pub fn script_role(args: impl IntoIterator<Item = OsString>) -> u8 {
     CANNOT_EXECUTE
 }
 
-/// Returns the arguments of vrrpd that precede those of the script or agent.
-pub(super) fn arguments(permission: &ScriptPermission) -> [OsString; 4] {
-    let ScriptPermission { program, called, is_agent, .. } = permission;
-    [SCRIPT_ROLE.into(), if *is_agent { AGENT } else { SCRIPT }.into(), program.into(), called.into()]
+/// Returns the arguments of vrrpd that precede the path of the script or agent.
+pub(super) fn arguments(permission: &ScriptPermission) -> [&'static str; 2] {
+    [SCRIPT_ROLE, if permission.is_agent { AGENT } else { SCRIPT }]
 }
 
 #[cfg(test)]

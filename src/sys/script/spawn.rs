@@ -1,27 +1,20 @@
 //! Spawns a script or agent in its own process group, and awaits it.
 
-use std::collections::BTreeMap;
-use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
 use std::os::fd::AsFd;
 use std::process::ExitStatus;
-use std::{env, iter};
 
-use nix::errno::Errno;
 use vrrpd_host::resources::shortage;
-use vrrpd_model::units::any_bytes::word_of;
 
+use super::ScriptPermission;
 use super::child::Child;
-use super::exec::{CommandLine, Exec, StringArray};
+use super::exec::Exec;
+use super::exec_strings::ExecStrings;
 use super::group::Group;
-use super::permission::SHELL;
-use super::{ScriptPermission, role};
 
 /// The running binary, even after an upgrade has replaced its file.
 pub(super) const OWN_EXECUTABLE: &str = "/proc/self/exe";
-/// Environment variables that could subvert the shell or loader of another user's program.
-const DANGEROUS: [&str; 3] = ["IFS", "LD_PRELOAD", "LD_LIBRARY_PATH"];
 
 /// Everything that is needed to start a script or agent. Streams that are not given go to `/dev/null`.
 pub(crate) struct Launch {
@@ -47,11 +40,12 @@ impl Launch {
         let null = File::options().read(true).write(true).open("/dev/null")?;
         let (stdin, mut stderr) =
             (self.stdin.as_ref().unwrap_or(&null), self.stderr.as_ref().unwrap_or(&null));
-        let (command, fallbacks) = self.commands()?;
+        let strings = ExecStrings::of(self)?;
+        let (command, fallbacks) = strings.commands(&self.permission);
         let exec = Exec {
             command,
             fallbacks,
-            environment: self.environment()?,
+            environment: strings.environment(),
             streams: [stdin.as_fd(), null.as_fd(), stderr.as_fd()],
             identity: &self.permission.identity,
         };
@@ -69,35 +63,6 @@ impl Launch {
             }
         }
         Ok(Leader { child, group })
-    }
-
-    /// Returns the command to execute, and those to try if it fails with a certain error.
-    fn commands(&self) -> io::Result<(CommandLine, Vec<(Errno, CommandLine)>)> {
-        let ScriptPermission { program, called, identity, is_agent } = &self.permission;
-        let args = || self.args.iter().map(|arg| OsString::from(word_of(arg)));
-        let wrapped = || {
-            let head = iter::once(OWN_EXECUTABLE.into()).chain(role::arguments(&self.permission));
-            CommandLine::new(OWN_EXECUTABLE, head.chain(args()))
-        };
-        // The executable of the unit tests does not implement `__script`.
-        if *is_agent && !cfg!(test) {
-            return Ok((wrapped()?, Vec::new()));
-        }
-        let in_shell = CommandLine::new(SHELL, [SHELL.into(), program.into()].into_iter().chain(args()))?;
-        let mut fallbacks = vec![(Errno::ENOEXEC, in_shell)];
-        if identity.uid == 0 {
-            // This process has dropped `CAP_DAC_OVERRIDE`, which root regains by executing the wrapper.
-            fallbacks.push((Errno::EACCES, wrapped()?));
-        }
-        Ok((CommandLine::new(program, iter::once(called.into()).chain(args()))?, fallbacks))
-    }
-
-    fn environment(&self) -> io::Result<StringArray> {
-        let inherited =
-            env::vars_os().filter(|(name, _)| !DANGEROUS.iter().any(|dangerous| name == dangerous));
-        let added = self.variables.iter().map(|(name, value)| (name.into(), value.into()));
-        let variables: BTreeMap<OsString, OsString> = inherited.chain(added).collect();
-        StringArray::new(variables.into_iter().map(|(name, value)| [name, value].join("=".as_ref())))
     }
 }
 
