@@ -163,6 +163,10 @@ fn close_other_descriptors() {
 /// the parent's memory.
 fn switch_user(identity: &Identity) -> nix::Result<()> {
     const UNCHANGED: libc::uid_t = libc::uid_t::MAX;
+    if identity.uid == UNCHANGED {
+        // The script would stay root.
+        return Err(Errno::EINVAL);
+    }
     let leaves_root = geteuid().is_root() && identity.uid != 0;
     // SAFETY: the kernel reads as many IDs as `groups` has. The other calls take only integers.
     unsafe {

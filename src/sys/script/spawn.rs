@@ -89,3 +89,17 @@ impl Leader {
         status
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::script::Identity;
+
+    #[tokio::test]
+    async fn the_user_id_that_means_unchanged_runs_nothing() {
+        let identity = Identity { uid: u32::MAX, ..Identity::own() };
+        let permission = ScriptPermission { identity, ..ScriptPermission::for_agent("/bin/true".into()) };
+        let mut leader = Launch::new(permission, Vec::new()).spawn(Group::default()).unwrap();
+        assert_eq!(leader.ended().await.unwrap().code(), Some(126));
+    }
+}
