@@ -337,7 +337,10 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ),
     ("with_read_only_proc_sys_removing_a_vip_keeps_its_secondaries", "the others go as well"),
     ("a_backup_waits_for_a_master_that_was_paused_along_with_it", "it takes over at once"),
-    ("a_script_of_another_user_inherits_no_descriptor_or_signal_setting", "its scripts keep the OOM score"),
+    (
+        "the_scripts_of_a_daemon_without_root_inherit_all_its_ambient_capabilities",
+        "the script does not run when it is not root",
+    ),
     (
         "the_vrrp_process_keeps_its_core_dumps_and_small_pages_after_a_script_of_another_user",
         "it uses huge pages",

@@ -44,18 +44,16 @@ fn wait_for_vip(lab: &Lab, node: &Node) {
 
 #[test]
 fn a_script_of_another_user_inherits_no_descriptor_or_signal_setting() {
-    fails_in_keepalived("a_script_of_another_user_inherits_no_descriptor_or_signal_setting", || {
-        let (lab, home) = (Lab::new(1), home());
-        // `ls` has the directory open as descriptor 3. Signal 13 is SIGPIPE.
-        let commands = "cd ${0%/*}\n\
+    let (lab, home) = (Lab::new(1), home());
+    // `ls` has the directory open as descriptor 3. Signal 13 is SIGPIPE.
+    let commands = "cd ${0%/*}\n\
                         echo $(ls /proc/self/fd) $(grep SigBlk /proc/self/status) \
                         $((0x$(sed -n 's/SigIgn:.*\\(....\\)/\\1/p' /proc/self/status) >> 12 & 1)) >> runs";
-        let text = tracking(&executable(home.path(), "check", commands), "daemon");
-        let node = lab.host(1).start(Program::Subject, &text);
-        wait_for_vip(&lab, &node);
-        let runs = fs::read_to_string(home.path().join("runs")).unwrap();
-        assert_eq!(runs.lines().next(), Some("0 1 2 3 SigBlk: 0000000000000000 0"));
-    });
+    let text = tracking(&executable(home.path(), "check", commands), "daemon");
+    let node = lab.host(1).start(Program::Subject, &text);
+    wait_for_vip(&lab, &node);
+    let runs = fs::read_to_string(home.path().join("runs")).unwrap();
+    assert_eq!(runs.lines().next(), Some("0 1 2 3 SigBlk: 0000000000000000 0"));
 }
 
 #[test]

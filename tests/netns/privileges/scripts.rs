@@ -9,6 +9,7 @@ use tempfile::TempDir;
 
 use super::status::Status;
 use crate::cli::run_command;
+use crate::known_differences::fails_in_keepalived;
 use crate::lab::Lab;
 use crate::node::{Node, Program};
 use crate::script::executable;
@@ -119,15 +120,18 @@ fn scripts_and_agents_have_the_privileges_of_the_daemon_also_when_a_reload_adds_
 
 #[test]
 fn the_scripts_of_a_daemon_without_root_inherit_all_its_ambient_capabilities() {
-    let (lab, recorder) = (Lab::new(1), Recorder::new());
-    // The VRRP process itself has no use for the last one.
-    let caps = "+net_admin,+net_raw,+net_bind_service";
-    let wrapper = format!(
-        "setpriv --reuid={DAEMON} --regid={DAEMON} --clear-groups --inh-caps {caps} --ambient-caps {caps}"
-    );
-    let text = recorder.insert_into(&instance("web", 100, "notify_master \"RECORD master\" daemon"));
-    let node = lab.host(1).start_wrapped(&wrapper.split(' ').collect::<Vec<_>>(), Program::Subject, &text);
-    recorder.assert_unrestricted(&lab, &node, "master");
+    fails_in_keepalived("the_scripts_of_a_daemon_without_root_inherit_all_its_ambient_capabilities", || {
+        let (lab, recorder) = (Lab::new(1), Recorder::new());
+        // The VRRP process itself has no use for the last one.
+        let caps = "+net_admin,+net_raw,+net_bind_service";
+        let wrapper = format!(
+            "setpriv --reuid={DAEMON} --regid={DAEMON} --clear-groups --inh-caps {caps} --ambient-caps {caps}"
+        );
+        let text = recorder.insert_into(&instance("web", 100, "notify_master \"RECORD master\" daemon"));
+        let node =
+            lab.host(1).start_wrapped(&wrapper.split(' ').collect::<Vec<_>>(), Program::Subject, &text);
+        recorder.assert_unrestricted(&lab, &node, "master");
+    });
 }
 
 #[test]
