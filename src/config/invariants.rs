@@ -73,11 +73,15 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     }
     let Ok(once) = source::format(bytes.to_vec()) else { return };
     assert_eq!(source::format(once.clone()).as_ref(), Ok(&once), "{}", String::from_utf8_lossy(bytes));
+    // The formatter replaces lookalike whitespace and separates `value# text`, which removes the warnings about them.
+    let has_attached_comment = bytes.windows(3).any(|found| {
+        matches!(found, [before, b'#' | b'!', after] if !before.is_ascii_whitespace() && !after.is_ascii_graphic())
+    });
+    let may_disappear = |code: &str| code == "odd-character" || (code == "cut-value" && has_attached_comment);
     let [before, after] = [bytes, &once].map(|bytes| {
         let reading = read_from(&Memory::of(bytes), &request(), &Offline);
         let codes = reading.problems.iter().map(|problem| problem.code);
-        // The formatter replaces lookalike whitespace and separates `value# text`, which removes these warnings.
-        let mut codes: Vec<_> = codes.filter(|code| !["odd-character", "cut-value"].contains(code)).collect();
+        let mut codes: Vec<_> = codes.filter(|code| !may_disappear(code)).collect();
         // The line at which an unclosed block is reported depends on the indentation.
         codes.sort_unstable();
         (reading.model, codes)
