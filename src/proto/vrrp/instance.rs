@@ -1672,13 +1672,16 @@ impl Instance {
     /// A pause that lasts until the master-down timer expires makes that wake-up at least one interval late. A wake-up at
     /// the expiry itself could be late by as little as an ordinary scheduling delay.
     pub fn pause_check(&self) -> Option<Instant> {
+        self.master_expiry().map(|expiry| expiry - self.master_interval.duration())
+    }
+
+    /// Returns when a backup declares the master down, or the lower-priority master that it is preempting.
+    fn master_expiry(&self) -> Option<Instant> {
         let Phase::Backup(backup) = &self.phase else { return None };
-        let ends = match self.preempted_master() {
-            Some(_) => backup.lower_master_until?,
-            None if backup.wait == Wait::MasterDown => backup.since + self.wait(backup.wait),
-            None => return None,
-        };
-        Some(ends - self.master_interval.duration())
+        match self.preempted_master() {
+            Some(_) => backup.lower_master_until,
+            None => (backup.wait == Wait::MasterDown).then(|| backup.since + self.wait(backup.wait)),
+        }
     }
 
     /// Handles a wake-up of the process that was delayed by `late`. Returns whether the master-down timer was
@@ -1694,20 +1697,12 @@ impl Instance {
             return false;
         }
         let until = now + late.min(interval) * 2;
-        if self.preempted_master().is_some() {
-            let is_near = backup.lower_master_until.is_some_and(|ends| ends < until);
-            if is_near {
-                self.phase =
-                    Phase::Backup(Backup { lower_master_until: Some(until), is_extended: true, ..backup });
-            }
-            return is_near;
-        }
-        let ends = backup.since + self.wait(backup.wait);
-        if backup.wait != Wait::MasterDown || ends >= until {
-            return false;
-        }
-        let since = backup.since + until.since(ends);
-        self.phase = Phase::Backup(Backup { since, is_extended: true, ..backup });
+        let Some(expiry) = self.master_expiry().filter(|expiry| *expiry < until) else { return false };
+        let extended = match self.preempted_master() {
+            Some(_) => Backup { lower_master_until: Some(until), ..backup },
+            None => Backup { since: backup.since + until.since(expiry), ..backup },
+        };
+        self.phase = Phase::Backup(Backup { is_extended: true, ..extended });
         true
     }
 

@@ -55,20 +55,9 @@ impl Starter {
         args: Vec<String>,
         variables: Vec<(String, String)>,
     ) -> io::Result<Leader> {
-        let is_queued = self.retrying.try_lock().is_err();
-        let mut place = if is_queued { Some(self.retrying.lock().await) } else { None };
-        loop {
-            let launch =
-                Launch { variables: variables.clone(), ..Launch::new(permission.clone(), args.clone()) };
-            match self.start(group.clone(), launch).await {
-                Err(error) if shortage::is_shortage(&error) => report_retry(&permission, &error),
-                started => return started,
-            }
-            if place.is_none() {
-                place = Some(self.retrying.lock().await);
-            }
-            sleep(shortage::RETRY_INTERVAL).await;
-        }
+        let launch =
+            || Launch { variables: variables.clone(), ..Launch::new(permission.clone(), args.clone()) };
+        retry(&self.retrying, &permission, || self.start(group.clone(), launch())).await
     }
 }
 
@@ -82,23 +71,38 @@ pub async fn start_without_pool(
     permission: &ScriptPermission,
     args: &[String],
 ) -> io::Result<Leader> {
-    loop {
+    let start = || {
         let (launch, group) = (Launch::new(permission.clone(), args.to_vec()), group.clone());
-        let start = async {
+        async {
             let (sender, receiver) = oneshot::channel();
             let thread = thread::Builder::new().spawn(move || drop(sender.send(launch.spawn(group))))?;
             let started = receiver.await.map_err(io::Error::other)?;
             drop(thread.join());
             started
-        };
-        match start.await {
-            Err(error) if shortage::is_shortage(&error) => report_retry(permission, &error),
+        }
+    };
+    retry(&Mutex::default(), permission, start).await
+}
+
+/// Calls `start` again for as long as the host lacks the resources, and holds `queue` from the first failure on.
+async fn retry<F: Future<Output = io::Result<Leader>>>(
+    queue: &Mutex<()>,
+    permission: &ScriptPermission,
+    start: impl Fn() -> F,
+) -> io::Result<Leader> {
+    let is_queued = queue.try_lock().is_err();
+    let mut place = if is_queued { Some(queue.lock().await) } else { None };
+    loop {
+        match start().await {
+            Err(error) if shortage::is_shortage(&error) => {
+                let script = permission.called.display();
+                shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+            }
             started => return started,
+        }
+        if place.is_none() {
+            place = Some(queue.lock().await);
         }
         sleep(shortage::RETRY_INTERVAL).await;
     }
-}
-
-fn report_retry(permission: &ScriptPermission, error: &io::Error) {
-    shortage::report(format_args!("Cannot start script {}, retrying", permission.called.display()), error);
 }

@@ -58,6 +58,7 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
     let starts_scripts = config.has_server_scripts();
     let sockets = config.check_needs().merge(probe_needs(checks));
     let has_client = config.check_needs().reads_replies() || !checks.is_empty();
+    let has_children = has_client || starts_scripts;
     let has_priority = scheduling.nice != 0 || scheduling.rt_priority.is_some();
     Privileges::default()
         .with_scripts(starts_scripts)
@@ -66,8 +67,8 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
         .with(true, sockets.capabilities())
         // The kernel binds the sync daemon's socket with the credentials of this process.
         .with(sync_port.is_some_and(|port| port < FIRST_UNPRIVILEGED_PORT), [CAP_NET_BIND_SERVICE])
-        .with(has_client || starts_scripts, SWITCH_USER)
-        .with(has_client || starts_scripts, [CAP_KILL])
+        .with(has_children, SWITCH_USER)
+        .with(has_children, [CAP_KILL])
         // FIFOs, dump files, tracked files, keys and certificates may belong to other users.
         .with(!config.fifos.is_empty() || has_dump_path(&model.global), [CAP_DAC_OVERRIDE])
         .with(!model.track_files.is_empty() || sockets.uses_tls(), [CAP_DAC_READ_SEARCH])
@@ -75,7 +76,7 @@ pub(super) fn of_balancer(config: &WorkerConfig, checks: &[VrrpScript]) -> Privi
         // The initial namespace is opened through /proc/1.
         .with(namespace == Some(""), [CAP_SYS_PTRACE])
         // A client gets the same priority, and a script the daemon's original one.
-        .with(has_priority && (has_client || starts_scripts), [CAP_SYS_NICE])
+        .with(has_priority && has_children, [CAP_SYS_NICE])
         .with(scheduling.no_swap, [CAP_IPC_LOCK])
 }
 
