@@ -18,7 +18,8 @@ use vrrpd_sys::kernel::Ipvs;
 use vrrpd_test_support::lan::observer::Observer;
 use vrrpd_test_support::lan::{Host, cpu_time, own_cpu_time, two_hosts};
 
-use crate::contestant::{Contestant, contestants, median};
+use crate::contestant::{Contestant, contestants};
+use crate::rounds::Rounds;
 use crate::{guest, table};
 
 /// Time limits for booting the guest and for one round.
@@ -78,17 +79,9 @@ fn measure(rounds: u32) -> io::Result<()> {
         contestant.use_private_copies()?;
         real_servers(&contestant.hosts[1])?;
     }
-    let mut figures = [Vec::new(), Vec::new()];
-    for _ in 0..rounds {
-        for (contestant, figures) in contestants.iter().zip(&mut figures) {
-            figures.push(measure_round(contestant)?);
-        }
-    }
+    let results = Rounds::measure(&contestants, rounds as usize, measure_round)?;
     table::print_header()?;
-    ROWS.iter().try_for_each(|(name, column, bound)| {
-        let medians = figures.each_ref().map(|figures| median(figures.iter().map(column)));
-        table::compare(name, medians, *bound)
-    })?;
+    ROWS.iter().try_for_each(|(name, column, goal)| results.row(name, column).with_goal(*goal).print())?;
     table::finish()
 }
 

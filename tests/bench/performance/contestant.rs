@@ -62,7 +62,7 @@ impl Contestant {
 
     /// Starts the daemon on the host with this index.
     pub(crate) fn start_at(&self, host: u8, configuration: &str) -> io::Result<Daemon<'_>> {
-        Daemon::start(&self.hosts[usize::from(host)], &self.program, self.directory.path(), configuration)
+        self.start_in(&self.hosts[usize::from(host)], self.directory.path(), configuration)
     }
 
     /// Starts another daemon of this program, on its own host and with its files in `directory`.

@@ -102,7 +102,8 @@ impl Pair {
         let results = Rounds::measure_with_baseline(&self.contestants, self.rounds, of, baseline)?;
         let name = |what| format!("{}: {what}", load.routers);
         let goal = |ratio| (load.routers == BUSIEST.routers).then_some(ratio);
-        results.row_with_baseline(&name("an advert sent, CPU us"), |all| all.steady.advert).print()?;
+        let sent = results.row_with_baseline(&name("an advert sent, CPU us"), |all| all.steady.advert);
+        sent.with_goal((load.routers > 1).then_some(0.55)).print()?;
         if load.routers > 1 {
             results.row(&name("advert jitter, p99, us"), |all| all.jitter.unwrap_or(f64::NAN)).print()?;
         } else {
