@@ -3,8 +3,8 @@
 
 use vrrpd_proto::vrrp::Counters;
 
-use super::exposition::{Exposition, Family};
-use super::series::{InstanceView, Vip};
+use super::exposition::{Exposition, LabelSet};
+use super::series::{InstanceView, Labelled, Vip};
 use crate::state::{StateCache, state_number};
 
 type Getter = fn(&Counters) -> u64;
@@ -57,12 +57,16 @@ pub(super) fn mehdy(
             c.auth_failures
         }),
     ];
+    let labelled = Labelled::new(instances, |(described, _)| {
+        let (interface, vrid) = (described.advert_interface(), described.vrid.to_string());
+        LabelSet::new(&[("iname", &described.name), ("intf", interface), ("vrid", &vrid)])
+    });
     for (name, help, count) in families {
-        each(out.counter(name, help), instances, |(_, status)| count(&status.counters));
+        labelled.write(out.counter(name, help), |_, status| count(&status.counters));
     }
     let help = "Configured delay of gratuitous ARP, in seconds.";
     let delay = out.counter("keepalived_gratuitous_arp_delay_total", help);
-    each(delay, instances, |(described, _)| described.garp_delay);
+    labelled.write(delay, |described, _| described.garp_delay);
     let checks = &cache.global().scripts;
     let mut family =
         out.gauge("keepalived_script_status", "Whether the vrrp_script passes (1) or fails (0).");
@@ -73,13 +77,6 @@ pub(super) fn mehdy(
     let mut family = out.gauge("keepalived_script_state", help);
     for check in checks {
         family.sample(&[("name", &check.name)], check.kills.map_or(0, |kills| kills.min(2) + 1));
-    }
-}
-
-fn each(mut family: Family<'_>, instances: &[InstanceView<'_>], value: impl Fn(&InstanceView<'_>) -> u64) {
-    for instance @ (described, _) in instances {
-        let (interface, vrid) = (described.advert_interface(), described.vrid.to_string());
-        family.sample(&[("iname", &described.name), ("intf", interface), ("vrid", &vrid)], value(instance));
     }
 }
 
@@ -138,14 +135,12 @@ pub(super) fn gen2brain(out: &mut Exposition, instances: &[InstanceView<'_>]) {
         ("keepalived_vrrp_pri_zero_rcvd", "Adverts received with priority 0.", |c| c.release_received),
         ("keepalived_vrrp_pri_zero_sent", "Adverts sent with priority 0.", |c| c.release_sent),
     ];
+    let labelled = Labelled::new(instances, |(described, status)| {
+        let (vrid, state) = (described.vrid.to_string(), status.state.to_string());
+        let interface = described.advert_interface();
+        LabelSet::new(&[("name", &described.name), ("intf", interface), ("vrid", &vrid), ("state", &state)])
+    });
     for (name, help, count) in families {
-        let mut family = out.counter(name, help);
-        for (described, status) in instances {
-            let (vrid, state) = (described.vrid.to_string(), status.state.to_string());
-            let interface = described.advert_interface();
-            let labels =
-                [("name", &*described.name), ("intf", interface), ("vrid", &vrid), ("state", &state)];
-            family.sample(&labels, count(&status.counters));
-        }
+        labelled.write(out.counter(name, help), |_, status| count(&status.counters));
     }
 }

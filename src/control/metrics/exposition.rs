@@ -25,6 +25,17 @@ pub(super) struct Family<'e> {
 /// Label names and values of one sample.
 pub(super) type Labels<'l> = &'l [(&'static str, &'l str)];
 
+/// The labels of one instance, rendered once for all of its samples.
+pub(super) struct LabelSet(String);
+
+impl LabelSet {
+    pub(super) fn new(labels: Labels<'_>) -> Self {
+        let mut text = String::new();
+        write_labels(labels, &mut text);
+        Self(text)
+    }
+}
+
 impl Exposition {
     /// Starts a metric family of the Prometheus type `kind`. A family without samples is omitted.
     pub(super) fn family(&mut self, name: &'static str, kind: &str, help: &str) -> Family<'_> {
@@ -51,16 +62,42 @@ impl Family<'_> {
 
     /// Writes a sample whose name has a suffix, such as a histogram's `_bucket`.
     pub(super) fn sample_with_suffix(&mut self, suffix: &str, labels: Labels<'_>, value: impl Display) {
-        let text = &mut *self.text;
-        text.extend([std::mem::take(&mut self.header).as_str(), self.name, suffix]);
-        for (index, (label, value)) in labels.iter().enumerate() {
-            text.extend([if index == 0 { "{" } else { "," }, label, "=\""]);
-            escape(value, text);
-            text.push('"');
-        }
-        // Writing to a string cannot fail.
-        let _ = writeln!(text, "{}{value}", if labels.is_empty() { " " } else { "} " });
+        self.write_name();
+        self.text.push_str(suffix);
+        write_labels(labels, self.text);
+        self.write_value(value);
     }
+
+    pub(super) fn sample_of(&mut self, labels: &LabelSet, value: impl Display) {
+        self.write_name();
+        self.text.push_str(&labels.0);
+        self.write_value(value);
+    }
+
+    fn write_name(&mut self) {
+        if !self.header.is_empty() {
+            self.text.push_str(&std::mem::take(&mut self.header));
+        }
+        self.text.push_str(self.name);
+    }
+
+    fn write_value(&mut self, value: impl Display) {
+        // Writing to a string cannot fail.
+        let _ = write!(self.text, "{value}");
+        self.text.push('\n');
+    }
+}
+
+/// Appends what stands between the name and the value of a sample.
+fn write_labels(labels: Labels<'_>, text: &mut String) {
+    let mut separator = "{";
+    for (label, value) in labels {
+        text.push_str(std::mem::replace(&mut separator, "\","));
+        text.push_str(label);
+        text.push_str("=\"");
+        escape(value, text);
+    }
+    text.push_str(if labels.is_empty() { " " } else { "\"} " });
 }
 
 /// Appends a label value. The format allows control characters, but `vrrpd metrics` and curl print them on a terminal.

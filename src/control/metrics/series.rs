@@ -1,9 +1,11 @@
-//! Selects the VIPs that get their own metric series, which bounds the size of a scrape.
+//! The instances and VIPs that get their own metric series. Those of VIPs are limited, which bounds the size of a scrape.
 
 use std::collections::HashSet;
+use std::fmt::Display;
 
 use vrrpd_proto::engine::InstanceStatus;
 
+use super::exposition::{Family, LabelSet};
 use crate::state::InstanceDescription;
 
 /// Limits on the VIPs that get their own Prometheus time series, per instance and in total. Further VIPs are
@@ -13,6 +15,26 @@ pub(super) const MAX_SERIES: usize = 16_384;
 
 /// The configuration and current status of one instance.
 pub(super) type InstanceView<'k> = (&'k InstanceDescription, &'k InstanceStatus);
+
+/// Instances with the labels that they have in several metric families.
+pub(super) struct Labelled<'k>(Vec<(LabelSet, InstanceView<'k>)>);
+
+impl<'k> Labelled<'k> {
+    pub(super) fn new(instances: &[InstanceView<'k>], labels: impl Fn(InstanceView<'k>) -> LabelSet) -> Self {
+        Self(instances.iter().map(|instance| (labels(*instance), *instance)).collect())
+    }
+
+    /// Writes one sample for each instance to a metric family.
+    pub(super) fn write<T: Display>(
+        &self,
+        mut family: Family<'_>,
+        value: impl Fn(&InstanceDescription, &InstanceStatus) -> T,
+    ) {
+        for (labels, (described, status)) in &self.0 {
+            family.sample_of(labels, value(described, status));
+        }
+    }
+}
 
 /// A VIP with its interface and its instance.
 pub(super) struct Vip<'k> {

@@ -2,15 +2,14 @@
 //! units, `_total` and `_info`.
 
 use std::collections::HashSet;
-use std::fmt::Display;
 
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
 
-use super::exposition::{Exposition, Family};
-use super::series::{InstanceView, Vip};
+use super::exposition::{Exposition, Family, LabelSet};
+use super::series::{InstanceView, Labelled, Vip};
 use crate::api::{Timestamp, state_name};
-use crate::state::{AdvertDelays, InstanceDescription, STATES, StateCache, family_name};
+use crate::state::{AdvertDelays, STATES, StateCache, family_name};
 
 pub(super) const UP_HELP: &str =
     "Whether the daemon and its VRRP process respond. If not, no state is exported.";
@@ -23,7 +22,8 @@ pub(super) fn write(
     addresses: &[Vip<'_>],
 ) {
     daemon(out, cache);
-    states(out, cache, instances);
+    let named = Labelled::new(instances, |(described, _)| LabelSet::new(&[("name", &described.name)]));
+    states(out, cache, instances, &named);
     vips(out.gauge("vrrpd_address_served", "Whether this node holds the VIP."), addresses, &[State::Master]);
     let help = "Whether this node holds the VIP or is eligible to take it over.";
     vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
@@ -32,7 +32,7 @@ pub(super) fn write(
     for (name, to, reason, count) in cache.transitions() {
         family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
     }
-    packets(out, instances);
+    packets(out, instances, &named);
     groups(out, instances);
     let mut passes = out.gauge("vrrpd_script_ok", "Whether the vrrp_script passes.");
     for check in &cache.global().scripts {
@@ -65,18 +65,7 @@ fn seconds(Timestamp(at): Timestamp) -> String {
     format!("{}.{:03}", at.timestamp(), at.timestamp_subsec_millis())
 }
 
-/// Writes one sample for each instance to a metric family.
-fn each<T: Display>(
-    mut family: Family<'_>,
-    instances: &[InstanceView<'_>],
-    value: impl Fn(&InstanceDescription, &InstanceStatus) -> T,
-) {
-    for (described, status) in instances {
-        family.sample(&[("name", &described.name)], value(described, status));
-    }
-}
-
-fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
+fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
     let mut info = out.gauge(
         "vrrpd_instance_info",
         "The interface, VRID, address family, VRRP version and sync group of the instance.",
@@ -104,20 +93,20 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
         "vrrpd_instance_state_timestamp_seconds",
         "Unix time at which the instance entered its current state.",
     );
-    each(since, instances, |described, status| seconds(cache.entered(&described.name, status).0));
+    named.write(since, |described, status| seconds(cache.entered(&described.name, status).0));
     let priority = out.gauge(
         "vrrpd_instance_priority",
         "The effective priority of the instance, including the weights of tracked objects.",
     );
-    each(priority, instances, |_, status| status.priority.get());
+    named.write(priority, |_, status| status.priority.get());
     let configured =
         out.gauge("vrrpd_instance_configured_priority", "The configured priority of the instance.");
-    each(configured, instances, |described, _| described.priority);
+    named.write(configured, |described, _| described.priority);
     let maintenance = out.gauge("vrrpd_instance_maintenance", "Whether the instance is in maintenance.");
-    each(maintenance, instances, |_, status| u8::from(has_admin_state(status, AdminState::Maintenance)));
+    named.write(maintenance, |_, status| u8::from(has_admin_state(status, AdminState::Maintenance)));
     let help = "Whether preemption is suspended for the instance after a switchover.";
     let hold = out.gauge("vrrpd_instance_hold", help);
-    each(hold, instances, |_, status| u8::from(has_admin_state(status, AdminState::Hold)));
+    named.write(hold, |_, status| u8::from(has_admin_state(status, AdminState::Hold)));
     let help = "1 while the instance is in conflict with another host, as in split brain.";
     let mut conflicts = out.gauge("vrrpd_instance_conflict", help);
     for (described, status) in instances {
@@ -179,9 +168,9 @@ fn rejections(counters: &Counters) -> [(&'static str, u64); 15] {
     ]
 }
 
-fn packets(out: &mut Exposition, instances: &[InstanceView<'_>]) {
+fn packets(out: &mut Exposition, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
     let mut counter = |name, help, count: fn(&Counters) -> u64| {
-        each(out.counter(name, help), instances, |_, status| count(&status.counters));
+        named.write(out.counter(name, help), |_, status| count(&status.counters));
     };
     counter(
         "vrrpd_adverts_sent_total",
