@@ -16,6 +16,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 /// The only files that may contain unsafe code.
 const UNSAFE_FILES: &[&str] = &[
     "src/sys/os.rs",
+    "src/sys/process_settings.rs",
     "src/sys/kernel/sys.rs",
     "src/sys/checker/regex/raw.rs",
     "src/sys/checker/tls/vendored.rs",

@@ -14,7 +14,7 @@ use vrrpd_model::config::{Model, Place};
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
 use vrrpd_sys::notify::FifoFiles;
-use vrrpd_sys::os;
+use vrrpd_sys::process_settings;
 
 use super::process::pid_file::{self, PidFileError};
 use super::process::pid_files::PidFiles;
@@ -122,7 +122,7 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
     if options.without_vrrp {
         adopt_lvs_files(&PidPaths::with_vrrp(options, global).worker, &pid_files.paths().worker);
     }
-    os::prepare_supervisor(&global.process, options.umask);
+    process_settings::prepare_supervisor(&global.process, options.umask);
     if let Some((script, permissions)) = read_result.startup_script() {
         runtime()?.block_on(global_script::run("startup_script", script, permissions, stop_requested()));
         // The script may have created interfaces or files that the configuration names.
@@ -189,7 +189,7 @@ fn resume_after_exec(
     }
     let config = prepared.config;
     let logs = configure_logs(options, handle, &config.model.global().place);
-    os::prepare_supervisor(&config.model.global().process, options.umask);
+    process_settings::prepare_supervisor(&config.model.global().process, options.umask);
     run_supervisor(options, || {
         let mut fifos = FifoFiles::new(options.umask.or(config.model.global().process.umask));
         inherited.restore_fifos(&mut fifos)?;

@@ -10,5 +10,6 @@ pub mod kernel;
 pub mod log;
 pub mod notify;
 pub mod os;
+pub mod process_settings;
 pub mod script;
 pub mod seccomp;

@@ -1,10 +1,8 @@
-//! Process-level system calls: the process name, scheduling, CPU affinity, memory locking and umask from
-//! `global_defs`, and fork, signals, pidfds, descriptor passing and shared memory.
+//! Process-level system calls: fork, signals, pidfds, descriptor passing and shared memory.
 //!
 //! They are collected here because they need `unsafe` code that no crate provides.
 #![allow(unsafe_code)]
 
-use std::ffi::CString;
 use std::fs::File;
 use std::io::{self, IoSlice, IoSliceMut};
 use std::num::NonZeroUsize;
@@ -16,68 +14,16 @@ use std::process::ExitStatus;
 use std::ptr::NonNull;
 use std::sync::atomic::AtomicU64;
 
-use caps::{CapSet, Capability, has_cap};
 use nix::errno::Errno;
 use nix::fcntl::posix_fallocate;
-use nix::sched::{CpuSet, sched_setaffinity};
 use nix::sys::epoll::{Epoll, EpollCreateFlags, EpollEvent, EpollFlags};
-use nix::sys::mman::{MapFlags, MlockAllFlags, ProtFlags, mlockall, mmap, munmap};
-use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
+use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 use nix::sys::signal::{SigHandler, SigSet, Signal, signal};
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use nix::sys::socket::{ControlMessage, ControlMessageOwned, MsgFlags, recvmsg, sendmsg};
-use nix::sys::stat::Mode;
 use nix::unistd::{ForkResult, Pid, fork};
 use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tracing::{info, warn};
-use vrrpd_model::config::{ProcessOptions, Scheduling};
-
-/// keepalived's default umask, which restricts the files of the daemon and its scripts to their owner.
-const UMASK: u32 = 0o177;
-
-/// Applies the process scheduling settings whose configuration keywords begin with `prefix`, such as
-/// `vrrp_rt_priority`. A failure is only logged as a warning.
-pub fn apply_scheduling(prefix: &str, wanted: &Scheduling) {
-    let warn_on_error = |keyword: &str, result| warn_on_error(&format!("{prefix}_{keyword}"), result);
-    if let Some(name) = &wanted.name {
-        set_name(name);
-    }
-    match (wanted.rt_priority, wanted.nice) {
-        (Some(priority), _) => {
-            warn_on_error("rt_priority", real_time(priority));
-            if let Some(limit) = wanted.rlimit_rttime {
-                warn_on_error("rlimit_rttime", limit_real_time(limit));
-            }
-        }
-        (None, 0) => {}
-        (None, level) => warn_on_error("priority", nice(level.into())),
-    }
-    if !wanted.cpus.is_empty() {
-        warn_on_error("cpu_affinity", set_affinity(&wanted.cpus));
-    }
-    if wanted.no_swap {
-        warn_on_error("no_swap", lock_memory(prefix));
-    }
-}
-
-/// Sets the supervisor's process name and umask. `umask` is from the command line and overrides the
-/// configuration.
-pub fn prepare_supervisor(options: &ProcessOptions, umask: Option<u16>) {
-    if let Some(name) = &options.name {
-        set_name(name);
-    }
-    let mask = umask.or(options.umask).map_or(UMASK, u32::from);
-    nix::sys::stat::umask(Mode::from_bits_truncate(mask));
-}
-
-/// Raises the real-time priority after the worker was scheduled late (`max_auto_priority`).
-pub fn raise_priority(priority: u8) {
-    match real_time(priority) {
-        Ok(()) => info!("Set realtime priority {priority}"),
-        Err(error) => warn!("cannot raise the realtime priority (`max_auto_priority`): {error}"),
-    }
-}
 
 /// Takes ownership of a descriptor that the previous binary left open across `exec`. Must be called before
 /// anything else is opened, since descriptor numbers are reused.
@@ -279,86 +225,6 @@ pub fn trim_heap() {
     unsafe {
         libc::malloc_trim(0);
     }
-}
-
-fn warn_on_error(keyword: &str, result: io::Result<()>) {
-    if let Err(error) = result {
-        warn!("cannot apply {keyword}: {error}");
-    }
-}
-
-/// Sets the process name shown by `ps`. A name from the configuration cannot contain a NUL byte.
-fn set_name(name: &str) {
-    let named = CString::new(name).map_err(io::Error::from);
-    let result = named.and_then(|name| nix::sys::prctl::set_name(&name).map_err(io::Error::from));
-    warn_on_error("process_name", result);
-}
-
-/// Sets `RLIMIT_RTTIME`. The soft limit, which raises a SIGXCPU that is caught, is half of the hard limit,
-/// which kills the process.
-fn limit_real_time(microseconds: u32) -> io::Result<()> {
-    let hard = u64::from(microseconds);
-    setrlimit(Resource::RLIMIT_RTTIME, hard / 2, hard).map_err(io::Error::from)
-}
-
-fn set_affinity(cpus: &[u32]) -> io::Result<()> {
-    let mut set = CpuSet::new();
-    for cpu in cpus {
-        let cpu = usize::try_from(*cpu).map_err(io::Error::other)?;
-        set.set(cpu)?;
-    }
-    sched_setaffinity(Pid::from_raw(0), &set).map_err(io::Error::from)
-}
-
-/// Switches to SCHED_RR with SCHED_RESET_ON_FORK, so that scripts do not inherit it.
-fn real_time(priority: u8) -> io::Result<()> {
-    // SAFETY: all fields of `sched_param` are integers, for which zero is valid.
-    let mut param: libc::sched_param = unsafe { std::mem::zeroed() };
-    param.sched_priority = i32::from(priority);
-    let policy = libc::SCHED_RR | libc::SCHED_RESET_ON_FORK;
-    // SAFETY: the call reads `param`, which outlives it. The raw system call is used because musl's wrapper
-    // always fails.
-    let result = unsafe { libc::syscall(libc::SYS_sched_setscheduler, 0, policy, &raw const param) };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-/// The nice level of the calling thread.
-pub fn niceness() -> i32 {
-    // SAFETY: the call takes integers only. It cannot fail for the caller.
-    unsafe { libc::getpriority(libc::PRIO_PROCESS, 0) }
-}
-
-/// Sets the nice level of the calling thread and of the children that it starts, so that they do not inherit
-/// the worker's `vrrp_priority`.
-pub fn renice(level: i32) {
-    if niceness() != level {
-        // Without the privilege to lower it, the thread keeps the worker's level.
-        let _ = nice(level);
-    }
-}
-
-fn nice(level: i32) -> io::Result<()> {
-    // SAFETY: the call takes integers only.
-    let result = unsafe { libc::setpriority(libc::PRIO_PROCESS, 0, level) };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-/// Locks the process's memory. Pages are locked when first touched, so that the whole 2 MB stack does not
-/// become resident.
-fn lock_memory(prefix: &str) -> io::Result<()> {
-    let on_fault = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
-    let (most, _) = getrlimit(Resource::RLIMIT_MEMLOCK)?;
-    let has_no_limit =
-        most == RLIM_INFINITY || has_cap(None, CapSet::Effective, Capability::CAP_IPC_LOCK).unwrap_or(false);
-    if has_no_limit {
-        return Ok(mlockall(MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_fault)?);
-    }
-    // With MCL_FUTURE, any later allocation beyond the limit would fail and abort the process.
-    warn!(
-        "{prefix}_no_swap: memory that is allocated later is not locked; set LimitMEMLOCK=infinity or grant \
-         CAP_IPC_LOCK"
-    );
-    Ok(mlockall(MlockAllFlags::MCL_CURRENT | on_fault)?)
 }
 
 /// A file mapped as an array of atomic 64-bit words, shared between processes.

@@ -23,6 +23,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("the_bfd_process_keeps_the_capabilities_that_the_host_requires", "its processes run as root"),
     ("another_user_cannot_imitate_a_running_daemon", "any lock on a pid file prevents its start"),
     ("a_reload_keeps_the_scheduling_settings", "it applies them at a reload"),
+    ("the_vrrp_process_has_a_short_time_slice_and_its_scripts_do_not", "it keeps the default time slice"),
     (
         "a_deleted_interface_blocks_neither_reload_nor_upgrade_and_is_used_when_it_returns",
         "it has no `upgrade` command",

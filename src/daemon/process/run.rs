@@ -5,7 +5,7 @@ use std::io;
 use tracing::error;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_sys::log::{LogHandle, LogSettings, start_log};
-use vrrpd_sys::os;
+use vrrpd_sys::process_settings;
 use vrrpd_sys::script::{disable_huge_pages, raise_open_file_limit};
 
 use crate::cli::ProgramName;
@@ -25,9 +25,9 @@ pub(crate) fn run_child<W: Future<Output = io::Result<()>>>(
     let _ = nix::sys::prctl::set_name(name.process_name());
     // Each link and each check takes a socket, and systemd starts services with a limit of 1,024.
     raise_open_file_limit();
-    // Pool threads start the scripts, which must inherit the daemon's original nice level and not `vrrp_priority`.
-    let level = os::niceness();
-    blocking::on_thread_start(move || os::renice(level));
+    // Pool threads start the scripts, which must inherit the daemon's original scheduling and not `vrrp_priority`.
+    let level = process_settings::niceness();
+    blocking::on_thread_start(move || process_settings::restore_scheduling(level));
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let result = runtime.and_then(|runtime| runtime.block_on(work(log)));
     let Err(error) = result else { return Exit::Success };

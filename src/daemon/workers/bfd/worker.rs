@@ -20,8 +20,8 @@ use vrrpd_proto::bfd::{Action, Session, SessionAction, Sessions};
 use vrrpd_proto::engine::Snapshot;
 use vrrpd_sys::kernel;
 use vrrpd_sys::log::LogSettings;
-use vrrpd_sys::os;
 use vrrpd_sys::seccomp::Profile;
+use vrrpd_sys::{os, process_settings};
 
 use super::publisher::Publisher;
 use super::reporter::Reporter;
@@ -101,7 +101,7 @@ pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
 /// Applies the scheduling settings, which need privileges, and then drops these.
 fn confine(config: &Config) -> io::Result<()> {
     let scheduling = config.global.process.of_bfd();
-    os::apply_scheduling("bfd", &scheduling);
+    process_settings::apply_scheduling("bfd", &scheduling);
     let mut keep = kernel::bfd_capabilities();
     // `bfd_no_swap` locks future allocations, which would otherwise fail at `RLIMIT_MEMLOCK`.
     keep.extend(scheduling.no_swap.then_some(Capability::CAP_IPC_LOCK));

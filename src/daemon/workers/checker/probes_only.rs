@@ -3,7 +3,7 @@
 use std::io;
 
 use vrrpd_sys::kernel::{self, DeadlineTimer};
-use vrrpd_sys::os;
+use vrrpd_sys::process_settings;
 use vrrpd_sys::seccomp::Profile;
 
 use super::prober::Prober;
@@ -16,7 +16,7 @@ use crate::daemon::process::signals::{Signalled, Signals};
 
 /// Applies the scheduling settings, then drops root. Must run before any thread starts.
 pub(super) fn confine(setup: &ProbeSetup) -> io::Result<()> {
-    os::apply_scheduling("checker", &setup.scheduling);
+    process_settings::apply_scheduling("checker", &setup.scheduling);
     setup.confinement.apply(&setup.privileges.capabilities(), Profile::Probes)
 }
 

@@ -18,7 +18,7 @@ use vrrpd_sys::kernel::{
 };
 use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::notify::{Alert, FifoWriters};
-use vrrpd_sys::os;
+use vrrpd_sys::{os, process_settings};
 
 use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
@@ -83,7 +83,7 @@ async fn work(log: Option<LogHandle>, has_log_file: bool) -> io::Result<()> {
         _ => return Ok(()),
     };
     let mut config = start.config.unpack();
-    os::apply_scheduling("checker", &config.model.global().process.of_checkers());
+    process_settings::apply_scheduling("checker", &config.model.global().process.of_checkers());
     privileges::restrict(start.privileges, has_log_file);
     prober.use_client(&config);
     prober.configure(std::mem::take(&mut start.probes), &mut sender)?;

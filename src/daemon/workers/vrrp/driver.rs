@@ -13,7 +13,7 @@ use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::{self, Transmission};
 use vrrpd_sys::kernel::{self, DeadlineTimer, VrrpSockets};
 use vrrpd_sys::log::DeferredLog;
-use vrrpd_sys::os;
+use vrrpd_sys::process_settings;
 
 use super::auto_priority::AutoPriority;
 use super::burst::Burst;
@@ -224,7 +224,7 @@ impl Driver {
             Event::WokeLate(std::mem::take(&mut self.oversleep))
         } else if let Some(deadline) = self.expired(turn, now) {
             if let Some(priority) = self.auto_priority.record_timer(deadline, now) {
-                os::raise_priority(priority);
+                process_settings::raise_priority(priority);
             }
             self.due = Some(deadline);
             turn.timers += 1;

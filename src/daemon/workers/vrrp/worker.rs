@@ -18,8 +18,8 @@ use vrrpd_proto::takeover::services::CallId;
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
-use vrrpd_sys::os;
 use vrrpd_sys::script::release_units;
+use vrrpd_sys::{os, process_settings};
 
 use super::driver::{Driver, Turn};
 use super::executor::{self, Executor, Outcome};
@@ -147,7 +147,8 @@ impl Worker {
         // The serialized configuration must be freed before the heap is trimmed.
         drop(start.config);
         config.model.without_servers_mut().trust(&start.proven);
-        os::apply_scheduling("vrrp", &config.model.global().process.of_worker());
+        process_settings::apply_scheduling("vrrp", &config.model.global().process.of_worker());
+        process_settings::shorten_time_slice();
         start.privileges.apply();
         let reloader = Reloader::new(fingerprints);
         let log_thread = log.as_ref().map(DeferredLog::spawn_file_thread);

@@ -14,7 +14,7 @@ use tokio::sync::mpsc::UnboundedReceiver;
 use vrrpd_model::units::Instant;
 use vrrpd_sys::checker::{TlsFileRequest, TlsFileSource};
 use vrrpd_sys::seccomp::Profile;
-use vrrpd_sys::{kernel, os};
+use vrrpd_sys::{kernel, process_settings};
 
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
@@ -53,7 +53,7 @@ fn prepare(name: ProgramName, setup: &Setup) -> io::Result<()> {
     prctl::set_name(name.process_name())?;
     // A client that hangs would not notice that its socket has been closed.
     prctl::set_pdeathsig(Signal::SIGKILL)?;
-    os::apply_scheduling("checker", &setup.scheduling);
+    process_settings::apply_scheduling("checker", &setup.scheduling);
     let mut capabilities = setup.needs.capabilities();
     if setup.scheduling.no_swap {
         // Without it, allocations would fail beyond `RLIMIT_MEMLOCK`.
