@@ -12,7 +12,7 @@ use crate::contestant::{Contestant, advert_frame};
 /// Timeout for each wait in the steady-state benchmark.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 /// Duration of a steady-state measurement.
-pub(crate) const WINDOW: Duration = Duration::from_secs(10);
+pub(crate) const WINDOW: Duration = Duration::from_secs(5);
 /// Number of instances per interface, which has at most 255 VRIDs per address family.
 pub(crate) const VRIDS_PER_LINK: u32 = 255;
 pub(crate) const GROUP: Ipv4Addr = Ipv4Addr::new(224, 0, 0, 18);

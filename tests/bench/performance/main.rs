@@ -35,9 +35,9 @@ use vrrpd_test_support::keepalived;
 
 use crate::rounds::ROUNDS;
 
-const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] | latency [RUNS] | \
-    busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | check_speed [--all] | \
-    balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
+const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] [ROUNDS] | \
+    latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | \
+    check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
 
 /// The benchmarks, each with its arguments, that are run when none is named.
 const ALL: &[&str] = &[
@@ -61,8 +61,11 @@ fn main() -> ExitCode {
     bench_main("performance", |arguments| match arguments {
         [] => run_all(ALL),
         ["quick"] => run_all(QUICK),
-        ["steady", options @ ..] if options.iter().all(|option| ["quick", "here"].contains(option)) => {
-            steady::run(options.contains(&"quick"), options.contains(&"here"))
+        ["steady", arguments @ ..] => {
+            let (options, rounds): (Vec<_>, Vec<_>) =
+                arguments.iter().partition(|argument| ["quick", "here"].contains(argument));
+            let (quick, here) = (options.contains(&"quick"), options.contains(&"here"));
+            steady::run(quick, here, number_or(&rounds, if here && !quick { ROUNDS } else { 1 })?)
         }
         ["latency", runs @ ..] => latency::run(number_or(runs, 20)?),
         ["busy", rounds @ ..] => latency::run_busy(number_or(rounds, ROUNDS)?),
@@ -106,13 +109,10 @@ fn run_all(benchmarks: &[&str]) -> io::Result<()> {
     Ok(())
 }
 
-/// Builds vrrpd with the profile that the packages use, and returns its path.
+/// Builds vrrpd as the packages do, with the system's OpenSSL, and returns its path.
 fn build_dist() -> io::Result<PathBuf> {
-    run(Command::new(env!("CARGO")).current_dir(env!("CARGO_MANIFEST_DIR")).args([
-        "build",
-        "--profile",
-        "dist",
-    ]))?;
+    let build = ["build", "--profile", "dist", "--no-default-features"];
+    run(Command::new(env!("CARGO")).current_dir(env!("CARGO_MANIFEST_DIR")).args(build))?;
     Ok(Path::new(env!("CARGO_BIN_EXE_vrrpd")).with_file_name("../dist/vrrpd"))
 }
 

@@ -16,12 +16,14 @@ use tempfile::TempDir;
 use vrrpd_test_support::lan::own_cpu_time;
 
 use crate::contestant::{Contestant, contestants};
-use crate::load::{Load, PRIORITY, WINDOW, every, micros, with_masters};
+use crate::load::{Load, PRIORITY, every, micros, with_masters};
 use crate::rounds::Rounds;
 use crate::table;
 
 const SCRIPTS: u32 = 50;
 const INTERVAL: Duration = Duration::from_secs(1);
+/// Duration of a measurement. The kernel reports the CPU time of children in steps of 10 ms.
+const WINDOW: Duration = Duration::from_secs(10);
 const GOAL: f64 = 0.9;
 
 /// The script user and the number of instances in each row.

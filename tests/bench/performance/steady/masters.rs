@@ -51,7 +51,9 @@ pub(crate) fn jitter(contestant: &Contestant, load: Load) -> io::Result<f64> {
     sleep(WINDOW);
     let mut off: Vec<Duration> = gaps(&tap.drain()).map(|gap| gap.abs_diff(load.interval())).collect();
     off.sort();
-    let enough = off.len() >= Load { routers: VRIDS_PER_LINK, ..load }.adverts() as usize * 8 / 10;
+    // The first advert of each instance has no gap.
+    let expected = Load { routers: VRIDS_PER_LINK, ..load }.adverts() - VRIDS_PER_LINK;
+    let enough = off.len() >= expected as usize * 9 / 10;
     Ok(if enough { micros(off[off.len() * 99 / 100]) } else { f64::NAN })
 }
 

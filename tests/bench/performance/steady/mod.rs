@@ -1,4 +1,4 @@
-//! `steady [quick] [here]`: the steady-state cost of 1 to 4,000 instances.
+//! `steady [quick] [here] [ROUNDS]`: the steady-state cost of 1 to 4,000 instances.
 //!
 //! Measures sent and received adverts, irrelevant packets, memory, a scrape and a reload, next to a baseline
 //! loop that makes the same system calls. `quick` runs one round and stops at 255 instances. The benchmark runs in a QEMU
@@ -17,10 +17,10 @@ pub(crate) use masters::gaps as advert_gaps;
 
 use crate::contestant::{Contestant, contestants};
 use crate::load::{Load, PRIORITY, with_masters};
-use crate::rounds::{ROUNDS, Rounds};
+use crate::rounds::Rounds;
 use crate::{guest, table};
 
-/// Time limit for the whole run in the guest.
+/// Time limit for one round in the guest.
 const GUEST_TIMEOUT: Duration = Duration::from_secs(1_800);
 
 const IDLE: Load = Load { routers: 1, interval: 100 };
@@ -29,22 +29,23 @@ const BUSIEST: Load = Load { routers: 4_000, interval: 10 };
 /// The numbers of VRRP instances to benchmark with an advert interval of 1 s.
 const SIZES: [u32; 4] = [1, 255, 1_000, 4_000];
 
-pub(crate) fn run(quick: bool, here: bool) -> io::Result<()> {
+pub(crate) fn run(quick: bool, here: bool, rounds: usize) -> io::Result<()> {
     if here || guest::is_inside() {
-        measure(quick, here && !quick)
+        measure(quick, here && !quick, rounds)
     } else {
-        guest::run(if quick { "steady quick" } else { "steady" }, GUEST_TIMEOUT)
+        let benchmark = if quick { "steady quick" } else { "steady" };
+        guest::run(&format!("{benchmark} {rounds}"), GUEST_TIMEOUT * rounds as u32)
     }
 }
 
-/// `is_full` selects several rounds, and loads that a single emulated CPU cannot both run and observe.
-fn measure(quick: bool, is_full: bool) -> io::Result<()> {
+/// `is_full` adds the loads that a single emulated CPU cannot both run and observe.
+fn measure(quick: bool, is_full: bool, rounds: usize) -> io::Result<()> {
     let mut contestants = contestants()?;
     for contestant in &mut contestants {
         contestant.use_private_copies()?;
         (1..BUSIEST.links()).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
     }
-    let pair = Pair { contestants, rounds: if is_full { ROUNDS } else { 1 } };
+    let pair = Pair { contestants, rounds };
     table::print_header()?;
     pair.fast_master()?;
     pair.backups("1 at 100 ms", ONE)?;
