@@ -46,7 +46,8 @@ pub struct RequestSocket<M = RouteNetlinkMessage> {
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
-    incoming: Box<[u8]>,
+    /// The last datagram. Its spare capacity is never written, and so takes no memory.
+    incoming: Vec<u8>,
     has_lost: bool,
     message_type: PhantomData<M>,
 }
@@ -74,7 +75,7 @@ impl<M: Message> RequestSocket<M> {
         if let Err(error) = socket.set_cap_ack(true).and_then(|()| socket.set_ext_ack(true)) {
             debug!(%error, "Cannot enable extended netlink error messages");
         }
-        let (outgoing, incoming) = (Vec::new(), vec![0; BUFFER].into());
+        let (outgoing, incoming) = (Vec::new(), Vec::with_capacity(BUFFER));
         Ok(Self { socket, port, sequence: 0, outgoing, incoming, has_lost: false, message_type: PhantomData })
     }
 
@@ -128,9 +129,9 @@ impl<M: Message> RequestSocket<M> {
     /// # Errors
     /// No datagram is pending.
     pub fn receive(&mut self) -> io::Result<impl Iterator<Item = NetlinkMessage<M>>> {
+        self.incoming.clear();
         let received = loop {
-            let mut space: &mut [u8] = &mut self.incoming;
-            match self.socket.recv(&mut space, libc::MSG_DONTWAIT) {
+            match self.socket.recv(&mut self.incoming, libc::MSG_DONTWAIT) {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 // Some replies were dropped for lack of buffer space. The remaining ones are still valid.
                 Err(error) if error.raw_os_error() == Some(libc::ENOBUFS) => self.has_lost = true,

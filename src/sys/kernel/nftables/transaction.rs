@@ -29,7 +29,7 @@ pub(crate) struct Transactions {
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
-    incoming: Box<[u8]>,
+    incoming: Vec<u8>,
 }
 
 impl Transactions {
@@ -43,7 +43,7 @@ impl Transactions {
         if let Err(error) = setsockopt(&socket, SndBufForce, &SEND_BUFFER) {
             debug!(%error, "cannot enlarge the send buffer, so large nftables transactions will fail");
         }
-        Ok(Self { socket, port, sequence: 0, outgoing: Vec::new(), incoming: vec![0; BUFFER].into() })
+        Ok(Self { socket, port, sequence: 0, outgoing: Vec::new(), incoming: Vec::with_capacity(BUFFER) })
     }
 
     /// The netlink port ID, which appears in the notifications of this socket's changes.
@@ -118,8 +118,8 @@ impl Transactions {
     /// Reads one datagram without blocking.
     fn receive(&mut self) -> Option<usize> {
         loop {
-            let mut space: &mut [u8] = &mut self.incoming;
-            match self.socket.recv(&mut space, libc::MSG_DONTWAIT) {
+            self.incoming.clear();
+            match self.socket.recv(&mut self.incoming, libc::MSG_DONTWAIT) {
                 Ok(received) => return Some(received),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 Err(error) if error.raw_os_error() == Some(libc::ENOBUFS) => {}
