@@ -53,6 +53,7 @@ fn a_comment_that_cuts_a_value_stays_attached_to_it() {
         formatted("params {#a\npassword  Str0ng!pass\n}"),
         "params { #a\n    password Str0ng!pass\n}\n"
     );
+    assert_eq!(formatted("params{#a\n}"), "params { #a\n}\n");
     assert_eq!(formatted("password  ${PREFIX}!pass"), "password ${PREFIX}!pass\n");
 }
 

@@ -73,9 +73,12 @@ pub fn formatted_is_the_same(bytes: &[u8]) {
     }
     let Ok(once) = source::format(bytes.to_vec()) else { return };
     assert_eq!(source::format(once.clone()).as_ref(), Ok(&once), "{}", String::from_utf8_lossy(bytes));
-    // The formatter replaces lookalike whitespace and separates `value# text`, which removes the warnings about them.
-    let has_attached_comment = bytes.windows(3).any(|found| {
-        matches!(found, [before, b'#' | b'!', after] if !before.is_ascii_whitespace() && !after.is_ascii_graphic())
+    // The formatter replaces lookalike whitespace and separates `value# text` and `value{#text`, which removes the
+    // warnings about them.
+    let has_attached_comment = bytes.windows(3).any(|found| match found {
+        [b'{' | b'}', b'#' | b'!', _] => true,
+        [before, b'#' | b'!', after] => !before.is_ascii_whitespace() && !after.is_ascii_graphic(),
+        _ => false,
     });
     let may_disappear = |code: &str| code == "odd-character" || (code == "cut-value" && has_attached_comment);
     let [before, after] = [bytes, &once].map(|bytes| {

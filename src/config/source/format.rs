@@ -93,7 +93,7 @@ fn row<'t>(line: &'t str, code: &str, context: LineNesting, above: Option<&Row<'
     let spaced_code = spaced(code.trim_start_matches(is_blank));
     // In `pass!word`, the comment may be meant as part of the value. A space before it would silence the warning about that.
     let is_inside_word = rest == text && !text.chars().nth(1).is_some_and(is_blank);
-    let last_word = code.rsplit(is_blank).next().unwrap_or_default();
+    let last_word = spaced_code.rsplit(is_blank).next().unwrap_or_default();
     if is_inside_word && !last_word.trim_matches(['{', '}']).is_empty() {
         return Row { indent, code: spaced_code + text, comment: None, before: line };
     }
