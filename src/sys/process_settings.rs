@@ -100,7 +100,7 @@ fn replace_time_slice(nanoseconds: u64) -> io::Result<Option<u64>> {
         return Ok(None);
     }
     let previous = std::mem::replace(&mut attributes.sched_runtime, nanoseconds);
-    // SAFETY: the call reads as many bytes as the previous one has written.
+    // SAFETY: `sched_setattr` reads as many bytes as `sched_getattr` has written.
     Errno::result(unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &raw const attributes, 0) })?;
     Ok(Some(previous))
 }

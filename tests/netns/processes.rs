@@ -74,26 +74,28 @@ fn scripts_run_with_the_original_priority_of_the_daemon() {
 
 #[test]
 fn the_vrrp_process_has_a_short_time_slice_and_its_scripts_do_not() {
-    fails_in_keepalived("the_vrrp_process_has_a_short_time_slice_and_its_scripts_do_not", || {
-        let directory = TempDir::new().unwrap();
-        let hook = executable(directory.path(), "hook", "cat /proc/self/sched >$0.new && mv $0.new $0.sched");
-        let notify = format!("notify_master {}", hook.display());
-        let lab = Lab::new(1);
-        let node = lab.host(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[&notify]));
-        let worker = wait_for_worker(&lab, &node);
-        let output = hook.with_extension("sched");
-        lab.wait(LIMIT, "the script runs", || output.exists());
-        let slice = |text: String| {
-            let line = text.lines().find(|line| line.starts_with("se.slice"))?;
-            line.split_whitespace().last()?.parse::<u64>().ok()
-        };
-        let original = slice(proc(node.supervisor(), "sched"));
-        assert_eq!(slice(fs::read_to_string(&output).unwrap()), original);
-        let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
-        let version: Vec<u32> = release.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
-        let expected = if version >= vec![6, 12] { original.map(|_| 500_000) } else { original };
-        assert_eq!(slice(proc(worker, "sched")), expected);
-    });
+    let directory = TempDir::new().unwrap();
+    let hook = executable(directory.path(), "hook", "cat /proc/self/sched >$0.new; mv $0.new $0.sched");
+    let notify = format!("notify_master {}", hook.display());
+    let lab = Lab::new(1);
+    let node = lab.host(1).start(Program::Subject, &Protocol::V2.configuration(1, 255, &[&notify]));
+    let worker = wait_for_worker(&lab, &node);
+    let output = hook.with_extension("sched");
+    lab.wait(LIMIT, "the script runs", || output.exists());
+    let slice = |text: String| {
+        let line = text.lines().find(|line| line.starts_with("se.slice"))?;
+        line.split_whitespace().last()?.parse::<u64>().ok()
+    };
+    let original = slice(proc(node.supervisor(), "sched"));
+    assert_eq!(slice(fs::read_to_string(&output).unwrap()), original);
+    // Older kernels have no slice that a process can set.
+    let release = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap();
+    let version: Vec<u32> = release.split(['.', '-']).map_while(|part| part.parse().ok()).collect();
+    if version >= vec![6, 12] && original.is_some() {
+        fails_in_keepalived("the_vrrp_process_has_a_short_time_slice_and_its_scripts_do_not", || {
+            assert_eq!(slice(proc(worker, "sched")), Some(500_000));
+        });
+    }
 }
 
 #[test]

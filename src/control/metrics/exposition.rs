@@ -88,7 +88,7 @@ impl Family<'_> {
     }
 }
 
-/// Appends what stands between the name and the value of a sample.
+/// Appends the labels of a sample and the space before its value.
 fn write_labels(labels: Labels<'_>, text: &mut String) {
     let mut separator = "{";
     for (label, value) in labels {

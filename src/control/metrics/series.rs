@@ -1,4 +1,5 @@
-//! The instances and VIPs that get their own metric series. Those of VIPs are limited, which bounds the size of a scrape.
+//! The instances and VIPs that get their own metric series. The number of VIP series is limited, which bounds
+//! the size of a scrape.
 
 use std::collections::HashSet;
 use std::fmt::Display;

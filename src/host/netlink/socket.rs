@@ -46,7 +46,7 @@ pub struct RequestSocket<M = RouteNetlinkMessage> {
     port: u32,
     sequence: u32,
     outgoing: Vec<u8>,
-    /// The last datagram. Its spare capacity is never written, and so takes no memory.
+    /// The last datagram. The buffer is not initialized, so pages that no datagram has reached are not resident.
     incoming: Vec<u8>,
     has_lost: bool,
     message_type: PhantomData<M>,

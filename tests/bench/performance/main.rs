@@ -112,7 +112,9 @@ fn run_all(benchmarks: &[&str]) -> io::Result<()> {
 /// Builds vrrpd as the packages do, with the system's OpenSSL, and returns its path.
 fn build_dist() -> io::Result<PathBuf> {
     let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/install-packages.sh");
-    run(Command::new(install).args(["libssl-dev", "libpcre2-dev", "pkg-config"]))?;
+    if run(Command::new("pkg-config").args(["--exists", "openssl", "libpcre2-8"])).is_err() {
+        run(Command::new(install).args(["libssl-dev", "libpcre2-dev", "pkg-config"]))?;
+    }
     let build = ["build", "--profile", "dist", "--no-default-features"];
     run(Command::new(env!("CARGO")).current_dir(env!("CARGO_MANIFEST_DIR")).args(build))?;
     Ok(Path::new(env!("CARGO_BIN_EXE_vrrpd")).with_file_name("../dist/vrrpd"))

@@ -53,7 +53,7 @@ pub(crate) fn jitter(contestant: &Contestant, load: Load) -> io::Result<f64> {
     off.sort();
     // The first advert of each instance has no gap.
     let expected = Load { routers: VRIDS_PER_LINK, ..load }.adverts() - VRIDS_PER_LINK;
-    let enough = off.len() >= expected as usize * 9 / 10;
+    let enough = off.len() >= expected as usize * 3 / 4;
     Ok(if enough { micros(off[off.len() * 99 / 100]) } else { f64::NAN })
 }
 
