@@ -14,6 +14,8 @@ use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::vrrp::Rejection;
 
+use crate::daemon::process::packed::Packed;
+
 /// The initial state of a control process.
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) struct Start {
@@ -61,7 +63,7 @@ pub(crate) enum ToControl {
     /// The status of the daemon has changed.
     Daemon(DaemonStatus),
     /// The status of a batch of VRRP instances, in response to [`FromControl::Instances`].
-    Instances(StatusBatch),
+    Instances(Packed<StatusBatch>),
     /// State changes of VRRP instances.
     Changes(Vec<InstanceTransition>),
     /// Rejected VRRP packets, for SNMP traps.

@@ -354,8 +354,9 @@ pub(crate) enum FromVrrp {
     CommandResults(Vec<(u32, OperatorReply)>),
     /// Names of network interfaces that have appeared, including all that existed when the VRRP process started.
     Interfaces(Vec<IfName>),
-    /// The response to [`ToVrrp::QueryInstances`].
-    Instances(StatusBatch),
+    /// The response to [`ToVrrp::QueryInstances`] with the index `first`. The supervisor forwards `batch` to the
+    /// control process without decoding it.
+    Instances { first: usize, batch: Packed<StatusBatch> },
     /// The response to [`ToVrrp::QueryProblems`] with the cursor `first`. `next` is the cursor of the next page.
     Problems { first: usize, problems: Vec<Problem>, next: Option<usize> },
     /// The VRRP process has received SIGHUP, which is meant for the supervisor.

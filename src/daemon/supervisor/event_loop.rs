@@ -316,7 +316,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Notices(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
-                | FromVrrp::Instances(_),
+                | FromVrrp::Instances { .. },
             ) => {}
         }
     }

@@ -223,7 +223,7 @@ impl Children {
                 return Some(ChildrenEvent::StatesChanged);
             }
             FromVrrp::Rejections(rejections) => self.control.send(&ToControl::Rejections(rejections)),
-            FromVrrp::Instances(status) => self.control.send(&ToControl::Instances(status)),
+            FromVrrp::Instances { batch, .. } => self.control.send(&ToControl::Instances(batch)),
             FromVrrp::CommandResults(_) => {
                 // The next status request must show the effect of the command.
                 self.control.send(&ToControl::Invalidate);

@@ -172,7 +172,7 @@ pub(super) async fn serve(
                 os::trim_heap();
             }
             ToControl::Daemon(daemon) => service.update(|cache| cache.set_daemon_status(daemon)),
-            ToControl::Instances(batch) => requests.extend(queries.record(batch, service)),
+            ToControl::Instances(batch) => requests.extend(queries.record(batch.unpack(), service)),
             ToControl::Servers(page) => requests.extend(server_query.record(page, service)),
             ToControl::Problems { requested_at, problems } => {
                 problem_query.record(requested_at, problems, service)

@@ -19,8 +19,8 @@ impl Outbox {
     /// Queues a message for the supervisor, merging it with a queued message of the same kind or replacing that.
     pub(super) fn put(&mut self, mut message: FromVrrp) {
         let is_same_kind = |queued: &FromVrrp| match (queued, &message) {
-            (FromVrrp::Instances(old), FromVrrp::Instances(new)) => old.first == new.first,
-            (FromVrrp::Problems { first: old, .. }, FromVrrp::Problems { first: new, .. }) => old == new,
+            (FromVrrp::Instances { first: old, .. }, FromVrrp::Instances { first: new, .. })
+            | (FromVrrp::Problems { first: old, .. }, FromVrrp::Problems { first: new, .. }) => old == new,
             _ => discriminant(queued) == discriminant(&message),
         };
         if let Some(index) = self.0.iter().position(is_same_kind) {
@@ -77,7 +77,7 @@ fn rank(message: &FromVrrp) -> u8 {
         FromVrrp::AdminStates(_) => 7,
         FromVrrp::Unmanaged(_) => 8,
         FromVrrp::CommandResults(_) => 9,
-        FromVrrp::Instances(_) | FromVrrp::Problems { .. } => 10,
+        FromVrrp::Instances { .. } | FromVrrp::Problems { .. } => 10,
         FromVrrp::ReloadFailed(_) | FromVrrp::StartFailed(_) => 11,
         FromVrrp::Ready => 12,
         FromVrrp::Reloaded => 13,

@@ -17,6 +17,7 @@ use vrrpd_sys::kernel;
 use super::outbox::Outbox;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::vrrp::FromVrrp;
+use crate::daemon::process::packed::Packed;
 
 /// The VRRP process's side of the channel to the supervisor.
 pub(super) struct Reporter {
@@ -160,7 +161,8 @@ impl Reporter {
         });
         let ids = engine.ids().skip(first).take(instances.len());
         let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
-        self.queue(FromVrrp::Instances(StatusBatch { first, instances, identities, global: overall }));
+        let batch = Packed::of(&StatusBatch { first, instances, identities, global: overall });
+        self.queue(FromVrrp::Instances { first, batch });
     }
 
     /// Sends queued messages until the socket is full.
