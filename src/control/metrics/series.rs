@@ -1,9 +1,9 @@
 //! The instances and VIPs that get their own metric series. The number of VIP series is limited, which bounds
 //! the size of a scrape.
 
-use std::collections::HashSet;
 use std::fmt::Display;
 
+use rustc_hash::FxHashSet;
 use vrrpd_proto::engine::InstanceStatus;
 
 use super::exposition::{Family, LabelSet};
@@ -50,7 +50,7 @@ pub(super) struct Vip<'k> {
 pub(super) fn addresses<'k>(instances: &[InstanceView<'k>]) -> (Vec<Vip<'k>>, usize) {
     let (mut found, mut left_out) = (Vec::new(), 0);
     for instance in instances {
-        let mut seen = HashSet::new();
+        let mut seen = FxHashSet::default();
         for (index, (address, interface)) in instance.0.addresses.iter().enumerate() {
             let interface = interface.as_deref().unwrap_or_default();
             if !seen.insert((address, interface)) {

@@ -1,8 +1,7 @@
 //! The `vrrpd_*` metrics of the daemon and its instances. They follow Prometheus's naming conventions: base
 //! units, `_total` and `_info`.
 
-use std::collections::HashSet;
-
+use rustc_hash::FxHashSet;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{AdminState, Counters, NodeAlert, State};
 
@@ -133,7 +132,7 @@ fn has_admin_state(status: &InstanceStatus, kind: AdminState) -> bool {
 /// Writes one sample for each VIP: 1 if its instance is in one of `states` and may take part in the VRRP
 /// election, else 0.
 fn vips(mut family: Family<'_>, addresses: &[Vip<'_>], states: &[State]) {
-    let mut seen = HashSet::new();
+    let mut seen = FxHashSet::default();
     for Vip { instance: (described, status), address, .. } in addresses {
         let address = address.split('/').next().unwrap_or_default();
         // An instance in maintenance, or kept out of the election by its services, cannot take over a VIP.
@@ -199,7 +198,7 @@ fn packets(out: &mut Exposition, instances: &[InstanceView<'_>], named: &Labelle
 fn groups(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let help = "1 for the current state of the sync group, 0 for the other states.";
     let mut family = out.gauge("vrrpd_group_state", help);
-    let mut seen = HashSet::new();
+    let mut seen = FxHashSet::default();
     for (described, status) in instances {
         let Some(group) = described.group.as_deref().filter(|group| seen.insert(*group)) else { continue };
         for one in STATES {

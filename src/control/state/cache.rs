@@ -1,10 +1,11 @@
 //! The control process's cache of the node's state: its configuration, the status of each instance, and
 //! recent state changes.
 
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use vrrpd_model::units::{self, Family, master_down};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
@@ -37,7 +38,7 @@ const MAX_DEFERRED: usize = 16 * 1024;
 pub struct StateCache {
     description: Description,
     /// Maps each instance's reload-stable identity to its index in the configuration.
-    by_identity: HashMap<Identity, usize>,
+    by_identity: FxHashMap<Identity, usize>,
     /// State changes of instances that a reload has added in the VRRP process. They wait here until the
     /// control process receives the new configuration.
     deferred: Vec<InstanceTransition>,
@@ -45,9 +46,9 @@ pub struct StateCache {
     problems: Vec<Problem>,
     daemon: DaemonStatus,
     global: GlobalStatus,
-    statuses: HashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
+    statuses: FxHashMap<Arc<str>, (InstanceStatus, Vec<Contribution>)>,
     /// Recent state changes of each instance, oldest first.
-    changes: HashMap<Arc<str>, VecDeque<Change>>,
+    changes: FxHashMap<Arc<str>, VecDeque<Change>>,
     earlier_runs: EarlierRuns,
     pub virtual_servers: ServerCache,
     pub nodes: PolledNodes,
@@ -68,7 +69,7 @@ impl StateCache {
         let previous = std::mem::replace(&mut self.description, description).instances;
         let instances = &self.description.instances;
         self.by_identity = instances.iter().enumerate().map(|(index, one)| (one.identity, index)).collect();
-        let mut new_names: HashMap<String, Arc<str>> = HashMap::new();
+        let mut new_names: FxHashMap<String, Arc<str>> = FxHashMap::default();
         let mut removed = Vec::new();
         for one in previous {
             match self.by_identity.get(&one.identity) {
@@ -132,7 +133,10 @@ impl StateCache {
             let Some(index) = identities.next().and_then(|identity| self.by_identity.get(&identity)) else {
                 return false;
             };
-            *name = self.description.instances[*index].name.as_str().into();
+            let described = self.description.instances[*index].name.as_str();
+            if **name != *described {
+                *name = described.into();
+            }
             true
         });
     }
