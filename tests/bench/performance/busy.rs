@@ -14,6 +14,16 @@ impl Busy {
         }
         Ok(busy)
     }
+
+    /// Stops the loops. Fails if one has exited before, because the host was then less busy than the result claims.
+    pub(crate) fn finish(mut self) -> io::Result<()> {
+        for child in &mut self.0 {
+            if let Some(status) = child.try_wait()? {
+                return Err(io::Error::other(format!("a busy loop ended during the measurement: {status}")));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Drop for Busy {

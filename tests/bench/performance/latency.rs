@@ -85,7 +85,7 @@ pub(crate) fn run(runs: usize) -> io::Result<()> {
 
 pub(crate) fn run_busy(rounds: usize) -> io::Result<()> {
     let (contestants, interval) = (contestants()?, INTERVALS[0]);
-    let _busy = Busy::start(LOOPS_PER_CPU * std::thread::available_parallelism()?.get())?;
+    let busy = Busy::start(LOOPS_PER_CPU * std::thread::available_parallelism()?.get())?;
     let of = |contestant: &Contestant| {
         let mut backup = Backup::start(contestant, interval)?;
         let delay = |_| Ok(backup.takeover().map_err(|error| backup.daemon.with_log(&error))?.advert);
@@ -95,6 +95,7 @@ pub(crate) fn run_busy(rounds: usize) -> io::Result<()> {
     };
     let results =
         Rounds::measure_with_baseline(&contestants, rounds, of, || Ok(longest_oversleep(interval)))?;
+    busy.finish()?;
     table::print_header()?;
     results.row("busy: median takeover delay, ms", |delays| median(delays.iter().copied())).print()?;
     let longest = |delays: &Vec<f64>| delays.iter().copied().fold(f64::MIN, f64::max);

@@ -84,21 +84,26 @@ fn main() -> ExitCode {
     })
 }
 
-/// Parses an optional numeric argument.
-fn number_or<T: FromStr>(arguments: &[&str], default: T) -> io::Result<T> {
+/// Parses an optional count or duration. Zero is rejected, because it would give no samples.
+fn number_or<T: FromStr + PartialOrd + From<u8>>(arguments: &[&str], default: T) -> io::Result<T> {
     match arguments {
         [] => Ok(default),
-        [number] => number.parse().map_err(|_| io::Error::other(USAGE)),
+        [number] => {
+            number.parse().ok().filter(|number| *number > T::from(0)).ok_or_else(|| io::Error::other(USAGE))
+        }
         _ => Err(io::Error::other(USAGE)),
     }
+}
+
+/// Fails without root, for the benchmarks that cannot run in an unprivileged user namespace.
+fn require_root() -> io::Result<()> {
+    if nix::unistd::geteuid().is_root() { Ok(()) } else { Err(io::Error::other("this benchmark needs root")) }
 }
 
 /// Runs each benchmark in a process of its own, so that none inherits threads or namespaces from another.
 fn run_all(benchmarks: &[&str]) -> io::Result<()> {
     // Check the prerequisites before the build, which takes minutes.
-    if !nix::unistd::geteuid().is_root() {
-        return Err(io::Error::other("creating network namespaces needs root"));
-    }
+    require_root()?;
     keepalived::path()?;
     let vrrpd = std::env::var_os("VRRPD").map_or_else(build_dist, |path| Ok(path.into()))?;
     for benchmark in benchmarks {

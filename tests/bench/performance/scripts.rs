@@ -30,6 +30,7 @@ const GOAL: f64 = 0.9;
 const CASES: [(&str, u32); 3] = [("root", 1), ("daemon", 1), ("daemon", 4_000)];
 
 pub(crate) fn run(rounds: usize) -> io::Result<()> {
+    crate::require_root()?;
     let (contestants, scripts) = (contestants()?, Scripts::new()?);
     table::print_header()?;
     for (user, routers) in CASES {
@@ -85,8 +86,11 @@ impl Scripts {
         let adverts =
             if load.routers > 1 { measure(&load.configuration(PRIORITY))?.0 } else { Duration::ZERO };
         let expected = f64::from(SCRIPTS) * WINDOW.div_duration_f64(INTERVAL);
-        let used = used.checked_sub(adverts).filter(|_| runs >= expected * 0.85);
-        Ok(used.map_or(f64::NAN, |used| micros(used) / runs))
+        if (runs / expected - 1.0).abs() > 0.15 {
+            let name = contestant.name;
+            return Err(io::Error::other(format!("{name} ran {runs} scripts instead of {expected}")));
+        }
+        Ok(used.checked_sub(adverts).map_or(f64::NAN, |used| micros(used) / runs))
     }
 
     /// Returns a configuration whose first instance tracks all scripts, and is MASTER only while they succeed.

@@ -35,9 +35,10 @@ pub(crate) fn run(time: Duration) -> io::Result<()> {
     for host in contestants.iter().flat_map(|contestant| &contestant.hosts) {
         host.add_addresses(SESSIONS)?;
     }
-    let _busy = Busy::start(LOOPS)?;
+    let busy = Busy::start(LOOPS)?;
     let outcomes =
         contestants.iter().map(|contestant| outcome(contestant, time)).collect::<io::Result<Vec<_>>>()?;
+    busy.finish()?;
     print_line(&format!(
         "{SESSIONS} sessions of 10 ms x 3 for {} s beside {LOOPS} busy loops",
         time.as_secs()

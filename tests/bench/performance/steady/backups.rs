@@ -47,9 +47,10 @@ pub(crate) fn receive_cost(contestant: &Contestant, load: Load) -> io::Result<f6
     let used = cpu_time_during(host, || peer.advertise(WINDOW))?;
     let (log, lost) = (daemon.log(), dropped(host)? - before);
     daemon.finish()?;
-    let received_all =
-        lost <= load.adverts() / 100 && log.contains("BACKUP STATE") && !log.contains("MASTER STATE");
-    Ok(if received_all { load.per_advert(used) } else { f64::NAN })
+    if !log.contains("BACKUP STATE") || log.contains("MASTER STATE") {
+        return Err(daemon.with_log(&io::Error::other(format!("{} did not stay BACKUP", contestant.name))));
+    }
+    Ok(if lost <= load.adverts() / 100 { load.per_advert(used) } else { f64::NAN })
 }
 
 /// Counts the packets dropped by raw sockets that are bound to the VRRP multicast group.

@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::io::{self, Read as _, Write as _};
 use std::net::TcpStream;
 use std::thread::sleep;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use nix::sys::signal::{Signal, kill};
 use vrrpd_test_support::lan::Daemon;
@@ -70,8 +70,9 @@ pub(crate) fn gaps(seen: &[Observation]) -> impl Iterator<Item = Duration> {
 ///
 /// vrrpd serves a Prometheus scrape. keepalived writes two dumps; the cost of an exporter that parses them is
 /// not counted.
-pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>) -> io::Result<f64> {
+pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> io::Result<f64> {
     const PERIOD: Duration = Duration::from_secs(2);
+    let last_instance = format!("\"VI_{}\"", load.routers - 1);
     let host = &contestant.hosts[1];
     let request = || {
         if contestant.name == "keepalived" {
@@ -83,16 +84,23 @@ pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>) -> io::Result
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(format!("GET /metrics HTTP/1.0\r\nHost: {METRICS}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut answer)?;
-        if answer.contains("VI_0") { Ok(()) } else { Err(io::Error::other(format!("no metrics: {answer}"))) }
+        let incomplete = || io::Error::other(format!("the metrics lack the instance {last_instance}"));
+        answer.contains(&last_instance).then_some(()).ok_or_else(incomplete)
     };
     every(PERIOD, PERIOD, request)?;
+    // File times are coarse, but the first dumps are much older than this.
+    let began = SystemTime::now() - PERIOD / 10;
     let scraping = cpu_time_during(host, || every(PERIOD, PERIOD, request))?;
     let idle = cpu_time_during(host, || every(PERIOD, PERIOD, || Ok(())))?;
     if contestant.name == "keepalived" {
-        // This fails if keepalived has not written the dump.
-        std::fs::remove_file(contestant.directory.path().join("keepalived.stats"))?;
+        for dump in ["keepalived.data", "keepalived.stats"] {
+            let written = contestant.directory.path().join(dump).metadata().and_then(|file| file.modified());
+            if !written.is_ok_and(|written| written >= began) {
+                return Err(io::Error::other(format!("keepalived did not write {dump}")));
+            }
+        }
     }
-    Ok(millis(scraping.saturating_sub(idle)))
+    Ok(scraping.checked_sub(idle).map_or(f64::NAN, millis))
 }
 
 /// Returns the milliseconds from the first advert of an instance with `count` VIPs until all of them are

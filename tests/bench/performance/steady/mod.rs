@@ -31,6 +31,7 @@ const SIZES: [u32; 4] = [1, 255, 1_000, 4_000];
 
 pub(crate) fn run(quick: bool, here: bool, rounds: usize) -> io::Result<()> {
     if here || guest::is_inside() {
+        crate::require_root()?;
         measure(quick, here && !quick, rounds)
     } else {
         let benchmark = if quick { "steady quick" } else { "steady" };
@@ -95,7 +96,7 @@ impl Pair {
                     jitter: (load.routers > 1).then(|| masters::jitter(it, load)).transpose()?,
                     reload: reload::cost(it, daemon, load)?,
                     // Last, because the control process stays alive afterwards.
-                    scrape: masters::scrape(it, daemon)?,
+                    scrape: masters::scrape(it, daemon, load)?,
                 })
             })
         };
