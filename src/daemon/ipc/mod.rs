@@ -8,6 +8,7 @@ pub(super) mod checker;
 pub(super) mod config_errors;
 pub(super) mod control;
 pub(super) mod etcd;
+pub(super) mod host_id;
 pub(super) mod probes;
 mod public_message;
 pub(super) mod split_model;

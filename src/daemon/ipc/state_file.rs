@@ -23,12 +23,13 @@ use vrrpd_proto::vrrp::State;
 use vrrpd_sys::kernel::HangTimer;
 use vrrpd_sys::os::SharedWords;
 
+use super::host_id::host_id;
 use super::state_records::{
     CHECK_UNKNOWN, COUNT, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, NOTIFY_PENDING,
     RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, check_word, condition,
     condition_word, name_hash, read_whole, session_word, state_word,
 };
-pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash, host_id};
+pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::run_files::RunFile;
 

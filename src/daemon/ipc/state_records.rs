@@ -3,12 +3,13 @@
 //! The last word of a record gives its type. Unknown types are ignored, so an older version can read a newer
 //! version's file.
 
-use std::fs::{self, File};
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::fs::File;
+use std::hash::{Hash, Hasher};
 use std::io;
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::FileExt;
 
 use rustc_hash::FxHashMap;
+use siphasher::sip::SipHasher13;
 use tracing::warn;
 use vrrpd_model::config::InstanceKey;
 use vrrpd_model::units::{Instant, stable_hash};
@@ -16,7 +17,9 @@ use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::track::{ProbeKey, SavedCheck};
 use vrrpd_proto::vrrp::{ResumeState, State};
 
+use super::host_id::host_id;
 use crate::daemon::process::run_files::RunFile;
+
 /// Length of the state file's header in 64-bit words: [`MAGIC`], the host ID, the heartbeat and the record
 /// count.
 pub(crate) const HEADER_WORDS: usize = 4;
@@ -234,18 +237,10 @@ pub(crate) fn name_hash(name: &str) -> u64 {
     stable_hash(name.bytes())
 }
 
-/// Hashes a value. The result is stable only within one build, so an upgrade hands the old hashes over
-/// explicitly.
+/// Hashes a value. The algorithm is fixed, but Rust may change what `Hash` feeds it, so an upgrade hands the old hashes
+/// over explicitly. After a crash, an instance whose hash has changed starts as BACKUP.
 pub(crate) fn build_hash(value: &impl Hash) -> u64 {
-    let mut hasher = DefaultHasher::new();
+    let mut hasher = SipHasher13::new();
     value.hash(&mut hasher);
     hasher.finish()
-}
-
-/// Returns a hash of the boot ID, network namespace and program version. Saved monotonic times and addresses are valid
-/// only if they were saved with the same hash.
-pub(crate) fn host_id() -> u64 {
-    let boot = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-    let namespace = fs::metadata("/proc/self/ns/net").map(|metadata| (metadata.dev(), metadata.ino())).ok();
-    build_hash(&(boot, namespace, env!("CARGO_PKG_VERSION")))
 }

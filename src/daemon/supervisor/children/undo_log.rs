@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use crate::daemon::ipc::checker::UndoLog;
-use crate::daemon::ipc::state_file::host_id;
+use crate::daemon::ipc::host_id::host_id;
 use crate::daemon::process::run_files::RunFile;
 
 /// The JSON format of the undo log, which other versions also read.

@@ -9,7 +9,7 @@ use tracing::warn;
 use vrrpd_model::config::Model;
 use vrrpd_sys::kernel::ChangedSetting;
 
-use crate::daemon::ipc::state_file::host_id;
+use crate::daemon::ipc::host_id::host_id;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::supervisor::kernel_model::{self, kernel_part};
 
