@@ -8,7 +8,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
 
+use crate::cli::run_command;
 use crate::cluster::{ADDRESS, Cluster, ETCD_NODES, configuration};
+use crate::node::Node;
 use crate::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -36,7 +38,7 @@ fn a_switchover_succeeds_while_the_first_etcd_endpoint_is_down() {
     // Allow time for the master to switch endpoints and for the remaining members to elect a leader.
     cluster.assert_holder_stays(Duration::from_secs(4), 0);
     let started_at = Instant::now();
-    let (status, output) = crate::cli::run_command(&cluster.nodes[0], &["switchover", "web"]);
+    let (status, output) = run_command(&cluster.nodes[0], &["switchover", "web"]);
     assert_eq!(status, Some(0), "{output}");
     let times = cluster.wait_for_holder(1, started_at);
     assert!(times.split_brain.is_zero() && times.outage < Duration::from_millis(1_500), "{times:?}");
@@ -52,7 +54,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     let node = &cluster.nodes[1];
     let reported = || node.count_log("this node would be unable to acquire the lease");
     cluster.lab.wait(LIMIT, "the problem is logged", || reported() > 0);
-    let command = |text: &[&str]| crate::cli::run_command(node, text);
+    let command = |text: &[&str]| run_command(node, text);
     assert!(command(&["why", "web"]).1.contains("etcd_unavailable"));
     let (status, output) = command(&["status", "--check"]);
     assert!(
@@ -67,16 +69,59 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
     cluster.assert_holder_stays(Duration::from_secs(1), 0);
 }
 
-#[test]
-fn a_backup_takes_over_after_etcd_has_been_rebuilt() {
-    let mut cluster = Cluster::new();
-    let node = &cluster.nodes[1];
-    let tried = || node.count_log("Starting store child process") > 0;
-    cluster.lab.wait(LIMIT, "node 2 has probed etcd", tried);
-    let processes = || node.host().namespace().processes().len();
-    cluster.lab.wait(LIMIT, "the etcd client process has exited", || processes() == 2);
+/// Rebuilds etcd once both nodes have used it, and waits until both report the changed cluster ID.
+fn with_rebuilt_etcd(on_loss: &str) -> Cluster {
+    let mut cluster = Cluster::with(on_loss);
+    let saved = cluster.nodes[1].directory().join("vrrp.pid.takeovers");
+    cluster.lab.wait(LIMIT, "node 2 has saved the cluster ID", || {
+        std::fs::read_to_string(&saved).is_ok_and(|text| text.contains("10.0.0.3:2379"))
+    });
     cluster.etcd.rebuild(&cluster.lab);
-    cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders() == [false, true]);
+    for node in &cluster.nodes {
+        cluster.lab.wait(LIMIT, "the node reports the changed cluster ID", || rejects_etcd(node));
+    }
+    cluster
+}
+
+fn rejects_etcd(node: &Node) -> bool {
+    run_command(node, &["status"]).1.contains("different etcd cluster")
+}
+
+fn reload(cluster: &Cluster, node: usize) {
+    let node = &cluster.nodes[node];
+    let (status, output) = run_command(node, &["reload"]);
+    assert_eq!(status, Some(0), "{output}");
+    cluster.lab.wait(LIMIT, "the node accepts the rebuilt etcd", || !rejects_etcd(node));
+}
+
+#[test]
+fn every_node_rejects_a_rebuilt_etcd_until_it_is_reloaded() {
+    let cluster = with_rebuilt_etcd("release");
+    let has_no_holder = || cluster.vip_holders() == [false, false];
+    cluster.lab.wait(LIMIT, "node 1 releases the VIP", has_no_holder);
+    kill(cluster.nodes[1].worker().unwrap(), Signal::SIGKILL).unwrap();
+    cluster.lab.assert_holds(Duration::from_secs(8), "a new VRRP process also rejects it", has_no_holder);
+    cluster.lab.wait(LIMIT, "node 2 still reports it", || rejects_etcd(&cluster.nodes[1]));
+
+    let started_at = Instant::now();
+    reload(&cluster, 1);
+    cluster.wait_for_holder(1, started_at);
+    reload(&cluster, 0);
+    assert!(cluster.nodes[1].stop(LIMIT).success());
+    assert!(cluster.wait_for_holder(0, started_at).split_brain.is_zero());
+}
+
+#[test]
+fn a_master_that_keeps_the_vip_moves_to_a_rebuilt_etcd_without_an_outage() {
+    let cluster = with_rebuilt_etcd("keep");
+    for node in [0, 1] {
+        reload(&cluster, node);
+    }
+    let is_healthy = |node| run_command(node, &["status", "--check"]).0 == Some(0);
+    cluster.lab.wait(LIMIT, "no problem remains", || cluster.nodes.iter().all(is_healthy));
+    assert_eq!(cluster.vip_holders(), [true, false]);
+    assert_eq!(cluster.nodes[0].host().count_removals(ADDRESS), 0);
+    assert_eq!(cluster.nodes[1].count_log("Entering MASTER STATE"), 0);
 }
 
 #[test]

@@ -13,7 +13,7 @@ pub(crate) const MAX_ADDRESSES: usize = 16;
 /// The last known IP addresses of each etcd host name.
 pub(crate) type HostAddresses = BTreeMap<String, Vec<IpAddr>>;
 
-/// An etcd query, with the addresses and the password cached from earlier client processes. It does not
+/// An etcd query, with the data cached from earlier client processes. It does not
 /// implement `Debug`, because of the password.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Request {
@@ -21,6 +21,8 @@ pub(crate) struct Request {
     /// Cached addresses of etcd hosts, used until a DNS lookup succeeds, so that a resolver outage does not
     /// make the lease expire.
     pub(crate) addresses: HostAddresses,
+    /// The cluster ID that responses must have, unless it has yet to be learned.
+    pub(crate) cluster: Option<u64>,
     /// The password that etcd accepted last. It is the fallback while etcd rejects the password file's
     /// content, so that the file can be changed before etcd is.
     pub(crate) previous_password: Option<String>,
@@ -33,6 +35,8 @@ pub(crate) enum FromClient {
     Reply(QueryReply, Option<u64>),
     /// An etcd host name has been resolved to these addresses.
     Resolved(String, Vec<IpAddr>),
+    /// The ID of the cluster that responded to a request which named none. It precedes the reply.
+    Cluster(u64),
     /// etcd has accepted this password.
     LoggedIn(String),
     /// A warning for the log, about a problem that has not made an etcd query fail yet.

@@ -4,7 +4,6 @@ use std::fs::File;
 use std::io::{self, Write};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use serde_json::Value;
 use vrrpd_control::nodes::NodeReport;
 use vrrpd_proto::bfd::Session;
 use vrrpd_proto::engine::SavedTakeover;
@@ -18,7 +17,7 @@ pub fn node_reply(reply: &[u8]) -> Result<NodeReport, String> {
 }
 
 /// Parses an HTTP response from the etcd cluster with the ID `cluster`.
-pub fn etcd_reply(response: &[u8], cluster: &mut Value) -> Result<Reply, etcd::Error> {
+pub fn etcd_reply(response: &[u8], cluster: &mut Option<u64>) -> Result<Reply, etcd::Error> {
     super::etcd::parse_response(response, cluster).map_err(|failure| etcd::Error::Transport(failure.into()))
 }
 

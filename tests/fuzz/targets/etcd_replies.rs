@@ -6,7 +6,6 @@
 use std::collections::{HashMap, VecDeque};
 use std::time::Duration;
 
-use serde_json::Value;
 use vrrpd::daemon::fuzz::etcd_reply;
 use vrrpd_model::units::Priority;
 use vrrpd_proto::engine::Event;
@@ -56,7 +55,7 @@ fn run_node(server: &mut Server<'_>) {
 
 struct Server<'i> {
     responses: HashMap<u8, VecDeque<&'i [u8]>>,
-    cluster: Value,
+    cluster: Option<u64>,
 }
 
 impl<'i> Server<'i> {
@@ -65,7 +64,7 @@ impl<'i> Server<'i> {
         for (kind, response) in messages(input) {
             responses.entry(kind).or_default().push_back(response);
         }
-        Self { responses, cluster: Value::Null }
+        Self { responses, cluster: None }
     }
 
     fn answer(&mut self, query: Query) -> Response {

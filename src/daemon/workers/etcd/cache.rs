@@ -1,6 +1,7 @@
-//! Caches the host addresses, passwords and warnings that etcd client processes report. Those processes are
-//! short-lived, so the VRRP process keeps the cache.
+//! Caches the host addresses, cluster IDs, passwords and warnings that etcd client processes report. Those processes
+//! are short-lived, so the VRRP process keeps the cache.
 
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,11 +18,15 @@ use crate::daemon::ipc::etcd::{HostAddresses, MAX_ADDRESSES, Request};
 /// Minimum time before the same warning from an etcd client process is logged again.
 const WARNING_INTERVAL: Duration = Duration::from_secs(600);
 
-/// Addresses of etcd hosts, accepted passwords and recent warnings.
+/// The ID of the etcd cluster that first responded at each list of endpoints. The key comes from [`endpoints`].
+pub(crate) type ClusterIds = BTreeMap<String, u64>;
+
+/// Addresses of etcd hosts, cluster IDs, accepted passwords and recent warnings.
 #[derive(Default)]
 pub(crate) struct EtcdCache {
     addresses: HostAddresses,
-    /// Whether the cached addresses of the etcd hosts have changed since they were last saved.
+    clusters: ClusterIds,
+    /// Whether the host addresses or the cluster IDs have changed since they were last saved.
     is_unsaved: bool,
     /// The password that etcd accepted last for each `vrrp_takeover` name, with the lease settings at that
     /// time.
@@ -30,7 +35,7 @@ pub(crate) struct EtcdCache {
 }
 
 impl EtcdCache {
-    /// Builds the request for an etcd client process: `query`, with the cached addresses and password.
+    /// Builds the request for an etcd client process: `query`, with the cached addresses, cluster ID and password.
     pub(crate) fn request(&self, query: EtcdQuery) -> Request {
         let is_used = |name: &String| query.etcd.hosts.iter().any(|host| host.name == *name);
         let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
@@ -40,24 +45,43 @@ impl EtcdCache {
         let is_probe = matches!(query.query, Query::Probe(_));
         let accepted =
             self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.etcd && !is_probe);
-        Request { addresses, previous_password: accepted.map(|(_, password)| password.clone()), query }
+        let cluster = self.clusters.get(&endpoints(&query.etcd)).copied();
+        Request {
+            addresses,
+            cluster,
+            previous_password: accepted.map(|(_, password)| password.clone()),
+            query,
+        }
     }
 
-    /// Returns the addresses of the etcd hosts in these `vrrp_takeover` blocks, if any address has changed
-    /// since the last call.
-    pub(crate) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<HostAddresses> {
+    /// Returns the addresses of the etcd hosts in these `vrrp_takeover` blocks and the cluster IDs, if either has
+    /// changed since the last call.
+    pub(crate) fn take_unsaved(&mut self, takeovers: &[VrrpTakeover]) -> Option<(HostAddresses, ClusterIds)> {
         if !std::mem::take(&mut self.is_unsaved) {
             return None;
         }
         let stores = || takeovers.iter().filter_map(|takeover| takeover.lease.as_ref());
         self.addresses
             .retain(|name, _| stores().flat_map(|store| &store.hosts).any(|host| host.name == *name));
-        Some(self.addresses.clone())
+        Some((self.addresses.clone(), self.clusters.clone()))
     }
 
-    /// Initializes the cache with the etcd addresses that the previous VRRP process saved.
-    pub(crate) fn restore(&mut self, addresses: HostAddresses) {
+    /// Initializes the cache with what the previous VRRP process saved.
+    pub(crate) fn restore(&mut self, addresses: HostAddresses, clusters: ClusterIds) {
         self.addresses = addresses;
+        self.clusters = clusters;
+    }
+
+    /// Records which cluster responded at the endpoints of `store`. Later queries reject any other.
+    pub(crate) fn record_cluster(&mut self, store: &LeaseStore, id: u64) {
+        self.clusters.entry(endpoints(store)).or_insert(id);
+        self.is_unsaved = true;
+    }
+
+    /// Discards the cluster IDs at a reload, which is how an operator accepts a rebuilt etcd.
+    pub(crate) fn clear_clusters(&mut self) {
+        self.is_unsaved |= !self.clusters.is_empty();
+        self.clusters.clear();
     }
 
     pub(crate) fn record_addresses(&mut self, takeover: &str, name: String, mut addresses: Vec<IpAddr>) {
@@ -80,4 +104,11 @@ impl EtcdCache {
             now
         });
     }
+}
+
+/// Returns the endpoints of `store` as text. An upgrade can change them without a reload, and the saved cluster ID then
+/// no longer applies.
+fn endpoints(store: &LeaseStore) -> String {
+    let hosts = store.hosts.iter().map(|host| format!("{}:{}", host.name, host.port));
+    store.servers.iter().map(ToString::to_string).chain(hosts).collect::<Vec<_>>().join(" ")
 }

@@ -63,10 +63,14 @@ impl Client {
     pub(super) fn run(&mut self, request: &Request) -> (Response, Option<u64>) {
         let query = &request.query;
         let is_renewal = matches!(query.query, Query::Renew(_));
-        self.transport.begin(&query.etcd, &request.addresses, query.timeouts, is_renewal);
+        self.transport.begin(&query.etcd, &request.addresses, request.cluster, query.timeouts, is_renewal);
         let EtcdQuery { takeover, etcd: store, node, .. } = query;
         let subject = Subject { takeover, node, ttl: store.ttl, fence_name: query.fencing_name.as_deref() };
-        etcd::run(query.query, subject, &mut |path, body| self.post(path, &body))
+        let outcome = etcd::run(query.query, subject, &mut |path, body| self.post(path, &body));
+        if request.cluster.is_none() {
+            self.reports.extend(self.transport.cluster().map(FromClient::Cluster));
+        }
+        outcome
     }
 
     /// Whether the TLS certificates or the etcd password were rejected, so that rereading their files may help.

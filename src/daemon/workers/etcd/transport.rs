@@ -83,8 +83,8 @@ pub(super) struct Transport {
     resolver: Resolver,
     /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
-    /// The etcd cluster ID from the first response that this client received.
-    cluster: Value,
+    /// The cluster ID that responses must have. If the query names none, its first response sets it.
+    cluster: Option<u64>,
     timeouts: Timeouts,
     /// When the current query times out.
     deadline: Instant,
@@ -102,7 +102,7 @@ impl Transport {
             tls,
             resolver,
             endpoints: VecDeque::new(),
-            cluster: Value::Null,
+            cluster: None,
             deadline: Instant::ZERO,
             is_renewal: false,
             has_tls_error: false,
@@ -114,19 +114,22 @@ impl Transport {
         &mut self,
         store: &Arc<LeaseStore>,
         cached: &HostAddresses,
+        cluster: Option<u64>,
         timeouts: Timeouts,
         is_renewal: bool,
     ) {
-        // Only the configuration can name another cluster. A changed DNS record cannot.
-        if (&store.servers, &store.hosts) != (&self.store.servers, &self.store.hosts) {
-            self.cluster = Value::Null;
-        }
+        self.cluster = cluster;
         self.store = store.clone();
         self.timeouts = timeouts;
         self.deadline = kernel::now() + timeouts.total();
         self.is_renewal = is_renewal;
         self.resolver.configure(&store.hosts, cached);
         self.resolver.refresh();
+    }
+
+    /// Returns the ID of the etcd cluster, if the current query named it or has received a response.
+    pub(super) fn cluster(&self) -> Option<u64> {
+        self.cluster
     }
 
     /// Whether the latest request failed because of TLS.
@@ -255,7 +258,7 @@ impl Transport {
 }
 
 /// Parses an HTTP response, which must come from the etcd cluster with the ID `cluster`.
-pub(crate) fn parse_response(response: &[u8], cluster: &mut Value) -> Result<Reply, Failure> {
+pub(crate) fn parse_response(response: &[u8], cluster: &mut Option<u64>) -> Result<Reply, Failure> {
     let (status, page) = parse_http_response(response).ok_or(Failure::NotHttp)?;
     // A streaming response can contain several JSON values. The first one answers the request.
     let first = serde_json::Deserializer::from_slice(page).into_iter().next().and_then(Result::ok);

@@ -38,7 +38,7 @@ fn store(servers: &[SocketAddr]) -> LeaseStore {
 fn begin(store: LeaseStore, resolver: Resolver, known: &HostAddresses) -> Transport {
     let store = Arc::new(store);
     let mut transport = Transport::new(store.clone(), None, resolver);
-    transport.begin(&store, known, Timeouts::for_ttl(store.ttl), true);
+    transport.begin(&store, known, None, Timeouts::for_ttl(store.ttl), true);
     transport
 }
 
@@ -100,15 +100,18 @@ fn the_error_of_a_running_member_is_reported_rather_than_that_of_a_dead_one() {
 }
 
 #[test]
-fn another_cluster_is_rejected_until_the_configuration_changes() {
+fn another_cluster_is_rejected_unless_the_query_names_none() {
     let (one, other) = (server(200, HEADER), server(200, r#"{"header":{"cluster_id":"2"}}"#));
     let mut transport = transport(&[one, other]);
     assert!(transport.post(RANGE, "{}", None).is_ok());
     transport.endpoints.rotate_left(1);
     assert!(transport.post(RANGE, "{}", None).is_ok());
     assert_eq!(transport.endpoints[0].address, one);
-    transport.begin(&Arc::new(store(&[other])), &HostAddresses::new(), transport.timeouts, true);
-    assert!(transport.post(RANGE, "{}", None).is_ok());
+    for (cluster, is_accepted) in [(Some(1), false), (None, true)] {
+        transport.begin(&Arc::new(store(&[other])), &HostAddresses::new(), cluster, transport.timeouts, true);
+        assert_eq!(transport.post(RANGE, "{}", None).is_ok(), is_accepted);
+    }
+    assert_eq!(transport.cluster(), Some(2));
 }
 
 #[test]

@@ -81,7 +81,7 @@ fn work(confinement: Confinement) -> io::Result<()> {
             finish_lookups(client, &mut worker)?;
         }
         if matches!(request.query.query, Query::Probe(_)) {
-            // The next probe must read the credentials, log in and learn the cluster ID again, just as a failover would.
+            // The next probe must read the credentials and log in again, just as a failover would.
             return Ok(());
         }
         let Ok(next) = channel::read(&mut worker) else { return Ok(()) };

@@ -276,6 +276,12 @@ impl EtcdClients {
                 self.replies.push_back(reply);
             }
             FromClient::Resolved(name, addresses) => self.cache.record_addresses(takeover, name, addresses),
+            FromClient::Cluster(id) => {
+                // Not `store`: a reload may have changed the endpoints while this query was running.
+                if let Some((query, _)) = unanswered.first() {
+                    self.cache.record_cluster(&query.etcd, id);
+                }
+            }
             FromClient::LoggedIn(password) => self.cache.record_password(takeover, store, password),
             FromClient::Warning(text) => self.cache.warn(kernel::now(), takeover, &text),
         }

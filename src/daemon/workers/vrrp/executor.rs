@@ -114,7 +114,7 @@ impl Executor {
         Ok(executor)
     }
 
-    /// Applies a reloaded configuration to the scripts, FIFOs, firewall and sysctls. `before` is the old one.
+    /// Applies a reloaded configuration to the scripts, FIFOs, firewall, etcd cache and sysctls. `before` is the old one.
     pub(super) fn reload(
         &mut self,
         before: &Model,
@@ -125,6 +125,7 @@ impl Executor {
         self.notify_scripts.set_permissions(permissions.clone());
         self.scripts.set_permissions(permissions);
         self.firewall.reconfigure(&model.global.firewall);
+        self.etcd.cache().clear_clusters();
         self.promote_secondaries(before, Some(model));
         self.configure(model, fifos);
     }

@@ -74,9 +74,10 @@ impl SavedState {
     }
 
     /// Returns an event with the etcd leases that the previous VRRP process saved, so that their VIPs stay until the
-    /// leases expire. Also restores the cached IP addresses of etcd's hosts.
+    /// leases expire. Also restores the cached IP addresses and cluster IDs of etcd.
     pub(super) fn resume_leases(&self, etcd: &mut EtcdClients) -> Option<Event<'static>> {
-        etcd.cache().restore(self.takeover_file.etcd_addresses().clone());
+        let file = &self.takeover_file;
+        etcd.cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
         let leases: Vec<_> = self.states.leases().collect();
         (!leases.is_empty()).then_some(Event::Leases(leases))
     }
@@ -141,8 +142,8 @@ impl SavedState {
                 self.arrange(engine);
             }
         }
-        if let Some(addresses) = etcd.cache().take_unsaved(&engine.model().takeovers) {
-            self.takeover_file.record_etcd_addresses(addresses);
+        if let Some((addresses, clusters)) = etcd.cache().take_unsaved(&engine.model().takeovers) {
+            self.takeover_file.record_etcd(addresses, clusters);
         }
         if let Some(takeovers) = engine.saved_takeovers() {
             self.takeover_file.save(takeovers);

@@ -1,5 +1,5 @@
 //! The file that saves the state of `vrrp_takeover` blocks for the next VRRP process: running agents,
-//! failures, removed services and addresses of etcd hosts.
+//! failures, removed services, and the addresses and cluster IDs of etcd.
 //!
 //! It is JSON beside the state file, whose fixed records cannot hold settings and exit reasons. It is
 //! replaced atomically, and only when its content changes.
@@ -14,6 +14,7 @@ use vrrpd_proto::takeover::services::CallId;
 use crate::daemon::ipc::etcd::HostAddresses;
 use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
+use crate::daemon::workers::etcd::cache::ClusterIds;
 
 /// Version of the file format.
 const FORMAT: u32 = 1;
@@ -28,6 +29,9 @@ pub(crate) struct Content {
     /// resolver outage.
     #[serde(default)]
     etcd_addresses: HostAddresses,
+    /// The known etcd cluster IDs, so that the next VRRP process also rejects a different cluster.
+    #[serde(default)]
+    etcd_clusters: ClusterIds,
 }
 
 /// The file with the `vrrp_takeover` state, and its current content.
@@ -78,9 +82,14 @@ impl TakeoverFile {
         &self.content.etcd_addresses
     }
 
-    /// Records the addresses of etcd's host names for the next [`Self::save`].
-    pub(super) fn record_etcd_addresses(&mut self, addresses: HostAddresses) {
+    pub(super) fn etcd_clusters(&self) -> &ClusterIds {
+        &self.content.etcd_clusters
+    }
+
+    /// Records the addresses of etcd's host names and its cluster IDs for the next [`Self::save`].
+    pub(super) fn record_etcd(&mut self, addresses: HostAddresses, clusters: ClusterIds) {
         self.content.etcd_addresses = addresses;
+        self.content.etcd_clusters = clusters;
         self.is_written = false;
     }
 

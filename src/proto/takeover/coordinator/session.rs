@@ -47,9 +47,8 @@ impl EtcdSession {
     pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover) {
         let Some(store) = &settings.lease else { return };
         self.lease.reconfigure(store.ttl, store.on_loss);
-        if self.store != *store {
-            self.probe.restart();
-        }
+        // Also with unchanged settings, because the etcd cluster ID is learned again after a reload.
+        self.probe.restart();
         self.store = store.clone();
         if let Some(fences) = &settings.fence {
             self.fencing_name = Some(fences.own.clone());

@@ -65,7 +65,7 @@ impl Probe {
         }
     }
 
-    /// Discards the etcd health probe in progress and starts another, because the etcd settings have changed.
+    /// Discards the etcd health probe in progress and starts another, after a reload.
     pub fn restart(&mut self) {
         (self.pending, self.next_at) = (None, Instant::ZERO);
     }

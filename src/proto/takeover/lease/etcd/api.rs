@@ -18,27 +18,24 @@ const KEEP_ALIVE: &str = "/v3/lease/keepalive";
 pub type Reply = (u16, Value);
 
 /// Accepts a response that comes from the etcd cluster with the ID `cluster`, or that contains an error that
-/// every endpoint would return. A null `cluster` is set from the first response.
+/// every endpoint would return. If `cluster` is `None`, it is set from the response.
 ///
 /// # Errors
 /// The endpoint has no leader or no JSON gateway, or belongs to another cluster. The caller should try the
 /// next endpoint.
-pub fn check_response((status, body): Reply, cluster: &mut Value) -> Result<Reply> {
+pub fn check_response((status, body): Reply, cluster: &mut Option<u64>) -> Result<Reply> {
     match error::kind(&body) {
         None if status == 200 => {}
         None | Some(Kind::Other) => return Err(Error::from_response(status, &body)),
         // A streaming response can have status 200 and still contain an error.
         Some(_) => return Ok((status.max(400), body)),
     }
-    let theirs = &body.get("result").unwrap_or(&body)["header"]["cluster_id"];
-    if theirs.is_null() {
-        return Err(Error::NotEtcd);
-    }
-    if cluster.is_null() {
-        cluster.clone_from(theirs);
-    }
+    let found = &body.get("result").unwrap_or(&body)["header"]["cluster_id"];
+    let found =
+        found.as_str().map_or(found.as_u64(), |decimal| decimal.parse().ok()).ok_or(Error::NotEtcd)?;
+    let expected = *cluster.get_or_insert(found);
     // Two clusters would grant the same VIP to two nodes.
-    if cluster == theirs { Ok((status, body)) } else { Err(Error::OtherCluster) }
+    if found == expected { Ok((status, body)) } else { Err(Error::OtherCluster { expected, found }) }
 }
 
 /// Whether an etcd request to `path` must be committed to disk by a quorum, which takes longer than a read.

@@ -25,8 +25,11 @@ pub enum Error {
     Response { kind: Option<Kind>, text: String },
     #[error("the response is not from etcd")]
     NotEtcd,
-    #[error("the endpoint belongs to a different etcd cluster than before")]
-    OtherCluster,
+    #[error(
+        "the endpoint belongs to a different etcd cluster (ID {found:x}, expected {expected:x}); if etcd was rebuilt, \
+         run `vrrpd reload` on every node, the master first"
+    )]
+    OtherCluster { expected: u64, found: u64 },
     #[error("etcd granted a lease without a TTL")]
     NoTtl,
     #[error("the lease has just expired")]

@@ -230,7 +230,7 @@ mod tests {
     #[test]
     fn an_error_in_a_stream_with_status_200_is_an_error() {
         let body = json!({"error": {"grpc_code": 16, "message": "etcdserver: invalid auth token"}});
-        let reply = check_response((200, body), &mut Value::Null).unwrap();
+        let reply = check_response((200, body), &mut None).unwrap();
         assert!(reply.0 != 200 && login::is_needed(&reply), "{reply:?}");
     }
 
@@ -258,14 +258,17 @@ mod tests {
 
     #[test]
     fn only_responses_from_the_same_etcd_cluster_are_accepted() {
-        let mut cluster = Value::Null;
+        let mut cluster = None;
         for (status, text, why) in [
             (200, r#"{"header":{"cluster_id":"7"}}"#, None),
             (200, r#"{"result":{"header":{"cluster_id":"7"}}}"#, None),
             (
                 200,
                 r#"{"header":{"cluster_id":"8"}}"#,
-                Some("the endpoint belongs to a different etcd cluster than before"),
+                Some(
+                    "the endpoint belongs to a different etcd cluster (ID 8, expected 7); if etcd was rebuilt, run \
+                     `vrrpd reload` on every node, the master first",
+                ),
             ),
             (200, r#"{"header":{}}"#, Some("the response is not from etcd")),
             (404, r#"{"error":"etcdserver: requested lease not found","code":5}"#, None),
