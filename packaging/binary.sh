@@ -69,11 +69,11 @@ fi
 [ "${CHECK_TOOLS:-}" != 1 ] || exit 0
 
 if [ "$kind" = static ]; then
+    options+=(--features vendored)
     export OPENSSL_NO_VENDOR=0 PCRE2_SYS_STATIC=1
     # Zig forbids 512-bit vectors even in the functions of OpenSSL that run only on a CPU with AVX-512.
     export CFLAGS_x86_64_unknown_linux_musl=-mevex512
 else
-    options+=(--no-default-features)
     export PCRE2_SYS_STATIC=0
 fi
 if [ "$kind" = cross ]; then

@@ -25,8 +25,8 @@ take() {
 }
 
 # Find the source directory of each package. cargo prints its metadata as one line.
-cargo metadata --locked --format-version 1 --filter-platform "$target" | grep -o '"manifest_path":"[^"]*"' |
-    cut -d'"' -f4 > "$work/manifests"
+cargo metadata --locked --features vendored --format-version 1 --filter-platform "$target" |
+    grep -o '"manifest_path":"[^"]*"' | cut -d'"' -f4 > "$work/manifests"
 cargo tree --locked -p vrrpd --target "$target" --prefix none --no-dedupe --edges normal,no-proc-macro --format '{p}|{l}' |
     sort -u > "$work/crates"
 while IFS='|' read -r package licence; do

@@ -125,7 +125,7 @@ def bill_of_materials(target, binary):
         if not any(soname.startswith(f"{name}.so") for soname in shared):
             fail(f"{binary} should use the system's {name}, but does not")
 
-    cargo_options = ["--locked"] if is_static else ["--locked", "--no-default-features"]
+    cargo_options = ["--locked", "--features", "vendored"] if is_static else ["--locked"]
     crates, edges = crate_graph(cargo_options, target)
     vrrpd, *dependencies = crates.values()
     vrrpd.type = ComponentType.APPLICATION

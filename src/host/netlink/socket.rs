@@ -62,7 +62,7 @@ impl<M: Message> RequestSocket<M> {
     }
 
     /// Opens a socket on which every request fails, for tests.
-    #[cfg(feature = "test-support")]
+    #[doc(hidden)]
     pub fn refused() -> io::Result<Self> {
         Self::with_protocol(netlink_sys::protocols::NETLINK_USERSOCK)
     }

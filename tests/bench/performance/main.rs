@@ -120,7 +120,7 @@ fn build_dist() -> io::Result<PathBuf> {
     if run(Command::new("pkg-config").args(["--exists", "openssl", "libpcre2-8"])).is_err() {
         run(Command::new(install).args(["libssl-dev", "libpcre2-dev", "pkg-config"]))?;
     }
-    let build = ["build", "--profile", "dist", "--no-default-features"];
+    let build = ["build", "--profile", "dist"];
     run(Command::new(env!("CARGO")).current_dir(env!("CARGO_MANIFEST_DIR")).args(build))?;
     Ok(Path::new(env!("CARGO_BIN_EXE_vrrpd")).with_file_name("../dist/vrrpd"))
 }
