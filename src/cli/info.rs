@@ -57,6 +57,9 @@ fn output_for(name: ProgramName, option: &str, value: &OsStr, terminal: Terminal
 /// `--enable-json`.
 pub(super) fn version(name: ProgramName) -> String {
     let mut text = format!("{}\n\n", name.with_version());
+    if let Some(commit) = option_env!("VRRPD_COMMIT") {
+        let _ = writeln!(text, "Built from commit {commit}\n");
+    }
     if let Ok(host) = uname() {
         let [name, release, version] = [host.sysname(), host.release(), host.version()].map(OsStr::display);
         let _ = writeln!(text, "Running on {name} {release} {version}\n");
