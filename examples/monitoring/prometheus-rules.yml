@@ -227,7 +227,7 @@ groups:
         for: 1m
         annotations:
           summary: "{{ $labels.instance }} cannot use etcd for the lease of {{ $labels.object }}"
-          description: "A failover may be impossible. Run `etcdctl endpoint health`, then check the `lease` block's endpoints and credentials."
+          description: "A failover may be impossible. Run `etcdctl endpoint health`, then check the `lease` block's endpoints and credentials. If etcd was rebuilt, reload every node."
 
       - alert: VrrpLeaseMissing
         expr: vrrpd_problem{code="lease_missing"}

@@ -258,7 +258,8 @@ impl Code {
                 Warning,
                 "etcd unavailable",
                 "Check etcd with `etcdctl endpoint health`, then the `lease` block's endpoints and \
-                 credentials. Without etcd a node takes over only with `on_store_loss vrrp`.",
+                 credentials. If etcd was rebuilt, reload every node. Without etcd a node takes over only with \
+                 `on_store_loss vrrp`.",
             ),
             Self::LeaseMissing => (
                 "lease_missing",

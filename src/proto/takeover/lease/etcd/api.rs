@@ -65,10 +65,15 @@ impl Api<'_> {
         self.call("/v3/kv/txn", txn)
     }
 
-    /// Creates a lease and returns the TTL that etcd chose for it.
-    pub(super) fn grant(&mut self, id: LeaseId, ttl: Duration) -> Result<Option<Duration>> {
+    /// Creates a lease and returns its remaining TTL.
+    pub(super) fn grant(&mut self, id: LeaseId, ttl: Duration) -> Result<Duration> {
         let request = LeaseMessage { id: Some(id.into()), ttl: Some(Decimal(ttl.as_secs().to_string())) };
-        Ok(self.call::<LeaseMessage>("/v3/lease/grant", &request)?.ttl())
+        match self.call::<LeaseMessage>("/v3/lease/grant", &request) {
+            // An earlier attempt took effect, so the lease may be about to expire. That attempt may also have reached a
+            // different cluster, which only the renewal reveals: an error response has no cluster ID.
+            Err(error) if error.is(Kind::LeaseExists) => self.keep_alive(id)?.ok_or(Error::LeaseExpired),
+            result => result?.ttl().ok_or(Error::NoTtl),
+        }
     }
 
     /// Renews a lease and returns its new TTL, or `None` if it has expired.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use vrrpd_model::units::Priority;
 
 use super::api::{Api, Compare, Op, Range, RangeResponse, Txn};
-use super::error::{Kind, Result};
+use super::error::Result;
 use super::{Subject, holder};
 use crate::takeover::lease::{Challenge, Challenger, LeaseId, Response};
 
@@ -22,11 +22,7 @@ pub(super) fn write(
     id: LeaseId,
     challenge: Challenge,
 ) -> Result<Response> {
-    match api.grant(id, CHALLENGE_TTL) {
-        // The lease exists if an earlier attempt timed out but took effect.
-        Err(error) if !error.is(Kind::LeaseExists) => return Err(error),
-        _ => {}
-    }
+    api.grant(id, CHALLENGE_TTL)?;
     let holder_key = subject.holder_key();
     let suffix = if challenge.is_manual { MANUAL_SUFFIX } else { "" };
     let value = format!("{} {}{suffix}", challenge.priority, subject.node);
@@ -135,14 +131,15 @@ mod tests {
         }
         let request = Query::Challenge(LeaseId(78), challenger.challenge);
         let granted = (200, r#"{"header":{},"ID":"78","TTL":"5"}"#.to_owned());
+        let renewed = (200, r#"{"result":{"header":{},"ID":"78","TTL":"5"}}"#.to_owned());
         let exists = (412, r#"{"error":"etcdserver: lease already exists"}"#.to_owned());
         let range = format!(r#"{{"response_range":{{"header":{{}},"kvs":[{holder}]}}}}"#);
         let held = (200, format!(r#"{{"succeeded":true,"responses":[{{"response_put":{{}}}},{range}]}}"#));
         let free = (200, r#"{"header":{}}"#.to_owned());
         for (responses, want) in [
-            ([granted.clone(), held.clone()], held_by.clone()),
-            ([exists, held], held_by),
-            ([granted, free], Response::Free),
+            (vec![granted.clone(), held.clone()], held_by.clone()),
+            (vec![exists, renewed, held], held_by),
+            (vec![granted, free], Response::Free),
         ] {
             let (response, body) = run_with(request, &responses);
             assert_eq!(response, want);

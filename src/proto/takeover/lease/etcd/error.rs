@@ -27,7 +27,7 @@ pub enum Error {
     NotEtcd,
     #[error(
         "the endpoint belongs to a different etcd cluster (ID {found:x}, expected {expected:x}); if etcd was rebuilt, \
-         run `vrrpd reload` on every node, the master first"
+         run `vrrpd reload` on every node, starting with the master if there is one"
     )]
     OtherCluster { expected: u64, found: u64 },
     #[error("etcd granted a lease without a TTL")]

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::api::{Api, Compare, Op, Post, Range, RangeResponse, Relation, Txn};
-use super::error::{Error, Kind, Result};
+use super::error::{Kind, Result};
 use super::{Subject, challenges, fencing_records, holder};
 use crate::takeover::lease::{LeaseId, Query, Response};
 
@@ -46,7 +46,7 @@ fn read_holder(api: &mut Api<'_>, subject: Subject<'_>) -> Result<Response> {
 }
 
 fn acquire(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Outcome> {
-    let ttl = grant(api, id, subject.ttl)?;
+    let ttl = api.grant(id, subject.ttl)?;
     let key = subject.holder_key();
     let mut txn = Txn {
         compare: vec![Compare::is_absent(&key)],
@@ -93,7 +93,7 @@ fn confirm(range: &RangeResponse, subject: Subject<'_>, id: LeaseId, ttl: Option
 /// Tests that the etcd lease could be acquired, without changing any key. Returns the current lease holder.
 fn probe(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Response> {
     let holder = read_holder(api, subject)?;
-    grant(api, id, subject.ttl)?;
+    api.grant(id, subject.ttl)?;
     // The comparison never succeeds, but etcd checks permissions and free space for the writes first.
     let never = Compare::lease(&subject.holder_key(), Relation::Equal, id);
     let written =
@@ -109,21 +109,12 @@ fn holder_writes(subject: Subject<'_>, id: LeaseId) -> Vec<Op> {
     [holder].into_iter().chain(fencing_records::put_own(subject, id)).collect()
 }
 
-/// Creates an etcd lease and returns its remaining TTL.
-fn grant(api: &mut Api<'_>, id: LeaseId, ttl: Duration) -> Result<Duration> {
-    match api.grant(id, ttl) {
-        // An earlier attempt timed out but took effect, so the lease may be about to expire.
-        Err(error) if error.is(Kind::LeaseExists) => api.keep_alive(id)?.ok_or(Error::LeaseExpired),
-        result => result?.ok_or(Error::NoTtl),
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use serde_json::{Value, json};
+    use serde_json::json;
 
     use super::super::api::Base64;
-    use super::super::{check_response, login};
+    use super::super::{Error, check_response, login};
     use super::*;
 
     const SUBJECT: Subject<'_> =
@@ -267,7 +258,7 @@ mod tests {
                 r#"{"header":{"cluster_id":"8"}}"#,
                 Some(
                     "the endpoint belongs to a different etcd cluster (ID 8, expected 7); if etcd was rebuilt, run \
-                     `vrrpd reload` on every node, the master first",
+                     `vrrpd reload` on every node, starting with the master if there is one",
                 ),
             ),
             (200, r#"{"header":{}}"#, Some("the response is not from etcd")),
