@@ -4,9 +4,6 @@
 set shell := ["bash", "-euo", "pipefail", "-c"]
 set positional-arguments
 
-# The tests that need no root and no peer. A test fails without what it needs, so the others are left out by name.
-quick_tests := "--lib --test balance --test command_line --test docs --test fuzz --test sim --test tidy"
-
 [private]
 default:
     @just --list --unsorted
@@ -28,22 +25,22 @@ lint: check-format clippy
 # Run the tests that need no root and no peer, or those of them that match FILTER
 [group('develop')]
 test *FILTER:
-    cargo test --release --locked --no-fail-fast {{ quick_tests }} -- --skip as_root:: "$@"
+    cargo test --locked --no-fail-fast -- "$@"
 
 # Run the network tests that match FILTER, such as failover::
 [group('as root')]
 test-network +FILTER:
-    cargo test --release --locked --test netns -- "$@"
+    tests/run.sh only "$@"
 
 # Run the whole test suite, after installing the Debian packages that it needs
 [group('as root')]
 test-all:
-    tests/run.sh
+    tests/run.sh all
 
 # Rewrite the generated reference pages, manual pages and shell completions
 [group('develop')]
 docs:
-    UPDATE=1 cargo test --release --locked --test docs generated
+    UPDATE=1 cargo test --locked --test offline generated
 
 # Fuzz one target of tests/fuzz/targets
 [group('develop')]
@@ -68,7 +65,8 @@ check-format:
 # Run clippy on all code
 [group('check')]
 clippy:
-    cargo clippy --release --locked --workspace --all-targets -- -D warnings
+    cargo clippy --locked --workspace --all-targets -- -D warnings
+    cargo clippy --locked --workspace --test '*' -- -D warnings
 
 # Build the API documentation, and fail on a warning
 [group('check')]
@@ -79,7 +77,7 @@ rustdoc:
 [group('check')]
 msrv:
     rustup run --install "$(sed -n 's/^rust-version = "\(.*\)"/\1/p' Cargo.toml)" \
-        cargo check --locked --workspace --all-targets
+        cargo check --locked --workspace --lib --bins --examples --benches --test '*'
 
 # Check the code for one release target, such as aarch64-unknown-linux-gnu
 [group('check')]
@@ -95,7 +93,8 @@ deny *CHECK:
 [group('check')]
 lint-scripts:
     actionlint
-    shellcheck --external-sources .ci/run tests/run.sh packaging/*.sh packaging/*/build.sh
+    shellcheck --external-sources .ci/run tests/run.sh tests/setup/*.sh examples/failover.sh \
+        packaging/*.sh packaging/*/build.sh
 
 # Build the Debian and RPM packages for this machine into target/packages
 [group('release')]

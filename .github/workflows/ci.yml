@@ -115,4 +115,4 @@ jobs:
         run: >-
           docker run --rm --privileged --init --tmpfs /dev/shm:exec --env CARGO_INCREMENTAL
           --volume "$PWD:/vrrpd" --workdir /vrrpd rust:1.95-bookworm
-          bash -c 'git config --global safe.directory /vrrpd && tests/upgrade/released.sh --available && tests/run.sh'
+          bash -c 'git config --global safe.directory /vrrpd && tests/setup/released.sh --available && tests/run.sh all'

@@ -1,4 +1,4 @@
-//! Converts vrrpd's Markdown documentation to HTML and to manual pages. `tests/docs` tests this crate.
+//! Converts vrrpd's Markdown documentation to HTML and to manual pages. `tests/offline/docs` tests this crate.
 
 pub mod html;
 mod install;

@@ -177,6 +177,8 @@ fn version_and_help_options_end_parsing() {
     let version = stopped("-v -Z");
     assert!(version.err.starts_with(concat!("vrrpd v", env!("CARGO_PKG_VERSION"), "\n")), "{}", version.err);
     assert_eq!((version.out.as_str(), version.status), ("", Exit::Success));
+    let commit = version.err.lines().find_map(|line| line.strip_prefix("Built from commit "));
+    assert_eq!(commit, option_env!("VRRPD_COMMIT"));
     let after_error = stopped("-Zv");
     assert!(after_error.err.starts_with("Unknown option -Z\nvrrpd v"), "{}", after_error.err);
     assert_eq!(after_error.status, Exit::Success);

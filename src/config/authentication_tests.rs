@@ -97,7 +97,7 @@ fn a_key_file_is_assumed_to_be_valid_when_the_host_is_not_inspected() {
 
 #[test]
 fn a_key_file_that_is_not_beside_the_configuration_is_found_in_the_working_directory() {
-    let path = "../../tests/differential/files/scripts/hmac.key";
+    let path = "../../tests/fixtures/configurations/scripts/hmac.key";
     assert_eq!(secret_at(path, b"").unwrap(), std::fs::read(path).unwrap().trim_ascii_end());
 }
 

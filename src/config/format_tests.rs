@@ -106,7 +106,7 @@ fn formatting_preserves_the_model_and_is_idempotent() {
     let (root, directory) =
         (Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../..")), tempfile::tempdir().unwrap());
     let more = std::env::var_os("CONFIGURATIONS").map(PathBuf::from);
-    let directories = ["tests/differential/files", "examples", "/usr/share/doc/keepalived/samples"];
+    let directories = ["tests/fixtures/configurations", "examples", "/usr/share/doc/keepalived/samples"];
     let mut files = Vec::new();
     for (number, from) in directories.iter().map(|from| root.join(from)).chain(more).enumerate() {
         copy(&from, &directory.path().join(number.to_string()), &mut files);

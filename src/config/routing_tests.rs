@@ -252,8 +252,8 @@ fn an_openstack_neutron_router_has_warnings_only_and_keeps_keepaliveds_test_stat
     // OpenStack Neutron writes `ha_vrrp_auth_password` to the configuration without truncating it.
     let authentication = "nopreempt\nauthentication {\nauth_type PASS\nauth_pass more-than-eight\n}";
     for text in [
-        include_str!("../../tests/differential/files/field/neutron-l3.conf"),
-        include_str!("../../tests/differential/files/field/neutron-l3-new.conf"),
+        include_str!("../../tests/fixtures/configurations/field/neutron-l3.conf"),
+        include_str!("../../tests/fixtures/configurations/field/neutron-l3-new.conf"),
     ] {
         let (reading, problems) = reading_offline(&text.replace("nopreempt", authentication));
         assert!(!problems.contains("error:"), "{problems}");

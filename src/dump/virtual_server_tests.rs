@@ -10,7 +10,7 @@ use vrrpd_proto::balancer::{Balancer, Event};
 use super::*;
 
 /// keepalived's dumps, each preceded by the name of its configuration file.
-const RECORDED: &str = include_str!("../../tests/differential/recorded/virtual_servers.data");
+const RECORDED: &str = include_str!("../../tests/fixtures/dumps/virtual_servers.data");
 
 /// Prefixes of the dump lines that are not compared with keepalived's, because they differ on purpose or depend on the
 /// programs installed on the host.
@@ -40,7 +40,7 @@ fn compared(text: &str) -> Vec<&str> {
 }
 
 fn dumped(name: &str) -> String {
-    let file = format!("{}/tests/differential/files/{name}.conf", env!("CARGO_MANIFEST_DIR"));
+    let file = format!("{}/tests/fixtures/configurations/{name}.conf", env!("CARGO_MANIFEST_DIR"));
     let request = Request {
         file: Path::new(&file),
         config_id: "",

@@ -8,7 +8,7 @@ set -euo pipefail
 vrrpd=${1:+$(realpath "$1")}
 cd "$(dirname "$0")/../.."
 
-tests/install-packages.sh user-mode-linux kmod busybox-static systemd iproute2 e2fsprogs psmisc etcd-server postgresql \
+tests/setup/install-packages.sh user-mode-linux kmod busybox-static systemd iproute2 e2fsprogs psmisc etcd-server postgresql \
     python3-psycopg2 resource-agents fence-agents ipmitool openipmi
 if [ -z "$vrrpd" ]; then
     cargo build --release --bin vrrpd

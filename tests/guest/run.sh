@@ -1,68 +1,43 @@
 #!/bin/bash
 # Boots a QEMU guest whose kernel has what the host's may lack (ipvlan, VRF, VLAN, netem, IPVS) and runs scenarios in it.
 #
-#   tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM [SCENARIO...]
+#   tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM SCENARIO...
 #
 # PROGRAM is the program under test, installed as `daemon`: vrrpd, keepalived as a control, or a test program. SCENARIO is
-# a file in this directory; the default is a set of daemon scenarios. Scenarios run concurrently, since they mostly wait,
+# a file in scenarios/. Scenarios run concurrently, since they mostly wait,
 # each in its own network and mount namespaces. Their functions are in steps.sh and real_servers.sh.
 #
 # --with installs another program under the given name. GUEST_WORDS is written to /words, and GUEST_OPTIONS is passed to
 # QEMU. The exit status is 0 if every check passed; otherwise the console is printed.
 #
-# Needs busybox-static, iproute2, tcpdump, nftables and apt. The kernel and ipvsadm are downloaded to GUEST_CACHE, not
-# installed; qemu.sh provides QEMU.
+# Needs the packages and downloads of `tests/setup/all.sh`.
 set -euo pipefail
 
-fail() { printf 'tests/guest/run.sh: %s\n' "$*" >&2; exit 2; }
-
 here=$(dirname "$(readlink -f "$0")")
+. "$here/../setup/common.sh"
 others=()
 while [ "${1:-}" = --with ]; do
     others+=("$2")
     shift 2
 done
-[ $# -gt 0 ] || fail "usage: tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM [SCENARIO...]"
+[ $# -gt 1 ] || fail "usage: tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM SCENARIO..."
 program=$(readlink -f "$1")
 shift
-[ $# -gt 0 ] || set -- own_interfaces.sh vlan.sh loss.sh directors_nat.sh directors_dr.sh check_dump.sh
-cache=${GUEST_CACHE:-${TMPDIR:-/tmp}/vrrpd-guest}
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for tool in busybox ip tc tcpdump nft apt-get dpkg; do
+for tool in busybox ip tc tcpdump nft ipvsadm; do
     command -v "$tool" > /dev/null || fail "$tool is needed"
 done
-qemu=$("$here/qemu.sh") || fail "QEMU is neither installed nor downloadable"
-
-# Download the kernel and its modules once. The kernel is moved last, so that its presence means the cache is complete.
-# tests/packages uses the same cache.
-if ! ls "$cache"/boot/vmlinuz-* > /dev/null 2>&1; then
-    kernel() { apt-cache depends linux-image-cloud-amd64 2> /dev/null | awk '/Depends:/ { print $2; exit }'; }
-    [ -n "$(kernel)" ] || apt-get update -q > /dev/null
-    (cd "$work" && apt-get download "$(kernel)" > download.log 2>&1) ||
-        { cat "$work/download.log" >&2; fail "the kernel's package cannot be downloaded"; }
-    dpkg -x "$work"/linux-image-*.deb "$work/kernel"
-    rm -rf "$cache"
-    mkdir -p "$cache"
-    mv "$work/kernel/lib" "$work/kernel/boot" "$cache"
-fi
-# Download ipvsadm with the libraries that the host may lack.
-if [ ! -e "$cache/ipvsadm" ]; then
-    mkdir -p "$work/ipvsadm"
-    (cd "$work" && apt-get download ipvsadm libnl-3-200 libnl-genl-3-200 libpopt0 > download.log 2>&1) ||
-        { cat "$work/download.log" >&2; fail "ipvsadm's package cannot be downloaded"; }
-    for package in "$work"/{ipvsadm,libnl,libpopt}*.deb; do dpkg -x "$package" "$work/ipvsadm"; done
-    rm -rf "$work/ipvsadm/usr/share"
-    mv "$work/ipvsadm" "$cache"
-fi
+cache=$downloads/kernel
+qemu=$(command -v qemu-system-x86_64 || echo "$downloads/qemu/root/qemu-system-x86_64")
+[[ -x $qemu && -d $cache ]] || fail "QEMU or the guest's kernel is missing; run tests/setup/all.sh"
 kernels=("$cache"/boot/vmlinuz-*)
 version=${kernels[0]##*/vmlinuz-}
 
 root=$work/root
 mkdir -p "$root"/{bin,dev,proc,sys,run,tmp,etc,var/log,var/run,usr/bin,work,scenarios}
 cp "$(command -v busybox)" "$root/bin/busybox"
-cp -r "$cache/ipvsadm/." "$root/"
 
 # Copies a program with its libraries.
 add() {
@@ -78,6 +53,7 @@ add "$(command -v ip)" ip
 add "$(command -v tc)" tc
 add "$(command -v tcpdump)" tcpdump
 add "$(command -v nft)" nft
+add "$(command -v ipvsadm)" ipvsadm
 add "$program" daemon
 for other in "${others[@]}"; do add "${other#*=}" "${other%%=*}"; done
 strip "$root"/usr/bin/* 2> /dev/null || true
@@ -102,7 +78,7 @@ done
 busybox depmod -b "$root" "$version"
 
 cp "$here/steps.sh" "$here/real_servers.sh" "$root/"
-for scenario; do cp "$here/$scenario" "$root/scenarios/"; done
+for scenario; do cp "$here/scenarios/$scenario" "$root/scenarios/"; done
 cp -r "$here/../../examples" "$root/"
 cat > "$root/init" << 'INIT'
 #!/bin/busybox sh
@@ -152,13 +128,13 @@ name=$(basename $1 .sh)
 touch /tmp/$name.ended
 SCENARIO
 chmod +x "$root/init"
-(cd "$root" && find . | busybox cpio -o -H newc 2> /dev/null | gzip -1) > "$work/initrd.gz"
+(cd "$root" && find . | busybox cpio -o -H newc 2> /dev/null > "$work/initrd")
 
 timeout "${GUEST_LIMIT:-600}" "$qemu" -accel tcg -cpu max -smp 2 -m 1024 -display none \
     -monitor none -serial stdio -no-reboot -nic none -kernel "$cache/boot/vmlinuz-$version" \
-    ${GUEST_OPTIONS:-} -initrd "$work/initrd.gz" -append "console=ttyS0 quiet panic=-1 no_timer_check" \
+    ${GUEST_OPTIONS:-} -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check" \
     < /dev/null > "$work/console" 2>&1 || true
-verdicts() { grep -aE "^([a-z_]+: ($1)|RC=)" "$work/console" || true; }
+verdicts() { grep -aE "^([a-z_]+: ($1)|test result: |RC=)" "$work/console" || true; }
 if grep -aq '^RC=0' "$work/console"; then
     verdicts 'ok|node'
     exit 0

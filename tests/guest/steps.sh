@@ -104,3 +104,6 @@ stop() {
     kill $(cat /tmp/$1.p)
     eventually "$1: it stops" "is_gone $1" gone
 }
+
+# Runs the test that booted this guest; see tests/system/harness/guest.rs.
+run_test() { sh /words; }

@@ -19,7 +19,7 @@ from machine import REPOSITORY, SHELL_PORT, TIMEOUT, VIP, Failure, Guest, expect
 
 # The only commands that do not run as written, because they need the internet or a compiler.
 REPLACEMENTS = {
-    "sudo apt update && sudo apt install -y build-essential curl": "true",
+    "sudo apt update && sudo apt install -y build-essential libssl-dev pkg-config curl": "true",
     "curl -sSf https://sh.rustup.rs | sh -s -- -y && . ~/.cargo/env": "true",
     "cargo build --release --locked": "mkdir -p target/release && ln -s /dev/test/vrrpd target/release/",
     # The guests have the host's copy of the package. This is the rest of its installation.

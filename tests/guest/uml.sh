@@ -4,7 +4,7 @@
 #   tests/guest/uml.sh COMMAND [ARGUMENT...]
 #
 # UML boots in about a second and needs no initramfs: the guest mounts the host's root read-only. It has one CPU and no
-# network device. /run, /var/tmp (its TMPDIR), /dev/shm and /mnt are empty and writable. The command starts in the current
+# network device. /run, /var/tmp (its TMPDIR) and /dev/shm are empty and writable. The command starts in the current
 # directory and does not inherit the environment. Its output is printed when it has exited.
 #
 # Needs root and the packages user-mode-linux, kmod and busybox-static. The exit status is the command's, or 2 if the guest
@@ -33,12 +33,14 @@ export PATH=/usr/sbin:/usr/bin:/sbin:/bin HOME=/ TMPDIR=/var/tmp
 mount -t proc proc /proc
 mount -t sysfs sys /sys
 mkdir -p /dev/shm
-for directory in /run /mnt /var/tmp /dev/shm; do mount -t tmpfs -o mode=755 tmpfs \$directory; done
+cd $(printf '%q' "$PWD")
+for directory in /run /var/tmp /dev/shm; do mount -t tmpfs -o mode=755 tmpfs \$directory; done
+# The repository may be below one of those directories.
+[ -d "\$PWD" ] || { mkdir -p "\$PWD" && mount --no-canonicalize --bind . "\$PWD"; }
 busybox mount -t hostfs -o $work/results none $work/results
 echo $work/modprobe > /proc/sys/kernel/modprobe
 $work/modprobe -a ipv6 dummy veth ip_vs ip_vs_rr ip_vs_wrr ip_vs_wlc
 ip link set lo up
-cd $(printf '%q' "$PWD")
 $(printf '%q ' "$@") > $work/results/output 2>&1
 echo \$? > $work/results/status
 sync

@@ -65,9 +65,9 @@ new_guest() {
 boot() {
     local machine
     case $1 in
-        amd64) machine=("$(tests/guest/qemu.sh)" -cpu max -append "console=ttyS0 quiet panic=-1 no_timer_check") ;;
+        amd64) machine=("$(tests/setup/qemu.sh)" -cpu max -append "console=ttyS0 quiet panic=-1 no_timer_check") ;;
         # This CPU also runs 32-bit programs.
-        arm64) machine=("$(tests/guest/qemu.sh aarch64)" -M virt -cpu cortex-a53 -append "console=ttyAMA0 quiet panic=-1") ;;
+        arm64) machine=("$(tests/setup/qemu.sh aarch64)" -M virt -cpu cortex-a53 -append "console=ttyAMA0 quiet panic=-1") ;;
     esac
     echo "${@:2}" > "$root/scenarios"
     (cd "$root" && find . | busybox cpio -o -H newc -R 0:0 2> /dev/null) > "$work/initrd"

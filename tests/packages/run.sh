@@ -13,9 +13,9 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/packages/checks.sh
 
-cache=${PACKAGES_CACHE:-${TMPDIR:-/tmp}/vrrpd-packages}
+cache=${PACKAGES_CACHE:-$(realpath -m "${CARGO_TARGET_DIR:-target}")/downloads/packages}
 suite=bookworm
-tests/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl pkg-config libssl-dev libpcre2-dev
+tests/setup/install-packages.sh debhelper mmdebstrap rpm umoci jq libcap2-bin lintian cpio openssl pkg-config libssl-dev libpcre2-dev
 
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
@@ -288,13 +288,8 @@ machine() {
     cp "$OUT"/*.deb "$work/root/tmp/"
     inside dpkg -i "${debs[@]}" > /dev/null 2>&1
     rm -rf "$work"/root/{tmp,var/cache,usr/share/{doc,man,locale}}/*
-    kernel=${GUEST_CACHE:-${TMPDIR:-/tmp}/vrrpd-guest}
-    local image module
-    if ! ls "$kernel"/boot/vmlinuz-* > /dev/null 2>&1; then
-        mkdir -p "$kernel"
-        image=$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends:/ { print $2; exit }')
-        (cd "$kernel" && apt-get download "$image" > /dev/null 2>&1 && dpkg -x linux-image-*.deb .)
-    fi
+    kernel=$(tests/setup/kernel.sh)
+    local module
     release=$(basename "$(ls "$kernel"/boot/vmlinuz-* | head -1)" | sed 's/^vmlinuz-//')
     mkdir -p "$work/root/lib/modules/$release/kernel"
     cp "$kernel/lib/modules/$release"/modules.{builtin,order}* "$work/root/lib/modules/$release/"
@@ -318,7 +313,7 @@ boots() {
     mkdir -p "$work/root/etc/systemd/system/trial.service.d"
     printf '[Service]\nEnvironment="TRIAL=%s"\n' "$1" > "$work/root/etc/systemd/system/trial.service.d/command.conf"
     (cd "$work/root" && find . | cpio -o -H newc 2> /dev/null | gzip -1) > "$work/initrd.gz"
-    timeout "${GUEST_LIMIT:-900}" "$(tests/guest/qemu.sh)" -accel tcg -cpu max -m 2048 -display none -monitor none \
+    timeout "${GUEST_LIMIT:-900}" "$(tests/setup/qemu.sh)" -accel tcg -cpu max -m 2048 -display none -monitor none \
         -serial stdio -no-reboot -nic none -kernel "$kernel/boot/vmlinuz-$release" -initrd "$work/initrd.gz" \
         -append "console=ttyS0 quiet panic=-1 no_timer_check" < /dev/null > "$work/console" 2>&1
 }

@@ -3,9 +3,6 @@
 use std::path::Path;
 use std::process::Command;
 
-/// The argument with which the scenarios in `tests/guest` start a test program inside the QEMU guest.
-pub const IN_THE_GUEST: &str = "in-the-guest";
-
 /// Returns a command that boots a QEMU guest and runs `scenario` on the current executable.
 ///
 /// Each of `programs` is installed in the guest under the given name. See `tests/guest/run.sh`.

@@ -26,13 +26,23 @@ pub enum Release {
 impl Release {
     /// Returns the release of the keepalived binary at `path`. Panics unless it is 2.4.3 or 2.2.7.
     pub fn of(path: &Path) -> Self {
-        let output = Command::new(path).arg("-v").output();
-        let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));
-        let text = String::from_utf8_lossy(&output.stderr);
-        match text.split_whitespace().nth(1) {
-            Some("v2.4.3") => Self::Reference,
-            Some("v2.2.7") => Self::Debian12,
-            _ => panic!("{} is neither keepalived 2.4.3 nor 2.2.7: {text}", path.display()),
+        match version(path) {
+            [2, 4, 3] => Self::Reference,
+            [2, 2, 7] => Self::Debian12,
+            other => panic!("{} has version {other:?}, but this test needs 2.2.7 or 2.4.3", path.display()),
         }
     }
+}
+
+/// Whether the keepalived binary at `path` is older than version 2.4.
+pub fn is_before_2_4(path: &Path) -> bool {
+    version(path) < [2, 4, 0]
+}
+
+fn version(path: &Path) -> [u32; 3] {
+    let output = Command::new(path).arg("-v").output();
+    let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));
+    let text = String::from_utf8_lossy(&output.stderr);
+    let mut numbers = text.split(|c: char| !c.is_ascii_digit()).filter_map(|number| number.parse().ok());
+    [(); 3].map(|()| numbers.next().unwrap_or_else(|| panic!("{} prints no version: {text}", path.display())))
 }

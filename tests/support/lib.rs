@@ -9,3 +9,5 @@ pub mod guest;
 pub mod keepalived;
 pub mod lan;
 pub mod namespace;
+pub mod sandbox;
+pub mod service;

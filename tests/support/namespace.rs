@@ -7,7 +7,6 @@ use std::os::fd::{AsFd, AsRawFd as _, BorrowedFd};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdout, Command, Stdio};
-use std::sync::Once;
 use std::thread;
 
 use nix::ifaddrs::{InterfaceAddress, getifaddrs};
@@ -16,11 +15,12 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getegid, geteuid};
 
 use crate::command::{ip, run};
+use crate::sandbox;
 
 /// Prefix of every named namespace. The pid of the test process follows it.
 const PREFIX: &str = "lab-";
 /// The directory in which `ip netns` keeps named namespaces.
-const NAMED_DIRECTORY: &str = "/run/netns";
+pub(crate) const NAMED_DIRECTORY: &str = "/run/netns";
 
 /// A network namespace. Dropping it kills every process inside and removes it.
 pub struct Namespace {
@@ -42,11 +42,11 @@ impl Namespace {
         Self::from_file(file, None)
     }
 
-    /// Creates a namespace that `ip netns` can refer to. `suffix` must be unique within this process.
+    /// Enters the [`sandbox`] and creates a namespace that `ip netns` can refer to there. `suffix` must be unique within
+    /// this process.
     pub fn named(suffix: &str) -> Self {
-        static CLEANUP: Once = Once::new();
         assert!(geteuid().is_root(), "these tests create network namespaces: run them as root");
-        CLEANUP.call_once(remove_stale_namespaces);
+        sandbox::enter();
         let name = format!("{PREFIX}{}-{suffix}", std::process::id());
         ip(&format!("netns add {name}"));
         let file = File::open(Path::new(NAMED_DIRECTORY).join(&name)).unwrap();
@@ -160,7 +160,8 @@ impl Drop for Namespace {
             let _status = monitor.wait();
         }
         if let Some(name) = &self.name {
-            remove_name(name);
+            let _already_gone =
+                Command::new("ip").args(["netns", "del", name]).stderr(Stdio::null()).status();
         }
     }
 }
@@ -231,23 +232,4 @@ fn to_cidr(interface: &InterfaceAddress) -> Option<String> {
     }
     let (address, mask) = (address.as_sockaddr_in6()?, mask.as_sockaddr_in6()?);
     Some(format!("{}/{}", address.ip(), u128::from(mask.ip()).count_ones()))
-}
-
-/// Removes the named namespaces of test processes that were killed before they could clean up.
-fn remove_stale_namespaces() {
-    let Ok(entries) = fs::read_dir(NAMED_DIRECTORY) else { return };
-    for name in entries.flatten().filter_map(|entry| entry.file_name().into_string().ok()) {
-        let owner = name.strip_prefix(PREFIX).and_then(|rest| rest.split('-').next());
-        if owner.is_some_and(|pid| pid.parse::<u32>().is_ok() && !Path::new("/proc").join(pid).exists()) {
-            let pids = Command::new("ip").args(["netns", "pids", &name]).output().map(|output| output.stdout);
-            for pid in String::from_utf8_lossy(&pids.unwrap_or_default()).split_whitespace() {
-                let _already_gone = kill(Pid::from_raw(pid.parse().unwrap()), Signal::SIGKILL);
-            }
-            remove_name(&name);
-        }
-    }
-}
-
-fn remove_name(name: &str) {
-    let _already_gone = Command::new("ip").args(["netns", "del", name]).stderr(Stdio::null()).status();
 }

@@ -113,7 +113,7 @@ mod tests {
     use super::*;
 
     fn problems() -> Vec<Problem> {
-        let directory = tempfile::tempdir_in(".").unwrap();
+        let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("a b,c.conf");
         std::fs::write(&file, "global_defs {\n  router_od 100%\n  router_od 5\n}\n").unwrap();
         read(&Request::offline(&file)).problems

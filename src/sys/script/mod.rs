@@ -4,8 +4,6 @@
 
 mod agent_environment;
 mod agents;
-#[cfg(test)]
-mod check_and_start_tests;
 mod check_output;
 mod child;
 mod exec;

@@ -15,7 +15,7 @@ const ROW: &str = "measured: ok: ";
 /// QEMU options that derive the guest's clock from its instruction count, and skip the time in which it is idle.
 const CLOCK: &str = "-smp 1 -icount shift=0,sleep=off -rtc clock=vm";
 
-/// Returns whether this process runs in the guest, where `tests/guest/measured.sh` sets `IN_GUEST`.
+/// Returns whether this process runs in the guest, where `tests/guest/scenarios/measured.sh` sets `IN_GUEST`.
 pub(crate) fn is_inside() -> bool {
     std::env::var_os("IN_GUEST").is_some()
 }

@@ -116,7 +116,7 @@ fn run_all(benchmarks: &[&str]) -> io::Result<()> {
 
 /// Builds vrrpd as the packages do, with the system's OpenSSL, and returns its path.
 fn build_dist() -> io::Result<PathBuf> {
-    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/install-packages.sh");
+    let install = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/setup/install-packages.sh");
     if run(Command::new("pkg-config").args(["--exists", "openssl", "libpcre2-8"])).is_err() {
         run(Command::new(install).args(["libssl-dev", "libpcre2-dev", "pkg-config"]))?;
     }

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command, Output, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
@@ -81,6 +81,13 @@ impl<'a> Daemon<'a> {
             checker_pid_file: file("checkers"),
             log: file("log"),
         })
+    }
+
+    /// Runs a subcommand such as `status` against a daemon from [`Self::start_embedded`].
+    pub fn subcommand(&self, arguments: &[&str]) -> io::Result<Output> {
+        let mut command = Command::new(std::env::current_exe()?);
+        command.args([DAEMON, "-r"]).arg(self.configuration.with_extension("vrrp")).args(arguments);
+        self.host.inside(move || command.output())
     }
 
     /// Returns the pid of the main process.

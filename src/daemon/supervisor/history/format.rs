@@ -122,7 +122,7 @@ fn decode_server(line: &[u8]) -> Option<Entry> {
 mod tests {
     use super::*;
 
-    const SAMPLE: &[u8] = include_bytes!("../../../../tests/upgrade/history-1.jsonl");
+    const SAMPLE: &[u8] = include_bytes!("../../../../tests/fixtures/stored/history-1.jsonl");
 
     fn instance_changes(content: &[u8]) -> Vec<InstanceTransition> {
         let of_instance = |entry| if let Entry::Instance(change) = entry { Some(change) } else { None };

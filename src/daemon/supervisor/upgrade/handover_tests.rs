@@ -7,7 +7,7 @@ use vrrpd_config::{Request, read};
 use super::*;
 
 fn fixtures() -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/upgrade")
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/stored")
 }
 
 fn model_of(file: &Path) -> Option<Model> {
@@ -62,7 +62,7 @@ fn what_earlier_versions_hand_over_can_be_read() {
 
 #[test]
 fn every_configuration_can_be_handed_over() {
-    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/differential/files/*/*.conf");
+    let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/configurations/*/*.conf");
     let mut tried = 0;
     for file in glob::glob(&files.to_string_lossy()).unwrap().map(Result::unwrap) {
         let Some(model) = model_of(&file) else { continue };

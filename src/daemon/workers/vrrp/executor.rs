@@ -114,7 +114,8 @@ impl Executor {
         Ok(executor)
     }
 
-    /// Applies a reloaded configuration to the scripts, FIFOs, firewall, etcd cache and sysctls. `before` is the old one.
+    /// Applies a reloaded configuration to the scripts, FIFOs, firewall, etcd cache and sysctls. `before` is the old
+    /// one.
     pub(super) fn reload(
         &mut self,
         before: &Model,

@@ -139,7 +139,7 @@ mod tests {
 
     /// A sample file in format 1, as the first release with this file writes it. Later releases must be able
     /// to read it.
-    const FORMAT_1: &str = include_str!("../../../../tests/upgrade/takeovers-1.json");
+    const FORMAT_1: &str = include_str!("../../../../tests/fixtures/stored/takeovers-1.json");
 
     #[test]
     fn only_a_current_and_intact_file_is_used() {

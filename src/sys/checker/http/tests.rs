@@ -1,12 +1,10 @@
 //! Tests of HTTP checks with responses split at every size, and with misbehaving servers.
 
-use std::process::Stdio;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use tokio::process::Command;
 use tokio::sync::oneshot;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -296,27 +294,6 @@ async fn genhash_prints_the_digest_that_the_check_expects() {
     let row = "0000  68 65 6c 6c 6f 0a       -                           hello.          ";
     assert!(out.contains(&format!("[        HTML Buffer        ]-----------------------\n{row}\n")), "{out}");
     assert!(out.contains(&format!("\n{digest}\n\nGlobal response time for [/x] = ")), "{out}");
-}
-
-#[tokio::test]
-async fn python_http_server_passes_and_fails_by_status() {
-    let directory = tempfile::tempdir().unwrap();
-    std::fs::write(directory.path().join("x"), "hello\n").unwrap();
-    let mut command = Command::new("python3");
-    command
-        .args(["-u", "-m", "http.server", "0", "--bind", "127.0.0.1"])
-        .current_dir(&directory)
-        .kill_on_drop(true);
-    let mut python =
-        command.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().expect("python3 is installed");
-    let mut line = String::new();
-    BufReader::new(python.stdout.take().unwrap()).read_line(&mut line).await.unwrap();
-    let port = line.split("port ").nth(1).and_then(|rest| rest.split(' ').next()).unwrap();
-    let endpoint = target(format!("127.0.0.1:{port}").parse().unwrap());
-    let url = Url { digest: Some(MD5.to_owned()), ..Url::default() };
-    assert_eq!(check_url(&endpoint, url.clone()).await, PASSED);
-    std::fs::remove_file(directory.path().join("x")).unwrap();
-    assert_eq!(check_url(&endpoint, url).await, failed("status 404, expected 200 to 299"));
 }
 
 #[tokio::test]

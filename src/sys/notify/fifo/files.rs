@@ -227,7 +227,3 @@ fn open(path: &str) -> io::Result<File> {
     let flags = libc::O_NONBLOCK | libc::O_NOFOLLOW;
     File::options().read(true).write(true).custom_flags(flags).open(path_of(path))
 }
-
-#[cfg(test)]
-#[path = "files_tests.rs"]
-mod tests;

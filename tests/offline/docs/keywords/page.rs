@@ -1,0 +1,176 @@
+//! Renders the keyword entries as Markdown.
+
+use std::collections::BTreeSet;
+
+use vrrpd::config::{Listed, keywords};
+
+use super::entry::{self, Entry};
+use super::{keepalived, lines, section};
+use crate::docs::markdown::{anchor, fenced, fill, item, wrap};
+
+/// Returns the text of `docs/reference/keywords.md`.
+pub(crate) fn page() -> String {
+    let reference = Reference { entries: entry::load(), rows: keywords(), keepalived: keepalived::known() };
+    let mut parts = vec![include_str!("introduction.md").trim_end().to_owned(), index()];
+    for heading in section::all() {
+        parts.extend(reference.section(heading));
+    }
+    parts.extend(lines::load().iter().map(lines::Line::section));
+    parts.join("\n\n") + "\n"
+}
+
+fn index() -> String {
+    let topics = section::TOPICS.iter().map(|(topic, headings)| {
+        let links: Vec<String> = headings.iter().map(|heading| link(heading, heading)).collect();
+        item(&format!("**{topic}:** {}", links.join(", ")))
+    });
+    let lines: Vec<String> = lines::load().iter().map(|line| link(&line.heading, &line.heading)).collect();
+    let lines = item(&format!("**Addresses, routes and rules:** {}", lines.join(", ")));
+    topics.chain([lines]).collect::<Vec<_>>().join("\n")
+}
+
+fn link(text: &str, heading: &str) -> String {
+    format!("[{text}](#{})", anchor(heading))
+}
+
+/// Everything that the page is made from.
+struct Reference {
+    entries: Vec<Entry>,
+    rows: Vec<Listed>,
+    keepalived: BTreeSet<(&'static str, &'static str)>,
+}
+
+impl Reference {
+    /// Returns the paragraphs of the section `heading`: the entry that opens its block, links to the block's keywords
+    /// in other sections, and its own entries.
+    fn section(&self, heading: &str) -> Vec<String> {
+        let mut parts = vec![format!("## {heading}")];
+        for entry in self.entries.iter().filter(|entry| entry.name == heading && self.opens_section(entry)) {
+            parts.extend(self.body(entry));
+        }
+        let links = self.links_to_other_sections(heading).join(", ");
+        if heading == section::COMMON {
+            parts.push("These keywords have the same meaning in every checker that accepts them.".to_owned());
+        } else if heading == section::TOP_LEVEL {
+            parts.push(wrap(&format!(
+                "These keywords are written outside any block, as are the blocks {links}."
+            )));
+        } else if !links.is_empty() {
+            parts.push(wrap(&format!("This block also accepts: {links}.")));
+        }
+        for entry in self.entries.iter().filter(|entry| self.is_in(entry, heading)) {
+            parts.push(format!("### {}", self.heading(entry)));
+            parts.extend(self.body(entry));
+        }
+        parts
+    }
+
+    /// Whether `entry` has its own heading in the section `heading`.
+    fn is_in(&self, entry: &Entry, heading: &str) -> bool {
+        section::of_entry(entry) == heading && !self.opens_section(entry)
+    }
+
+    /// Returns links to the keywords that the block `heading` accepts, but that other sections describe.
+    fn links_to_other_sections(&self, heading: &str) -> Vec<String> {
+        let is_accepted = |entry: &Entry| entry.blocks.iter().any(|path| section::of_block(path) == heading);
+        let is_common = |entry: &Entry| self.is_in(entry, section::COMMON);
+        let has_all_common = self.entries.iter().filter(|entry| is_common(entry)).all(is_accepted);
+        let mut links =
+            Vec::from_iter(has_all_common.then(|| link("all common checker options", section::COMMON)));
+        for entry in self.entries.iter().filter(|entry| is_accepted(entry) && !self.is_in(entry, heading)) {
+            if !(has_all_common && is_common(entry)) {
+                links.push(link(&entry.name, &self.heading(entry)));
+            }
+        }
+        links
+    }
+
+    /// Whether `entry` opens a block that has a keyword table, and so introduces that block's section.
+    fn opens_section(&self, entry: &Entry) -> bool {
+        let path = format!("{}/{}", entry.blocks[0], entry.name);
+        self.rows.iter().any(|row| row.block == path.trim_start_matches('/'))
+    }
+
+    /// Returns the heading of `entry`, which names its section if the keyword alone is ambiguous.
+    fn heading(&self, entry: &Entry) -> String {
+        let namesakes = self.entries.iter().filter(|other| other.name == entry.name);
+        if self.opens_section(entry) || namesakes.count() == 1 {
+            return entry.name.clone();
+        }
+        let place = match section::of_entry(entry) {
+            section::COMMON => "checkers",
+            section::TOP_LEVEL => "top level",
+            block => block,
+        };
+        format!("{} ({place})", entry.name)
+    }
+
+    /// Returns the paragraphs below the heading of `entry`.
+    fn body(&self, entry: &Entry) -> Vec<String> {
+        let mut parts = self.syntax(entry);
+        parts.push(fill(&entry.meaning));
+        let range = entry.range.as_ref().map(|[low, high]| format!("{low} to {high}"));
+        let range_and_unit = match (range, &entry.unit) {
+            (Some(range), Some(unit)) => ("Range", Some(format!("{range} {unit}"))),
+            (Some(range), None) => ("Range", Some(range)),
+            (None, unit) => ("Unit", unit.clone()),
+        };
+        let example = entry.example.trim();
+        let is_inline = !example.contains('\n') && example.len() < 100;
+        let facts = [
+            ("Default", entry.default.clone()),
+            range_and_unit,
+            ("Values", entry.values.clone()),
+            ("Example", is_inline.then(|| format!("`{example}`"))),
+        ];
+        let mut sentences: Vec<String> = facts
+            .into_iter()
+            .filter_map(|(label, value)| Some(format!("{label}: {}.", value?.trim().trim_end_matches('.'))))
+            .collect();
+        if !is_inline {
+            sentences.push("Example:".to_owned());
+        }
+        parts.push(wrap(&sentences.join(" ")));
+        if !is_inline {
+            parts.push(fenced(if is_complete(entry) { "conf" } else { "text" }, example));
+        }
+        parts
+    }
+
+    /// Returns the syntax of `entry`, with its other names, the blocks that accept it and the mark "vrrpd only".
+    fn syntax(&self, entry: &Entry) -> Vec<String> {
+        let key = (entry.blocks[0].as_str(), entry.name.as_str());
+        let row = self.rows.iter().find(|row| (row.block, row.name) == key);
+        let syntax = format!("{} {}", entry.name, row.map_or("", |row| row.usage));
+        let mut notes = Vec::new();
+        if !self.keepalived.contains(&key) {
+            notes.push("**vrrpd only**".to_owned());
+        }
+        if !entry.aliases.is_empty() {
+            notes.push(format!("also spelled `{}`", entry.aliases.join("` or `")));
+        }
+        let mut blocks: Vec<&str> = entry.blocks.iter().map(|path| section::of_block(path)).collect();
+        blocks.dedup();
+        let is_nested_block = self.opens_section(entry) && blocks != [section::TOP_LEVEL];
+        if is_nested_block || (blocks.len() > 1 && section::of_entry(entry) != section::COMMON) {
+            let blocks = blocks.join("`, `").replace(&format!("`{}`", section::TOP_LEVEL), "top level");
+            notes.push(format!("in `{blocks}`"));
+        }
+        let notes = if notes.is_empty() { String::new() } else { format!("({})", notes.join("; ")) };
+        if syntax.len() < 100 {
+            return vec![wrap(&format!("`{}` {notes}", syntax.trim_end()))];
+        }
+        // Only `probe` is this long. Each of its forms ends in `]` and gets a line.
+        let forms = syntax.replace("]|", &format!("]\n{} ", entry.name));
+        let forms = forms.replace(">|", &format!(">\n{} ", entry.name));
+        [fenced("text", &forms), notes].into_iter().filter(|part| !part.is_empty()).collect()
+    }
+}
+
+/// Whether the example of `entry` is a whole configuration that gives the daemon something to run.
+fn is_complete(entry: &Entry) -> bool {
+    let runnable = ["vrrp_instance ", "virtual_server ", "bfd_instance ", "static_"];
+    entry.blocks[0] == "/"
+        && entry.root_context.is_empty()
+        && entry.example.lines().any(|line| runnable.iter().any(|keyword| line.starts_with(keyword)))
+}

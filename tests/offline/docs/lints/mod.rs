@@ -1,0 +1,25 @@
+//! Generates `docs/reference/lints.md` from `template.md` and the lint catalog.
+
+use vrrpd_config::lint::{ALL, Lint, READING};
+
+use crate::docs::markdown::{capitalized, fenced, wrap};
+
+/// Returns the text of `docs/reference/lints.md`.
+pub(crate) fn page() -> String {
+    include_str!("template.md").replace("{{lints}}", &section(ALL)).replace("{{problems}}", &section(READING))
+}
+
+/// Returns an index of `lints`, followed by their entries.
+fn section(lints: &[Lint]) -> String {
+    let rows = lints
+        .iter()
+        .map(|Lint { code, title, .. }| format!("\n| [{code}](#{code}) | {} |", capitalized(title)));
+    let mut parts = vec![format!("| Code | Problem |\n|--|--|{}", rows.collect::<String>())];
+    for Lint { code, title, why, example, remedy } in lints {
+        parts.push(format!("### {code}"));
+        parts.push(wrap(&format!("**{}.** {why}", capitalized(title))));
+        parts.push(fenced("text", example));
+        parts.push(wrap(&format!("Fix: {remedy}")));
+    }
+    parts.join("\n\n")
+}

@@ -1,0 +1,32 @@
+//! Generates `docs/reference/codes.md` from the problem and reason codes in the source, and `codes.md`.
+
+use vrrpd_proto::health::Code;
+
+use super::source::codes;
+use super::template::{Template, spell_out};
+use crate::docs::markdown::wrap;
+
+/// The lists of the page: the group in the template, and the file, type and method that define the codes.
+const LISTS: [(&str, &str, &str, &str); 6] = [
+    ("object", "src/proto/health/problem.rs", "ObjectKind", "as_str"),
+    ("instance", "src/proto/vrrp/reason.rs", "Reason", "code"),
+    ("server", "src/proto/balancer/history.rs", "Cause", "as_str"),
+    ("bfd", "src/proto/bfd/drops.rs", "DropReason", "code"),
+    ("bfd", "src/sys/kernel/bfd_socket/scope.rs", "ScopeError", "code"),
+    ("finding", "src/control/nodes/finding.rs", "FindingKind", "as_str"),
+];
+
+pub(crate) fn page() -> String {
+    let mut page = Template::new(include_str!("codes.md"));
+    for code in Code::ALL {
+        page.fill(&format!("problem {code}"), |meaning| {
+            let (title, severity, remedy) = (code.title(), code.severity().as_str(), code.remedy());
+            let text = format!("**{title}** ({severity}). {meaning} {remedy}");
+            format!("### {code}\n\n{}", wrap(&spell_out(&text)))
+        });
+    }
+    for (group, file, owner, method) in LISTS {
+        page.list(group, codes(file, owner, method));
+    }
+    page.finish()
+}

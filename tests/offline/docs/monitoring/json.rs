@@ -1,0 +1,93 @@
+//! Generates `docs/reference/json.md` from the routes and serde types of the HTTP API, and `json.md`.
+
+use std::collections::BTreeSet;
+
+use syn::{Fields, Item};
+
+use super::schema::{self, Direction, Schema};
+use super::source::{self, Literal};
+use super::template::Template;
+use crate::docs::markdown::{item, wrap};
+use crate::docs::repository;
+
+const TEMPLATE: &str = include_str!("json.md");
+
+/// The structs without their own section: a subset of the status, and the body of a command.
+const WITHOUT_SECTION: [&str; 2] = ["Unavailable", "RealServerCommand"];
+
+pub(crate) fn page() -> String {
+    let mut page = Template::new(TEMPLATE);
+    let mut schema = Schema::read();
+    for name in schema.structs.keys().filter(|name| !WITHOUT_SECTION.contains(&name.as_str())) {
+        schema.titles.insert(name.clone(), page.prose(name).to_owned());
+    }
+    for name in schema.titles.keys() {
+        let fields = schema.list(&schema.structs[name], Direction::Reply);
+        page.fill(name, |title| format!("### {title}\n\n{fields}"));
+    }
+    for route in routes() {
+        page.fill(&format!("route {route}"), item);
+    }
+    page.list("error", error_codes());
+    page.fill("commands", |_| commands(&schema));
+    page.finish()
+}
+
+/// Returns the names of the variants of `Route`.
+fn routes() -> Vec<String> {
+    let variants = source::items("src/control/server/routes.rs").into_iter().filter_map(|item| match item {
+        Item::Enum(choice) if choice.ident == "Route" => Some(choice.variants),
+        _ => None,
+    });
+    variants.flatten().map(|variant| variant.ident.to_string()).collect()
+}
+
+/// Returns the codes of error responses. In the source, each follows its HTTP status.
+fn error_codes() -> BTreeSet<String> {
+    let follows_status = |before: &str| {
+        let status = before.rsplit('(').next().and_then(|last| last.strip_suffix(',')?.parse::<u16>().ok());
+        status.is_some_and(|status| status >= 400)
+    };
+    let literals = repository::product_sources("src/control/server").into_iter().flat_map(source::literals);
+    let is_code = |one: &Literal| follows_status(&one.before) && !one.text.contains(' ');
+    literals.filter(is_code).map(|one| one.text).collect()
+}
+
+fn commands(schema: &Schema) -> String {
+    let section = |(name, variant): (String, &syn::Variant)| {
+        let fields = match &variant.fields {
+            Fields::Unnamed(body) => &schema.structs[&schema::split(&body.unnamed[0].ty).0],
+            fields => fields,
+        };
+        let (meaning, fields) = (schema::summary(&variant.attrs), schema.list(fields, Direction::Request));
+        format!("### POST /v1/{name}\n\n{}\n\n{fields}", wrap(&meaning)).trim_end().to_owned()
+    };
+    schema::variants(&schema.enums["ControlCommand"]).map(section).collect::<Vec<_>>().join("\n\n")
+}
+
+#[test]
+fn the_json_reference_names_every_path() {
+    let literals = source::literals("src/control/server/routes.rs");
+    let paths = literals.windows(2).filter(|pair| pair[0].text == "v1").map(|pair| &pair[1].text);
+    let is_named =
+        |path: &&String| ["`", "/"].iter().any(|end| TEMPLATE.contains(&format!("`/v1/{path}{end}")));
+    let (named, missing): (Vec<_>, Vec<_>) = paths.partition(is_named);
+    assert!(!named.is_empty() && missing.is_empty(), "missing: {missing:?}");
+}
+
+#[test]
+fn the_json_reference_names_every_field_of_check_simulate_and_doctor() {
+    let doctor = source::literals("src/cli/doctor/json.rs").into_iter();
+    let doctor = doctor.filter(|one| one.after.starts_with(':')).map(|one| one.text).collect();
+    for (command, fields) in [
+        ("check", schema::field_names("src/cli/message/json.rs")),
+        ("simulate", schema::field_names("src/simulate/scenario/report.rs")),
+        ("doctor", doctor),
+    ] {
+        let (_, rest) = TEMPLATE.split_once(&format!("## Output of vrrpd {command}\n")).unwrap();
+        let section = rest.split("\n## ").next().unwrap();
+        let (named, missing): (Vec<_>, Vec<_>) =
+            fields.iter().partition(|field| section.contains(&format!("`{field}`")));
+        assert!(!named.is_empty() && missing.is_empty(), "missing for {command}: {missing:?}");
+    }
+}

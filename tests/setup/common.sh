@@ -1,0 +1,33 @@
+# shellcheck shell=bash
+# Functions and paths for the scripts that prepare and run the tests.
+
+repository=$(realpath "$(dirname "${BASH_SOURCE[0]}")/../..")
+target=$(cd "$repository" && realpath -m "${CARGO_TARGET_DIR:-target}")
+# Root runs what is downloaded, so it is not kept in the temporary directory, where any user could place it.
+downloads=$target/downloads
+
+fail() { printf '%s: %s\n' "$0" "$*" >&2; exit 2; }
+
+# provide NAME COMMAND...: runs COMMAND in an empty directory, which becomes $downloads/NAME if the command succeeds.
+# Does nothing if that exists; remove it to get a newer version.
+provide() {
+    local directory=$downloads/$1
+    [ ! -d "$directory" ] || return 0
+    printf '== preparing %s\n' "$directory" >&2
+    rm -rf "$directory.new"
+    mkdir -p "$directory.new"
+    (cd "$directory.new" || exit; "${@:2}") >&2
+    mv "$directory.new" "$directory"
+}
+
+# Extracts Debian packages into the current directory.
+unpack() {
+    local package get=(apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 download "$@")
+    # The package lists may be out of date.
+    "${get[@]}" 2> /dev/null || { apt-get -qq update && "${get[@]}"; }
+    for package in ./*.deb; do dpkg-deb --extract "$package" .; done
+    rm ./*.deb
+}
+
+# is_at_least MINIMUM VERSION
+is_at_least() { printf '%s\n' "$1" "$2" | sort --check=quiet --version-sort; }

@@ -1,0 +1,31 @@
+#!/bin/bash
+# Downloads the etcd of Debian unstable, once, which `tests/run.sh all` runs besides the installed one. It comes from
+# the Debian mirror that apt is configured with. apt runs with a private state, so nothing is installed on the host.
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+. tests/setup/common.sh
+
+fetch() {
+    local mirror options
+    # shellcheck disable=SC2016  # apt expands the field name.
+    mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' 2> /dev/null | sed -n 1p) || true
+    [ -n "$mirror" ] || fail "apt has no package list from a Debian mirror; run: apt-get update"
+    apt=$(mktemp -d)
+    trap 'rm -rf "$apt"' EXIT
+    mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial" "$apt/empty"
+    : > "$apt/status"
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror sid main" > "$apt/sources.list"
+    # The host's hooks would update its own caches, such as that of AppStream.
+    printf '#clear APT::Update::%s;\n' Pre-Invoke Post-Invoke Post-Invoke-Success > "$apt/apt.conf"
+    options=(-qq -c "$apt/apt.conf" -o Dir::State::Lists="$apt/lists" -o Dir::State::status="$apt/status"
+        -o Dir::Cache="$apt/cache" -o Dir::Etc::SourceList="$apt/sources.list" -o Dir::Etc::SourceParts="$apt/empty"
+        -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 -o Acquire::Languages=none
+        -o Acquire::IndexTargets::deb::DEP-11::DefaultEnabled=false)
+    apt-get "${options[@]}" --error-on=any update
+    (cd "$apt" && apt-get "${options[@]}" download etcd-server)
+    dpkg-deb --extract "$apt"/etcd-server_*.deb "$apt/root"
+    "$apt/root/usr/bin/etcd" --version
+    mv "$apt/root/usr/bin/etcd" .
+}
+
+provide newest-etcd fetch

@@ -1,0 +1,37 @@
+# shellcheck shell=bash
+# Runs commands as named stages. A failed stage does not stop the later ones.
+
+results=() notes=() failed_stages=0
+# A test runner handles the signal itself, after which bash would start the next stage.
+trap 'exit 130' INT
+
+# stage NAME COMMAND...
+stage() {
+    local started=$SECONDS result=passed
+    printf '\n== %s (at %s s)\n' "$1" "$started"
+    "${@:2}" || result=FAILED failed_stages=$((failed_stages + 1))
+    results+=("$(printf '%s %5d s  %s' $result $((SECONDS - started)) "$1")")
+}
+
+# in_background COMMAND...: starts a command, whose output and exit status `wait_for_background` passes on.
+in_background() {
+    background_log=$(mktemp)
+    # Bash would make it ignore SIGINT.
+    env --default-signal=INT "$@" > "$background_log" 2>&1 &
+    background_pid=$!
+}
+
+wait_for_background() {
+    local status=0
+    wait "$background_pid" || status=$?
+    cat "$background_log"
+    rm "$background_log"
+    return "$status"
+}
+
+# Prints the result of each stage and the lines in `notes`, and fails if a stage has failed.
+summarize() {
+    printf '\n== Summary of %s: %s of %s stages failed, in %s s\n' "$0" "$failed_stages" ${#results[@]} $SECONDS
+    printf '%s\n' "${results[@]}" "${notes[@]}"
+    [ "$failed_stages" -eq 0 ]
+}

@@ -1,6 +1,0 @@
-//! Sync groups under random faults. `SEEDS=N` sets the number of LANs.
-
-#[test]
-fn sync_groups_keep_all_invariants_under_random_faults() {
-    crate::harness::groups::run(50);
-}

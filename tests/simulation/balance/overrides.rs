@@ -1,0 +1,123 @@
+//! Operator overrides for real servers: draining and changing the weight.
+
+use std::time::Duration;
+
+use vrrpd_proto::balancer::{Event, OverrideKind, RealServerOverride};
+
+use super::harness::Harness;
+use super::start::pool;
+
+const SERVER: &str = "10.0.0.1:80/tcp";
+
+fn server_override(real: &str, task: OverrideKind, harness: &Harness) -> RealServerOverride {
+    RealServerOverride {
+        server: SERVER.to_owned(),
+        real: real.to_owned(),
+        task,
+        by: "alice".to_owned(),
+        reason: Some("a new disk".to_owned()),
+        since: harness.now,
+        until: None,
+    }
+}
+
+fn running(text: &str) -> Harness {
+    let mut harness = Harness::new(text);
+    harness.run(30);
+    harness.actions();
+    harness.log();
+    harness
+}
+
+#[test]
+fn a_drained_server_gets_no_new_connections_and_keeps_existing_ones() {
+    let mut harness = running(&pool("", "weight 2", ""));
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Drain, &harness)]));
+    harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.1:80 0"]);
+    assert_eq!(
+        harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap(),
+        "10.1.0.1:80 is drained in 10.0.0.1:80/tcp: it gets no new connections, and existing ones continue"
+    );
+    harness.run(60);
+    harness.expect(&[]);
+    harness.handle(Event::Overrides(Vec::new()));
+    harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.1:80 2"]);
+    let words: Vec<String> =
+        harness.state_changes.iter().map(|turn| format!("{} {}", turn.to.as_str(), turn.detail)).collect();
+    assert_eq!(words, ["drained drain by alice: a new disk", "up TCP_CHECK 10.1.0.1:80: passed"]);
+}
+
+#[test]
+fn draining_the_last_server_adds_the_sorry_server_and_keeps_connections() {
+    let mut harness = running(&pool("sorry_server 10.1.0.9 80", "", ""));
+    let drained = |real| server_override(real, OverrideKind::Drain, &harness);
+    let overrides = vec![drained("10.1.0.1:80"), drained("10.1.0.2:80")];
+    harness.handle(Event::Overrides(overrides));
+    harness.expect(&[
+        "set 10.0.0.1:tcp:80 > 10.1.0.1:80 0",
+        "set 10.0.0.1:tcp:80 > 10.1.0.2:80 0",
+        "add 10.0.0.1:tcp:80 > 10.1.0.9:80 1",
+        "VS [10.0.0.1]:tcp:80 DOWN",
+    ]);
+    let actions = harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap();
+    let quorum = "10.0.0.1:80/tcp HAS NO QUORUM (weight 0 of 1): \
+                  its sorry server 10.1.0.9:80 gets all new connections";
+    assert!(actions.ends_with(quorum), "{actions}");
+}
+
+#[test]
+fn a_weight_override_survives_reloads_and_respawns() {
+    let text = pool("", "weight 2", "");
+    let mut harness = running(&text);
+    let overrides = vec![server_override("10.1.0.1:80", OverrideKind::Weight(7), &harness)];
+    harness.handle(Event::Overrides(overrides.clone()));
+    harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.1:80 7"]);
+    harness.reload(&text);
+    harness.reload(&pool("", "weight 3", ""));
+    harness.expect(&[]);
+    // A respawned checker process receives the overrides before its first timer event.
+    harness.balancer = vrrpd_proto::balancer::Balancer::new(
+        &crate::balance::harness::model(&text),
+        &harness.kernel.entries(),
+        harness.now,
+    );
+    harness.handle(Event::Overrides(overrides));
+    harness.handle(Event::Due);
+    harness.handle(Event::Due);
+    harness.expect(&[]);
+    harness.handle(Event::Overrides(Vec::new()));
+    harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.1:80 2"]);
+}
+
+#[test]
+fn an_override_expires_and_that_is_logged() {
+    let mut harness = running(&pool("", "", ""));
+    let until = Some(harness.now + Duration::from_secs(3600));
+    harness.handle(Event::Overrides(vec![RealServerOverride {
+        until,
+        ..server_override("10.1.0.2:80", OverrideKind::Drain, &harness)
+    }]));
+    harness.actions();
+    harness.run(3599);
+    harness.expect(&[]);
+    harness.log();
+    harness.run(2);
+    harness.expect(&["set 10.0.0.1:tcp:80 > 10.1.0.2:80 1"]);
+    let over = "The override of real server 10.1.0.2:80 in 10.0.0.1:80/tcp has expired (drain by alice: a new \
+                disk); its configured weight applies again";
+    assert!(harness.log().contains(&over.to_owned()));
+}
+
+#[test]
+fn a_drained_server_that_fails_leaves_and_comes_back_drained() {
+    let mut harness = running(&pool("", "", ""));
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Drain, &harness)]));
+    harness.actions();
+    harness.fails("10.1.0.1:80");
+    harness.run(60);
+    let first = |harness: &mut Harness| harness.actions().remove(0);
+    assert_eq!(first(&mut harness), "remove 10.0.0.1:tcp:80 > 10.1.0.1:80");
+    harness.passes("10.1.0.1:80");
+    harness.run(60);
+    assert_eq!(first(&mut harness), "add 10.0.0.1:tcp:80 > 10.1.0.1:80 0");
+}

@@ -1,0 +1,11 @@
+//! The slow simulations: ten thousand hours of random faults, and a thousand LANs of sync groups.
+//!
+//! They are a separate test target so that `tests/simulation/vrrp` stays fast.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "all of this is test code: a failure ends the test")]
+
+#[path = "../vrrp/harness/mod.rs"]
+mod harness;
+
+mod faults;
+mod groups;

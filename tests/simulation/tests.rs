@@ -1,0 +1,6 @@
+//! Runs the real state machines against a simulated network, clock and kernel.
+
+#![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
+
+mod balance;
+mod vrrp;

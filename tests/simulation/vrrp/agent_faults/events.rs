@@ -1,0 +1,139 @@
+//! Generates the random faults and operator commands of a simulation run.
+
+use std::time::Duration;
+
+use vrrpd_proto::engine::OperatorAction as Command;
+use vrrpd_proto::takeover::services::Task;
+use vrrpd_simulate::lan::{AgentBehavior, Random};
+
+use super::Schedule;
+use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
+use crate::vrrp::harness::conf::{ms, pick, secs};
+
+const EVENTS_PER_RUN: usize = 30;
+/// Number of kinds of random fault and command; it must equal the number of match arms in [`Change::random`].
+const KINDS: usize = 21;
+
+/// A fault or command, and the node to which it applies.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Event {
+    pub(super) target: Target,
+    pub(super) change: Change,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Target {
+    /// The node that is MASTER when the event happens, or else the most recent MASTER.
+    Master,
+    Node(usize),
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Change {
+    Agent(&'static str, Task, AgentBehavior),
+    RepairAgents,
+    FenceAgents(AgentBehavior),
+    ServiceExits(&'static str),
+    RemoveVip,
+    TrackScript {
+        passes: bool,
+    },
+    TrackFile {
+        passes: bool,
+    },
+    Command(Command),
+    Reload(Revision),
+    Upgrade,
+    /// Kills the simulated VRRP process, which the supervisor restarts after the given delay.
+    KillWorker(Duration),
+    KillSupervisor,
+    KillStoreProcess,
+    Shutdown,
+    PowerLoss,
+    Start,
+}
+
+impl Change {
+    fn random(kind: usize, random: &mut Random, layout: &Layout) -> Self {
+        let service = pick(random, layout.services());
+        let task = pick(random, &TASKS);
+        // A delegated start that outlasts its timeout is left out. The agent's `stop` then reports success for a service that
+        // is yet to start, which no cluster manager can detect.
+        let within_timeout = ms(1) + random.up_to(AGENT_TIMEOUT - secs(2));
+        let passes = random.chance(500);
+        match kind {
+            0 => Self::Agent(service, task, AgentBehavior::Slow(within_timeout)),
+            1 => Self::Agent(
+                service,
+                pick(random, &[Task::Start, Task::Stop]),
+                AgentBehavior::Delegates(within_timeout),
+            ),
+            2 => Self::Agent(service, task, AgentBehavior::Fails),
+            3 => Self::Agent(
+                service,
+                task,
+                pick(random, &[AgentBehavior::Hangs, AgentBehavior::Slow(AGENT_TIMEOUT * 2)]),
+            ),
+            4 => Self::FenceAgents(pick(
+                random,
+                &[AgentBehavior::Works, AgentBehavior::Works, AgentBehavior::Fails, AgentBehavior::Hangs],
+            )),
+            5 => Self::ServiceExits(service),
+            6 => Self::TrackScript { passes },
+            7 => Self::TrackFile { passes },
+            8 if random.chance(200) => Self::Command(Command::ForceSwitchOver { release: false }),
+            8 => Self::Command(Command::SwitchOver { release: random.chance(200) }),
+            9 => Self::Command(Command::EnterMaintenance { release: passes, force: random.chance(200) }),
+            10 => Self::Command(Command::Return),
+            11 => Self::Reload(pick(
+                random,
+                &[Revision::Original, Revision::Timeouts, Revision::Params(service)],
+            )),
+            12 => Self::Reload(pick(random, &[Revision::Original, Revision::Without(service)])),
+            13 => Self::Upgrade,
+            14 => Self::KillWorker(random.up_to(ms(300))),
+            15 => Self::KillSupervisor,
+            16 => Self::KillStoreProcess,
+            17 => Self::Shutdown,
+            18 => Self::PowerLoss,
+            19 => Self::RemoveVip,
+            _ => Self::RepairAgents,
+        }
+    }
+
+    /// Returns the change that undoes this change, or `None` if there is nothing to undo.
+    fn reversal(self) -> Option<Self> {
+        match self {
+            Self::TrackScript { passes: false } => Some(Self::TrackScript { passes: true }),
+            Self::TrackFile { passes: false } => Some(Self::TrackFile { passes: true }),
+            Self::Command(Command::EnterMaintenance { .. }) => Some(Self::Command(Command::LeaveMaintenance)),
+            Self::Shutdown | Self::PowerLoss => Some(Self::Start),
+            _ => None,
+        }
+    }
+}
+
+/// Generates a simulation's random events. It draws from only a few kinds, so that rare combinations recur in one run.
+pub(super) fn schedule(random: &mut Random, layout: &Layout) -> Schedule {
+    let kinds: Vec<usize> = (0..3 + random.below(10)).map(|_| random.below(KINDS)).collect();
+    let mut reversals: Vec<Change> = Vec::new();
+    let mut schedule = Schedule::new();
+    for _ in 0..EVENTS_PER_RUN {
+        let longest = ms(pick(random, &[10, 300, 1_000, 3_000, 10_000, 30_000]));
+        let pause = random.up_to(longest);
+        if !reversals.is_empty() && random.chance(300) {
+            // The node that was MASTER is not known in advance, so all of them get the reversal.
+            let change = reversals.swap_remove(random.below(reversals.len()));
+            for node in 0..layout.nodes() {
+                schedule.push((Event { target: Target::Node(node), change }, pause / 3));
+            }
+            continue;
+        }
+        let change = Change::random(pick(random, &kinds), random, layout);
+        let target =
+            if random.chance(500) { Target::Master } else { Target::Node(random.below(layout.nodes())) };
+        reversals.extend(change.reversal());
+        schedule.push((Event { target, change }, pause));
+    }
+    schedule
+}

@@ -1,0 +1,380 @@
+//! Health problems: each fault is reported by its root cause until it is repaired, and neither a start nor an ordinary
+//! failover reports any.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, StoreLoss};
+use vrrpd_model::units::{IfName, Instant};
+use vrrpd_proto::engine::{CommandInfo, Engine, OperatorAction, OperatorCommand, ServiceAction};
+use vrrpd_proto::health::{Problem, merge};
+use vrrpd_proto::takeover::services::Task;
+use vrrpd_simulate::lan::{AgentBehavior, History, HostState, Lan, Random, wire};
+
+use super::harness::conf::{ms, secs};
+use super::harness::models::{SERVICES, address, fenced, instance, leased, leased_with, model, preempting};
+use super::harness::seeds::seeds;
+
+/// The promised time from a fault until its problem appears.
+const DETECTION: Duration = secs(10);
+const CHECK: &str = "vrrp_script haproxy {\n script /bin/true\n interval 1\n}\n";
+
+fn pages(engine: &Engine, now: Instant) -> Vec<Vec<Problem>> {
+    let (mut pages, mut from) = (Vec::new(), Some(0));
+    while let Some(cursor) = from {
+        let (page, next) = engine.problems(now, cursor);
+        pages.push(page);
+        from = next;
+    }
+    pages
+}
+
+fn problems(lan: &Lan, host: usize) -> Vec<Problem> {
+    let engine = lan.hosts()[host].engine();
+    merge(engine.into_iter().flat_map(|engine| pages(engine, lan.now())).flatten())
+}
+
+/// Returns the severity, code and object of each problem.
+fn names(problems: &[Problem]) -> Vec<String> {
+    let name = |one: &Problem| format!("{} {} {}", one.severity().as_str(), one.code(), one.object().name);
+    problems.iter().map(name).collect()
+}
+
+/// Runs the simulation for `time`, and asserts throughout that no host has a problem.
+#[track_caller]
+fn assert_stays_healthy(lan: &mut Lan, time: Duration, context: &str) {
+    let end = lan.now() + time;
+    while lan.now() < end {
+        for host in 0..lan.hosts().len() {
+            assert_eq!(problems(lan, host), [], "{context}: host {host} at {}", lan.now());
+        }
+        lan.run_for(ms(20));
+    }
+}
+
+fn started(models: impl IntoIterator<Item = Model>, seed: u64) -> Lan {
+    let mut lan = Lan::new(wire(models).unwrap(), seed, History::default()).unwrap();
+    (0..lan.hosts().len()).for_each(|host| lan.start(host).unwrap());
+    assert_stays_healthy(&mut lan, secs(20), "start");
+    lan
+}
+
+fn plain(priority: u8, blocks: &str, lines: &str) -> Model {
+    model(&(blocks.to_owned() + &instance("VI", 51, "eth0", priority, lines)))
+}
+
+fn pair(blocks: &str, lines: &str) -> Lan {
+    started([200, 100].map(|priority| plain(priority, blocks, lines)), 1)
+}
+
+fn set_link(lan: &mut Lan, name: &str, up: bool) {
+    lan.set_link(0, &IfName::new(name).unwrap(), up).unwrap();
+}
+
+fn command(lan: &mut Lan, name: &str, action: OperatorAction) {
+    let info = Arc::new(CommandInfo {
+        by: "alice".to_owned(),
+        reason: "new disk".to_owned(),
+        ..CommandInfo::default()
+    });
+    lan.send_command(0, OperatorCommand { id: 1, names: vec![name.to_owned()], action, info }).unwrap();
+}
+
+/// Asserts that a fault that has just been injected gives `host` exactly the `expected` problem, whose start time is
+/// that of the fault and stays the same. Returns the problem.
+#[track_caller]
+fn assert_reports(lan: &mut Lan, host: usize, expected: &str) -> Problem {
+    let injected = lan.now();
+    lan.run_for(DETECTION);
+    let first = problems(lan, host);
+    assert_eq!(names(&first), [expected], "{first:?}");
+    assert!(first[0].since() >= injected && first[0].since() <= injected + secs(7), "{injected} {first:?}");
+    lan.run_for(secs(15));
+    let mut later = problems(lan, host);
+    assert_eq!(names(&later), [expected], "{later:?}");
+    assert_eq!(later[0].since(), first[0].since());
+    later.remove(0)
+}
+
+/// Asserts that all problems are gone `delay` after a repair, and do not return.
+#[track_caller]
+fn assert_clears(lan: &mut Lan, delay: Duration) {
+    lan.run_for(delay);
+    assert_stays_healthy(lan, secs(20), "after the repair");
+}
+
+#[test]
+fn a_link_that_is_down_is_the_only_problem_even_with_a_vmac() {
+    for lines in ["", "use_vmac"] {
+        let mut lan = pair("", lines);
+        set_link(&mut lan, "eth0", false);
+        let problem = assert_reports(&mut lan, 0, "critical interface_down eth0");
+        assert_eq!(problem.cause(), "Interface eth0 is down");
+        assert_eq!(problem.affects(), ["VI"]);
+        assert_eq!(problems(&lan, 1), []);
+        set_link(&mut lan, "eth0", true);
+        assert_clears(&mut lan, ms(10));
+    }
+}
+
+#[test]
+fn a_failing_check_is_a_problem_with_any_weight() {
+    for (weight, severity, effect) in [
+        (0, "critical", ""),
+        (-30, "warning", ", which lowers the priority by 30"),
+        (20, "warning", ", which lowers the priority by 20"),
+    ] {
+        let mut lan = pair(CHECK, &format!("track_script {{\n haproxy weight {weight}\n}}"));
+        lan.set_check(0, "haproxy", false).unwrap();
+        let problem = assert_reports(&mut lan, 0, &format!("{severity} check_failed haproxy"));
+        assert_eq!(problem.cause(), format!("Health check haproxy failed{effect}: exited with status 1"));
+        lan.set_check(0, "haproxy", true).unwrap();
+        assert_clears(&mut lan, secs(2));
+    }
+}
+
+#[test]
+fn a_check_with_init_fail_or_a_reversed_bonus_is_no_problem() {
+    pair(&CHECK.replace("interval 1", "interval 1\n init_fail"), "track_script {\n haproxy\n}");
+    pair(CHECK, "track_script {\n haproxy weight -10 reverse\n}");
+}
+
+#[test]
+fn an_omitted_check_that_nothing_tracks_is_no_problem() {
+    let mut lan = pair("", "");
+    lan.reload(0, plain(200, "vrrp_script old {\n interval 1\n}\n", "")).unwrap();
+    assert_stays_healthy(&mut lan, secs(5), "leftover script");
+}
+
+#[test]
+fn a_check_that_the_configuration_omits_is_not_in_effect() {
+    let lines = "track_script {\n haproxy\n}";
+    let mut lan = pair(CHECK, lines);
+    lan.reload(0, plain(200, "vrrp_script haproxy {\n interval 1\n}\n", lines)).unwrap();
+    assert_eq!(assert_reports(&mut lan, 0, "warning check_disabled haproxy").affects(), ["VI"]);
+    lan.reload(0, plain(200, CHECK, lines)).unwrap();
+    assert_clears(&mut lan, ms(10));
+}
+
+#[test]
+fn a_tracked_file_keeps_its_start_time_when_its_value_gets_worse() {
+    let mut lan = pair("track_file load {\n file /run/load\n}\n", "track_file {\n load\n}");
+    lan.set_file(0, "/run/load", -20).unwrap();
+    let lowered = assert_reports(&mut lan, 0, "warning track_file_failed load");
+    lan.set_file(0, "/run/load", -254).unwrap();
+    lan.run_for(secs(1));
+    let fault = problems(&lan, 0);
+    assert_eq!(names(&fault), ["critical track_file_failed load"]);
+    assert_eq!(fault[0].since(), lowered.since());
+    lan.set_file(0, "/run/load", 5).unwrap();
+    assert_clears(&mut lan, secs(1));
+}
+
+#[test]
+fn a_bfd_session_that_goes_down_is_a_problem_at_once() {
+    let mut lan = pair("bfd_instance uplink {\n neighbor_ip 192.0.2.254\n}\n", "track_bfd {\n uplink\n}");
+    lan.set_session(0, "uplink", false).unwrap();
+    lan.run_for(secs(1));
+    assert_eq!(names(&problems(&lan, 0)), ["critical bfd_down uplink"]);
+    lan.set_session(0, "uplink", true).unwrap();
+    assert_clears(&mut lan, secs(3));
+}
+
+#[test]
+fn a_whole_sync_group_is_listed_under_the_cause_of_one_member() {
+    let sibling = instance("VJ", 52, "eth1", 100, "") + "vrrp_sync_group G {\n group {\n VI\n VJ\n }\n}\n";
+    let mut lan = pair(&sibling, "");
+    set_link(&mut lan, "eth1", false);
+    assert_eq!(assert_reports(&mut lan, 0, "critical interface_down eth1").affects(), ["VI", "VJ"]);
+}
+
+#[test]
+fn a_reload_that_removes_a_failed_instance_removes_its_problem() {
+    let mut lan = pair(&instance("VJ", 52, "eth1", 100, ""), "");
+    set_link(&mut lan, "eth1", false);
+    assert_reports(&mut lan, 0, "critical interface_down eth1");
+    lan.reload(0, plain(200, "", "")).unwrap();
+    assert_clears(&mut lan, ms(10));
+}
+
+#[test]
+fn many_failed_instances_are_paged_and_healthy_ones_are_not() {
+    let block = |number: u16| {
+        let (vrid, interface) = (u8::try_from(number % 200 + 1).unwrap(), format!("eth{}", number / 200));
+        instance(&format!("VI{number}"), vrid, &interface, 100, "track_script {\n haproxy\n}")
+            .replace("192.0.2.", &format!("10.0.{}.", number / 200))
+    };
+    let text: String = (0..600).map(block).collect();
+    let mut lan =
+        Lan::new(wire([model(&(CHECK.to_owned() + &text))]).unwrap(), 1, History::default()).unwrap();
+    lan.start(0).unwrap();
+    lan.run_for(secs(1));
+    assert_eq!(pages(lan.hosts()[0].engine().unwrap(), lan.now()), [Vec::new()]);
+    lan.set_check(0, "haproxy", false).unwrap();
+    lan.run_for(secs(2));
+    assert_eq!(pages(lan.hosts()[0].engine().unwrap(), lan.now()).len(), 3);
+    assert_eq!(problems(&lan, 0).iter().map(|problem| problem.affects().len()).collect::<Vec<_>>(), [600]);
+}
+
+#[test]
+fn a_master_that_hears_a_second_master_reports_split_brain() {
+    let mut lan = pair("", "");
+    lan.network.cut(0, 0, 1);
+    assert_reports(&mut lan, 0, "critical split_brain VI");
+    lan.network.heal();
+    assert_clears(&mut lan, secs(12));
+}
+
+#[test]
+fn maintenance_and_a_hold_name_the_operator() {
+    for (begin, end, expected) in [
+        (
+            OperatorAction::EnterMaintenance { release: false, force: false },
+            OperatorAction::LeaveMaintenance,
+            "warning maintenance VI",
+        ),
+        (OperatorAction::SwitchOver { release: false }, OperatorAction::Return, "warning switchover_hold VI"),
+    ] {
+        let mut lan = pair("", "");
+        command(&mut lan, "VI", begin);
+        lan.run_for(DETECTION);
+        let found = problems(&lan, 0);
+        assert_eq!(names(&found), [expected]);
+        assert!(found[0].cause().ends_with("(by alice: new disk)"), "{found:?}");
+        assert_eq!(problems(&lan, 1), []);
+        command(&mut lan, "VI", end);
+        assert_clears(&mut lan, secs(5));
+    }
+}
+
+#[test]
+fn an_etcd_outage_is_reported_by_the_backup_and_by_the_master() {
+    for (host, on_loss) in [(1, StoreLoss::Release), (0, StoreLoss::Keep)] {
+        let mut lan = started([200, 100].map(|priority| leased_with(on_loss, priority, "")), 1);
+        lan.etcd.cut.push(host);
+        assert_reports(&mut lan, host, "warning etcd_unavailable VI");
+        lan.etcd.cut.clear();
+        assert_clears(&mut lan, secs(7));
+    }
+}
+
+#[test]
+fn an_etcd_outage_is_critical_if_no_node_can_be_master() {
+    let mut lan = started([200, 100].map(|priority| leased(priority, "")), 1);
+    lan.etcd.is_down = true;
+    assert_reports(&mut lan, 1, "critical etcd_unavailable VI");
+    lan.etcd.is_down = false;
+    assert_clears(&mut lan, secs(7));
+}
+
+#[test]
+fn a_full_etcd_is_reported_by_the_backup() {
+    let mut lan = started([200, 100].map(|priority| leased(priority, "")), 1);
+    lan.etcd.is_full = true;
+    assert!(assert_reports(&mut lan, 1, "warning etcd_unavailable VI").cause().ends_with("etcd is full"));
+}
+
+#[test]
+fn a_lease_holder_whose_adverts_do_not_arrive_is_a_problem() {
+    let mut lan = started([200, 100].map(|priority| leased(priority, "")), 1);
+    lan.network.partition(0, &[&[0], &[1]]);
+    assert_reports(&mut lan, 1, "warning lease_missing VI");
+    lan.network.heal();
+    assert_clears(&mut lan, secs(2));
+}
+
+#[test]
+fn a_master_without_a_lease_is_a_problem_on_its_peer() {
+    let mut lan =
+        Lan::new(wire([plain(200, "", ""), leased(100, "")]).unwrap(), 1, History::default()).unwrap();
+    lan.start(0).unwrap();
+    lan.run_for(secs(10));
+    lan.start(1).unwrap();
+    assert_reports(&mut lan, 1, "warning lease_missing VI");
+}
+
+#[test]
+fn a_node_that_cannot_be_fenced_is_a_problem_until_it_is() {
+    let mut lan = started([fenced(0, 200), fenced(1, 150)], 1);
+    lan.fence_agents = AgentBehavior::Fails;
+    lan.crash(0).unwrap();
+    lan.run_for(secs(70));
+    let found = names(&problems(&lan, 1));
+    assert_eq!(found, ["critical fencing_pending node0", "warning fencing_unavailable node1"]);
+    lan.fence_agents = AgentBehavior::Works;
+    assert_clears(&mut lan, secs(70));
+}
+
+#[test]
+fn a_service_that_does_not_start_is_a_problem_until_cleanup() {
+    let mut lan = pair(SERVICES, "");
+    lan.set_agent(0, "app", Task::Start, AgentBehavior::Fails).unwrap();
+    lan.end_service(0, "app").unwrap();
+    let problem = assert_reports(&mut lan, 0, "warning service_failed app");
+    assert!(problem.cause().contains("lowest priority: start exited with status 1"), "{problem:?}");
+    assert_eq!(problems(&lan, 1), []);
+    lan.set_agent(0, "app", Task::Start, AgentBehavior::Works).unwrap();
+    command(&mut lan, "app", OperatorAction::Service(ServiceAction::Cleanup));
+    assert_clears(&mut lan, secs(1));
+}
+
+#[test]
+fn a_service_that_does_not_stop_or_is_unmanaged_is_a_problem() {
+    let mut lan = pair(SERVICES, "");
+    lan.set_agent(0, "app", Task::Stop, AgentBehavior::Fails).unwrap();
+    command(&mut lan, "app", OperatorAction::Service(ServiceAction::Restart));
+    lan.run_for(secs(1));
+    assert_eq!(names(&problems(&lan, 0)), ["critical service_stop_failed app"]);
+
+    let mut lan = pair(SERVICES, "");
+    command(&mut lan, "app", OperatorAction::Service(ServiceAction::Unmanage));
+    assert_eq!(names(&problems(&lan, 0)), ["warning service_unmanaged app"]);
+    command(&mut lan, "app", OperatorAction::Service(ServiceAction::Manage));
+    assert_clears(&mut lan, ms(10));
+}
+
+/// Returns one of several configurations: with or without a lease, services and preemption.
+fn variant(kind: u64, priority: u8) -> Model {
+    let with_services = |mut leased: Model| {
+        let services = plain(priority, SERVICES, "").takeovers.remove(0);
+        leased.takeovers[0].above = services.above;
+        leased.takeovers[0].below = services.below;
+        leased
+    };
+    match kind % 8 {
+        0 => plain(priority, CHECK, "track_script {\n haproxy weight 20\n}"),
+        1 => plain(priority, SERVICES, ""),
+        2 => leased(priority, ""),
+        3 => preempting(leased(priority, "")),
+        4 => with_services(leased(priority, "")),
+        5 => preempting(with_services(leased(priority, ""))),
+        6 => leased(priority, " advert_int 4\n"),
+        _ => preempting(leased_with(StoreLoss::Vrrp, priority, "")),
+    }
+}
+
+#[test]
+fn ordinary_failovers_raise_no_problem() {
+    for seed in seeds(16) {
+        let models = [200, 150, 100].map(|priority| variant(seed, priority));
+        let mut lan = started(models.clone(), seed);
+        let mut random = Random::new(seed);
+        for round in 0..4 {
+            let [holder] = lan.holders(address(51))[..] else { panic!("seed {seed}: not one holder") };
+            let (host, step) = (holder.host, random.below(4));
+            let context = format!("seed {seed}, round {round}, step {step} on host {host}");
+            match step {
+                0 => lan.stop(host),
+                1 => lan.crash(host),
+                2 => lan.upgrade(host),
+                _ => lan.reload(host, models[host].clone()),
+            }
+            .unwrap();
+            assert_stays_healthy(&mut lan, secs(3) + random.up_to(secs(20)), &context);
+            if lan.hosts()[host].state() != HostState::Running {
+                lan.start(host).unwrap();
+            }
+            assert_stays_healthy(&mut lan, secs(30), &context);
+        }
+    }
+}

@@ -1,0 +1,29 @@
+//! Faults and commands on a simulated LAN ([`vrrpd_simulate::lan`]) that runs the real engine on every host.
+//!
+//! Invariants are checked after every event, so the tests cover when and how often a node becomes MASTER, and
+//! not only the final state. A seed determines each run, and a failure prints the seed and the last steps. In
+//! the randomized tests, `SEED=N` repeats one run and `SEEDS=N` sets their number. The slow simulations are
+//! in `tests/simulation/soak`.
+
+mod harness;
+
+mod agent_faults;
+mod alerts;
+mod announce;
+mod commands;
+mod configurations;
+mod faults;
+mod fences;
+mod groups;
+mod health;
+mod leases;
+mod preemption;
+mod rejected;
+mod scaling;
+mod service_commands;
+mod services;
+mod split_brain;
+mod stalled;
+mod store_loss;
+mod timing;
+mod worker;

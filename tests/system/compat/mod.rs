@@ -1,0 +1,8 @@
+//! Comparisons and interoperability with other programs: keepalived, FRR and real servers.
+
+mod beside_keepalived;
+pub(crate) mod conformance;
+pub(crate) mod differential;
+mod frr;
+mod parity;
+mod servers;

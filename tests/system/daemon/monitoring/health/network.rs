@@ -1,0 +1,107 @@
+//! Faults between the nodes: firewalls, mismatched configurations and duplicate addresses.
+
+use vrrpd_proto::health::Code;
+
+use super::site::{LIMIT, Site, VIP, critical};
+use crate::harness::lab::Lab;
+
+/// Drops all VRRP packets at a netfilter `hook` of node `number`.
+fn drop_adverts(lab: &Lab, number: usize, hook: &str) {
+    let rules = format!(
+        "nft add table inet block ; add chain inet block adverts {{ type filter hook {hook} priority 0 ; }} ; \
+         add rule inet block adverts meta l4proto 112 drop"
+    );
+    lab.host(number).output(&rules);
+    assert!(lab.host(number).output("nft list table inet block").contains("drop"));
+}
+
+fn allow_adverts(lab: &Lab, number: usize) {
+    lab.host(number).output("nft delete table inet block");
+}
+
+fn assert_blocked_input_is_reported(lines: &str) {
+    let lab = Lab::new(2);
+    let mut site = Site::start(&lab, "", lines);
+    drop_adverts(&lab, 1, "input");
+    drop_adverts(&lab, 2, "input");
+    site.wait_for_holders([true, true]);
+    site.assert_reports(1, critical(Code::SplitBrain, "web", "10.0.0.2"));
+    site.assert_reports(2, critical(Code::SplitBrain, "web", "10.0.0.1"));
+    site.assert_reports(2, critical(Code::AdvertsBlocked, "web", "10.0.0.1"));
+    allow_adverts(&lab, 1);
+    allow_adverts(&lab, 2);
+    site.assert_healthy();
+}
+
+#[test]
+fn firewalls_that_drop_adverts_are_reported() {
+    assert_blocked_input_is_reported("");
+}
+
+#[test]
+fn firewalls_that_drop_adverts_are_reported_with_a_vmac() {
+    assert_blocked_input_is_reported("use_vmac");
+}
+
+#[test]
+fn a_firewall_that_drops_outgoing_adverts_is_reported() {
+    let lab = Lab::new(2);
+    let mut site = Site::start(&lab, "", "");
+    drop_adverts(&lab, 1, "output");
+    site.wait_for_holders([true, true]);
+    site.assert_reports(1, critical(Code::AdvertSendFailed, "web", "not permitted"));
+    allow_adverts(&lab, 1);
+    site.assert_healthy();
+}
+
+/// Asserts that both nodes report `code` after a reload of node 2 has replaced `from` with `to`.
+fn assert_mismatch_is_reported(from: &str, to: &str, code: Code, cause: &str) {
+    let lab = Lab::new(2);
+    let mut site = Site::start(&lab, "", "advert_int 1\nauthentication {\nauth_type PASS\nauth_pass one\n}");
+    site.reload_with(2, from, to);
+    site.wait_for_holders([true, true]);
+    site.assert_reports(1, critical(code, "web", cause));
+    site.assert_reports(2, critical(code, "web", cause));
+    site.restore(2);
+    site.assert_healthy();
+}
+
+#[test]
+fn different_passwords_are_reported() {
+    assert_mismatch_is_reported("auth_pass one", "auth_pass two", Code::ConfigMismatch, "authentication");
+}
+
+#[test]
+fn different_advert_intervals_are_reported() {
+    assert_mismatch_is_reported("advert_int 1", "advert_int 2", Code::ConfigMismatch, "interval");
+}
+
+#[test]
+fn different_vrids_are_reported() {
+    assert_mismatch_is_reported("virtual_router_id 51", "virtual_router_id 52", Code::VridMismatch, "VRID");
+}
+
+#[test]
+fn another_host_with_the_vip_is_reported() {
+    let lab = Lab::new(3);
+    let mut site = Site::start(&lab, "", "");
+    lab.host(3).ip(&format!("address add {VIP} dev eth0"));
+    // The master learns of the other host only from that host's own ARP packets.
+    lab.wait(LIMIT, "the master notices the other host", || {
+        lab.host(3).output("arping -U -c 1 -I eth0 10.0.0.100");
+        site.node(1).count_log("02:00:00:00:00:03") > 0
+    });
+    site.assert_reports(1, critical(Code::DuplicateAddress, "web", "02:00:00:00:00:03"));
+    lab.host(3).ip(&format!("address del {VIP} dev eth0"));
+    site.assert_healthy();
+}
+
+#[test]
+fn a_route_that_the_kernel_rejects_is_reported() {
+    let lab = Lab::new(2);
+    let mut site = Site::start(&lab, "", "virtual_routes {\n192.0.2.0/24 via 10.0.0.254\n}");
+    site.reload_with(1, "via 10.0.0.254", "via 198.51.100.1");
+    site.assert_reports(1, critical(Code::VipMissing, "web", "192.0.2.0/24"));
+    site.restore(1);
+    site.assert_healthy();
+}

@@ -1,0 +1,8 @@
+//! Health problems, and the interfaces for monitoring systems.
+
+mod dbus;
+pub(crate) mod dumps;
+mod health;
+pub(crate) mod metrics;
+mod nodes;
+mod snmp;

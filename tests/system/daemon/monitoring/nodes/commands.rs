@@ -1,0 +1,109 @@
+//! `switchover` and `maintenance` poll the other nodes before and after they move a VIP.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use super::site::{LIMIT, Site, VIP};
+use crate::harness::cli::run_command;
+use crate::harness::node::Node;
+
+#[track_caller]
+fn assert_command(node: &Node, command: &str, status: i32, expected: &str) {
+    let (code, output) = run_command(node, &command.split(' ').collect::<Vec<_>>());
+    assert!(code == Some(status) && output.contains(expected), "{command}: {code:?}: {output}");
+}
+
+/// Waits until `vrrpd nodes` on `node` prints `text`.
+fn wait_for_view(site: &Site, node: &Node, text: &str) {
+    site.lab.wait(LIMIT, text, || run_command(node, &["nodes"]).1.contains(text));
+}
+
+/// Starts two nodes with their configurations changed by `edit`, and waits until the second is a standby.
+fn start_pair(site: &Site, edit: impl Fn(usize, String) -> String) -> [Node; 2] {
+    let nodes = [1, 2].map(|number| site.start(number, &edit(number, site.configuration(number, "", ""))));
+    site.lab.wait(LIMIT, "lb2 is a standby", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
+    nodes
+}
+
+#[test]
+fn a_handover_to_a_node_in_fault_is_refused_unless_it_is_forced() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text);
+    site.set_check(2, false);
+    wait_for_view(&site, &first, "lb2 is in FAULT");
+    let reason = "web: no other node can take over: lb2 is in FAULT (check haproxy)";
+    for command in ["switchover web --release", "maintenance on --all", "switchover --all --json"] {
+        assert_command(&first, command, 1, reason);
+    }
+    assert_eq!(first.host().count_removals(VIP), 0);
+    assert_command(&first, "switchover --back web", 1, "no switchover to undo");
+
+    assert_command(&second, "maintenance on web", 0, "web is in maintenance");
+    wait_for_view(&site, &first, "lb2 is in maintenance");
+    assert_command(&first, "switchover web", 1, "no other node can take over: lb2 is in maintenance");
+    assert_command(&first, "maintenance on web --force --release", 0, "web is in maintenance");
+    site.lab.wait(LIMIT, "lb1 releases the VIP", || !first.has_address(VIP));
+}
+
+#[test]
+fn a_weighted_check_prevents_a_handover_only_if_it_passes_on_this_node() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text.replace("haproxy\n}", "haproxy weight -60\n}"));
+    site.set_check(2, false);
+    wait_for_view(&site, &first, "check haproxy is failing on lb2");
+    assert_command(
+        &first,
+        "switchover web",
+        1,
+        "no other node can take over: check haproxy is failing on lb2",
+    );
+
+    // Without `nodes`, the priority 80 of the new master would be taken as a reason to undo the command.
+    site.set_check(1, false);
+    wait_for_view(&site, &first, "MASTER 90");
+    assert_command(&first, "switchover web", 0, "10.0.0.2 is MASTER with priority 80");
+    assert!(second.has_address(VIP));
+}
+
+/// Starts a pair in which lb2 has a service whose start runs the shell command `start`. The service is running while
+/// `$file` exists.
+fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
+    let (agent, running) = (site.file("agent", 2), site.file("running", 2));
+    let script = format!(
+        "#!/bin/sh\nfile={}\ncase $1 in\nstart) {start};;\nstop) rm -f $file;;\n\
+             monitor) test -e $file || exit 7;;\nesac\n",
+        running.display()
+    );
+    fs::write(&agent, script).unwrap();
+    fs::set_permissions(&agent, fs::Permissions::from_mode(0o755)).unwrap();
+    // Only lb2 has the service, so nothing but its report makes lb1 wait for it.
+    let service = format!(
+        "vrrp_service db {{\nagent {}\non_fail retry\n}}\nvrrp_takeover web {{\nservices {{\naddress\ndb\n}}\n}}\n",
+        agent.display()
+    );
+    start_pair(site, |number, text| if number == 2 { text + &service } else { text })
+}
+
+#[test]
+fn a_handover_returns_when_the_services_run_on_the_new_master() {
+    let site = Site::new(2);
+    let [first, _second] = start_pair_with_service(&site, "sleep 2; touch $file");
+    assert_command(&first, "maintenance on web", 0, "10.0.0.2 is MASTER");
+    assert!(site.file("running", 2).exists());
+}
+
+#[test]
+fn a_handover_fails_if_a_service_does_not_start_on_the_new_master() {
+    let site = Site::new(2);
+    let [first, _second] = start_pair_with_service(&site, "exit 1");
+    assert_command(&first, "switchover web", 1, "but service db is retrying on lb2");
+}
+
+#[test]
+fn a_handover_to_an_unknown_node_proceeds_as_without_nodes() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text);
+    second.host().unplug_second();
+    assert_command(&first, "switchover web", 0, "10.0.0.2 is MASTER with priority 140");
+    site.lab.wait(LIMIT, "lb2 holds the VIP", || second.has_address(VIP));
+}

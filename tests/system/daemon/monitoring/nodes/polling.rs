@@ -1,0 +1,212 @@
+//! When nodes are polled, and what a node shows for a peer that is stopped, cut off, old or broken.
+
+use std::io::{Read as _, Write as _};
+use std::net::{TcpListener, TcpStream};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::thread;
+use std::time::Duration;
+
+use nix::sys::signal::{Signal, kill};
+use serde_json::Value;
+
+use super::site::{LIMIT, Site, VIP};
+use crate::daemon::commands::control_process::control_processes;
+use crate::daemon::monitoring::metrics::get;
+use crate::harness::cli::run_command;
+use crate::harness::node::{Node, Program};
+
+const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
+
+/// Starts a mock node on the bridge that answers each request with `reply`. Returns the number of requests so far.
+fn mock(site: &Site, port: u16, reply: impl Fn(&mut TcpStream) + Send + Sync + 'static) -> Arc<AtomicUsize> {
+    let listener = site.lab.bridge.inside(|| TcpListener::bind(("10.0.0.254", port)).unwrap());
+    let (requests, reply) = (Arc::new(AtomicUsize::new(0)), Arc::new(reply));
+    let counted = requests.clone();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            counted.fetch_add(1, Ordering::Relaxed);
+            let reply = reply.clone();
+            thread::spawn(move || stream.read(&mut [0; 1024]).map(|_| reply(&mut stream)));
+        }
+    });
+    requests
+}
+
+fn fixed(text: String) -> impl Fn(&mut TcpStream) {
+    move |stream| drop(stream.write_all(text.as_bytes()))
+}
+
+/// Returns `configuration` with another list of nodes.
+fn with_nodes(configuration: &str, nodes: &str) -> String {
+    configuration.replace("@vrrpd nodes", &format!("@vrrpd nodes {nodes} #"))
+}
+
+fn reload(node: &Node, configuration: &str) {
+    node.write_configuration(configuration);
+    let (status, output) = run_command(node, &["reload"]);
+    assert_eq!(status, Some(0), "{output}");
+}
+
+/// Waits until the output of `vrrpd nodes` has a line with both texts.
+fn wait_for_line(site: &Site, node: &Node, subject: &str, text: &str) {
+    let mut output = String::new();
+    let found = site.lab.notifier.wait(LIMIT, || {
+        output = run_command(node, &["nodes"]).1;
+        output.lines().any(|line| line.contains(subject) && line.contains(text))
+    });
+    assert!(found.is_some(), "no line with `{subject}` and `{text}`:\n{output}");
+}
+
+#[test]
+fn nodes_are_polled_only_while_the_line_is_configured() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::new(1);
+    let [first, second] = [1, 2].map(|port| mock(&site, port, |_| {}));
+    let polls = |requests: &AtomicUsize| requests.load(Ordering::Relaxed);
+    // Without listeners, no client can be the reason for a control process.
+    let base = site.configuration(1, "@vrrpd control off", "").replace("@vrrpd metrics", "#");
+    let without = base.replace("@vrrpd nodes", "#");
+    let node = site.lab.host(1).start(Program::Subject, &without);
+    site.lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    assert_eq!(control_processes(&node), []);
+
+    let reload = |configuration: &str| {
+        let reloads = node.count_log("Reload complete");
+        node.write_configuration(configuration);
+        node.signal(Signal::SIGHUP);
+        site.lab.wait(LIMIT, "the reload is complete", || node.count_log("Reload complete") > reloads);
+    };
+    reload(&with_nodes(&base, "10.1.0.1:9165 10.0.0.254:1"));
+    site.lab.wait(LIMIT, "the first node is polled", || polls(&first) > 0);
+    reload(&with_nodes(&base, "10.1.0.1:9165 10.0.0.254:2"));
+    site.lab.wait(LIMIT, "the second node is polled", || polls(&second) > 0);
+    let before = polls(&first);
+    site.lab.wait(LIMIT, "the second node is polled again", || polls(&second) > 1);
+    assert_eq!(polls(&first), before);
+
+    reload(&without);
+    site.lab.wait(LIMIT, "the control process has exited", || {
+        control_processes(&node).into_iter().all(|pid| kill(pid, None).is_err())
+    });
+}
+
+#[test]
+fn a_backup_that_stops_fails_or_is_cut_off_is_shown_without_a_request() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::new(3);
+    let [master, second, third] =
+        [1, 2, 3].map(|number| site.start(number, &site.configuration(number, "", "")));
+    // A request over TCP starts no poll.
+    let wait_for = |texts: &[&str]| {
+        site.lab.wait(LIMIT, &format!("{texts:?}"), || {
+            let body = get(master.host().namespace(), "10.1.0.1:9165", "/v1/nodes").1;
+            texts.iter().all(|text| body.contains(text))
+        });
+    };
+    site.set_check(2, false);
+    third.host().unplug_second();
+    wait_for(&["no standby", "haproxy", "\"unknown\""]);
+    third.host().plug_second();
+    assert_eq!(run_command(&third, &["maintenance", "on", "web", "--force"]).0, Some(0));
+    second.stop(LIMIT);
+    wait_for(&["in maintenance", "connection refused"]);
+    assert_eq!(master.host().count_removals(VIP), 0);
+}
+
+#[test]
+fn a_broken_reply_is_explained_and_changes_no_state() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::new(1);
+    let configuration = site.configuration(1, "", "");
+    let node = site.start(1, &configuration);
+    let mut report: Value =
+        serde_json::from_str(&get(node.host().namespace(), "10.1.0.1:9165", "/v1/node").1).unwrap();
+    report["node"] = format!("evil\u{1b}[2J\n{}", "x".repeat(100_000)).into();
+    report["instances"] = Value::Array(Vec::new());
+
+    mock(&site, 1, |stream| {
+        fixed(OK.to_owned())(stream);
+        while stream.write_all(b" ").is_ok() {
+            thread::sleep(Duration::from_millis(200));
+        }
+    });
+    mock(&site, 2, |stream| while stream.write_all(format!("{OK}{:65535}", "").as_bytes()).is_ok() {});
+    mock(&site, 3, fixed(format!("{OK}{{\"node\":")));
+    mock(&site, 4, fixed(format!("{OK}<html>")));
+    mock(&site, 5, fixed("SSH-2.0-OpenSSH\r\n".to_owned()));
+    mock(&site, 6, fixed("HTTP/1.1 404 Not Found\r\n\r\n".to_owned()));
+    mock(&site, 7, fixed(format!("{OK}{{\"instances\":[{}0]}}", "0,".repeat(1_500_000))));
+    mock(&site, 8, fixed(format!("{OK}{report}")));
+    let peers: String = (1..=9).map(|port| format!(" 10.0.0.254:{port}")).collect();
+    reload(&node, &with_nodes(&configuration, &format!("10.1.0.1:9165{peers}")));
+    for (port, reason) in [
+        (1, "timed out"),
+        (2, "larger than 4 MiB"),
+        (3, "garbled"),
+        (4, "not vrrpd"),
+        (5, "not vrrpd"),
+        (6, "not vrrpd"),
+        (7, "too many values"),
+        (9, "connection refused"),
+    ] {
+        site.lab.wait(LIMIT, reason, || {
+            let body = get(node.host().namespace(), "10.1.0.1:9165", "/v1/nodes").1;
+            let all: Value = serde_json::from_str(&body).unwrap();
+            all["nodes"][port].to_string().contains(reason)
+        });
+    }
+    wait_for_line(&site, &node, "evil\\x1b[2J\\x0axxx", "10.0.0.254");
+    let output = run_command(&node, &["nodes"]).1;
+    assert!(!output.contains('\u{1b}') && output.len() < 20_000, "{output}");
+    assert_eq!((node.count_log("Entering MASTER"), node.host().count_removals(VIP)), (1, 0));
+    assert_eq!(control_processes(&node).len(), 1);
+}
+
+#[test]
+fn a_node_with_several_addresses_is_one_node() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::new(2);
+    let nodes = [1, 2].map(|number| {
+        let listener = format!("metrics 10.1.0.{number}:9165");
+        let text = site.configuration(number, "", "").replace(&listener, "metrics 0.0.0.0:9165");
+        site.start(number, &with_nodes(&text, "10.1.0.1:9165 10.1.0.2:9165 10.0.0.1:9165 10.0.0.2:9165"))
+    });
+    for node in &nodes {
+        site.lab.wait(LIMIT, "the cluster is healthy", || run_command(node, &["nodes"]).0 == Some(0));
+        let output = run_command(node, &["nodes"]).1;
+        assert_eq!(["lb1", "lb2", "this node"].map(|text| output.matches(text).count()), [1; 3], "{output}");
+    }
+    nodes[1].host().unplug_second();
+    site.lab.wait(LIMIT, "the other address is enough", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
+}
+
+/// Tests that need the released version.
+mod released {
+    use super::*;
+    use crate::harness::downloads;
+
+    #[test]
+    fn the_released_version_is_an_unknown_node_until_it_is_upgraded() {
+        if Program::is_keepalived_under_test() {
+            return;
+        }
+        let site = Site::new(2);
+        let master = site.start(1, &site.configuration(1, "", ""));
+        let without_nodes = site.configuration(2, "", "").replace("@vrrpd nodes", "#");
+        let released = site.lab.host(2).start_copy_of(&downloads::released("788821e"), &without_nodes, &[]);
+        wait_for_line(&site, &master, "10.1.0.2", "older vrrpd");
+        released.stop(LIMIT);
+        // A node answers even if it has no `nodes` line itself.
+        released.restart();
+        wait_for_line(&site, &master, "lb2", "BACKUP");
+    }
+}

@@ -1,0 +1,72 @@
+//! A cluster with `nodes`. VRRP runs on `eth0`, and the nodes poll each other on `eth1`.
+//!
+//! Node N is `lbN` and listens at 10.1.0.N:9165. Its instance `web` has the priority 160 - 10 N and tracks the check
+//! `haproxy`.
+
+use std::fs;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use crate::daemon::notify::fifos::public_directory;
+use crate::harness::cli::run_command;
+use crate::harness::lab::Lab;
+use crate::harness::node::{Node, Program};
+
+/// Time limit for anything that is certain to happen.
+pub(super) const LIMIT: Duration = Duration::from_secs(60);
+pub(super) const VIP: &str = "10.0.0.100/24";
+
+/// The test network of a cluster, without daemons.
+pub(super) struct Site {
+    pub(super) lab: Lab,
+    count: usize,
+    directory: TempDir,
+}
+
+impl Site {
+    pub(super) fn new(count: usize) -> Self {
+        Self { lab: Lab::new(count).with_second_link(), count, directory: public_directory() }
+    }
+
+    /// Returns the configuration of node `number`, with more lines for `global_defs` and for the instance.
+    pub(super) fn configuration(&self, number: usize, global: &str, instance: &str) -> String {
+        let nodes: Vec<String> = (1..=self.count).map(|node| format!("10.1.0.{node}:9165")).collect();
+        format!(
+            "global_defs {{\nrouter_id lb{number}\nvrrp_version 3\nscript_user root\n\
+             @vrrpd metrics 10.1.0.{number}:9165\n@vrrpd nodes {}\n{global}\n}}\n\
+             vrrp_script haproxy {{\nscript \"/usr/bin/test ! -e {}\"\ninterval 1\ntimeout 30\n}}\n\
+             vrrp_instance web {{\ninterface eth0\nvirtual_router_id 51\npriority {}\nadvert_int 1\n\
+             track_script {{\nhaproxy\n}}\nvirtual_ipaddress {{\n{VIP}\n}}\n{instance}\n}}\n",
+            nodes.join(" "),
+            self.file("failed", number).display(),
+            160 - 10 * number,
+        )
+    }
+
+    /// Starts node `number`, and waits until `web` has a master: this node if `number` is 1, otherwise another.
+    pub(super) fn start(&self, number: usize, configuration: &str) -> Node {
+        let node = self.lab.host(number).start(Program::Subject, configuration);
+        self.wait_for_election(number, &node);
+        node
+    }
+
+    pub(super) fn wait_for_election(&self, number: usize, node: &Node) {
+        self.lab.wait(LIMIT, "the election is decided", || {
+            run_command(node, &["wait", "web", "served", "--timeout", "1"]).0 == Some(0)
+                && node.has_address(VIP) == (number == 1)
+        });
+    }
+
+    /// Makes the check `haproxy` of node `number` fail or succeed.
+    pub(super) fn set_check(&self, number: usize, succeeds: bool) {
+        let file = self.file("failed", number);
+        if succeeds { fs::remove_file(file) } else { fs::write(file, "") }.unwrap();
+    }
+
+    /// Returns a path for a file of node `number`, in a directory that all users can read.
+    pub(super) fn file(&self, name: &str, number: usize) -> PathBuf {
+        self.directory.path().join(format!("{name}{number}"))
+    }
+}

@@ -1,0 +1,12 @@
+//! What a master configures on its host: VIPs, routes, VMACs and firewall rules.
+
+mod accept_mode;
+mod addresses;
+mod announcements;
+mod foreign_announcements;
+mod reset_connections;
+mod routing;
+mod shared_resources;
+mod side_effects;
+mod vmac;
+mod vmac_reports;

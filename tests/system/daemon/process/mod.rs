@@ -1,0 +1,14 @@
+//! The daemon's processes: startup, privileges, signals, crashes and resource limits.
+
+mod accounts;
+mod crashes;
+mod exhaustion;
+mod host_limits;
+mod options;
+mod pid_files;
+pub(crate) mod privileges;
+pub(crate) mod settings;
+mod signals;
+mod start;
+mod system_service;
+mod worker;

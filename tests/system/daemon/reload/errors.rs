@@ -1,0 +1,145 @@
+//! `vrrpd reload` and `vrrpd upgrade` do not apply new configuration errors, whereas SIGHUP and `--force` do.
+
+use std::fs;
+use std::process::Command;
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+
+use crate::harness::cli::run_command;
+use crate::harness::known_differences::fails_in_keepalived;
+use crate::harness::lab::Lab;
+use crate::harness::node::{Node, Program};
+
+const LIMIT: Duration = Duration::from_secs(30);
+const VIP: &str = "10.0.0.100/24";
+/// A configuration with one error, the unknown keyword `colour`.
+const CONFIGURATION: &str = "global_defs {\nvrrp_version 3\ncolour\n}\nvrrp_instance web {\ninterface eth0\n\
+    virtual_router_id 51\nadvert_int 0.1\nvirtual_ipaddress {\n10.0.0.99/24\n}\n\
+    virtual_ipaddress_excluded {\n10.0.0.100/24\n}\n}\n";
+
+fn start_master(lab: &Lab, configuration: &str) -> Node {
+    let node = lab.host(1).start(Program::Subject, configuration);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    node
+}
+
+/// Adds an error that removes [`VIP`] if it is applied.
+fn with_typo(configuration: &str) -> String {
+    configuration.replace("_excluded", "_exluded")
+}
+
+/// Returns the codes of the node's health problems, sorted.
+fn problems(node: &Node) -> Vec<String> {
+    let (_, json) = run_command(node, &["status", "--json"]);
+    let status: serde_json::Value = serde_json::from_str(&json).unwrap();
+    let problems = status["health"]["problems"].as_array().unwrap().iter();
+    let mut codes: Vec<_> = problems.map(|problem| problem["code"].as_str().unwrap().to_owned()).collect();
+    codes.sort();
+    codes
+}
+
+/// Runs the `ExecReload=` line of the packaged unit, and returns its exit status.
+fn exec_reload(node: &Node) -> Option<i32> {
+    let unit = include_str!("../../../../packaging/systemd/vrrpd.service");
+    let line = unit.lines().find_map(|line| line.strip_prefix("ExecReload=/usr/sbin/vrrpd ")).unwrap();
+    let arguments = line.replace("$MAINPID", &node.supervisor().to_string());
+    Command::new(env!("CARGO_BIN_EXE_vrrpd")).args(arguments.split(' ')).output().unwrap().status.code()
+}
+
+#[test]
+fn only_new_errors_are_rejected_and_force_applies_them() {
+    fails_in_keepalived("only_new_errors_are_rejected_and_force_applies_them", || {
+        let lab = Lab::new(1);
+        let node = start_master(&lab, CONFIGURATION);
+        assert_eq!(problems(&node), ["config_error"]);
+
+        node.write_configuration(&with_typo(CONFIGURATION));
+        for command in ["reload", "upgrade"] {
+            let (status, output) = run_command(&node, &[command]);
+            assert_eq!(status, Some(1), "{output}");
+            assert!(output.contains("_exluded") && output.contains("--force"), "{output}");
+        }
+        assert!(node.has_address(VIP));
+        assert_eq!(problems(&node), ["config_error", "reload_rejected"]);
+
+        node.write_configuration(&format!("\n\n{CONFIGURATION}"));
+        assert_eq!(run_command(&node, &["reload"]).0, Some(0), "the known error has only moved");
+        assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+        assert_eq!(problems(&node), ["config_error"]);
+
+        node.write_configuration(&with_typo(CONFIGURATION));
+        assert_eq!(run_command(&node, &["reload", "--force"]).0, Some(0));
+        lab.wait(LIMIT, "the VIP is removed", || !node.has_address(VIP));
+
+        node.write_configuration(&CONFIGURATION.replace("colour\n", ""));
+        assert_eq!(run_command(&node, &["reload"]).0, Some(0));
+        assert_eq!(problems(&node), [""; 0]);
+    });
+}
+
+#[test]
+fn errors_that_change_nothing_in_the_kernel_are_rejected_too() {
+    fails_in_keepalived("errors_that_change_nothing_in_the_kernel_are_rejected_too", || {
+        let lab = Lab::new(1);
+        let valid = CONFIGURATION.replace("colour\n", "");
+        let node = start_master(&lab, &valid);
+        for lines in [
+            "authentification {\nauth_type PASS\nauth_pass hunter3\n}",
+            "notify_master /usr/bin/ture",
+            "notify_master /bin/true https://u:hunter3@example.invalid/x",
+        ] {
+            node.write_configuration(&valid.replace("advert_int", &format!("{lines}\nadvert_int")));
+            for command in ["reload", "upgrade"] {
+                let (status, output) = run_command(&node, &[command]);
+                assert!(status == Some(1) && output.contains("new errors"), "{command}: {output}");
+            }
+            let (_, json) = run_command(&node, &["status", "--json"]);
+            assert!(json.contains("reload_rejected") && !json.contains("hunter3"), "{json}");
+        }
+    });
+}
+
+#[test]
+fn an_upgrade_accepts_new_errors_in_unchanged_text() {
+    fails_in_keepalived("an_upgrade_accepts_new_errors_in_unchanged_text", || {
+        let lab = Lab::new(1);
+        let directory = tempfile::tempdir().unwrap();
+        let script = directory.path().join("true");
+        std::os::unix::fs::symlink("/bin/true", &script).unwrap();
+        let lines = format!("notify_master {}\nadvert_int", script.display());
+        let node = start_master(&lab, &CONFIGURATION.replace("colour\n", "").replace("advert_int", &lines));
+        assert_eq!(problems(&node), [""; 0]);
+        fs::remove_file(script).unwrap();
+        let (status, output) = run_command(&node, &["upgrade"]);
+        assert_eq!(status, Some(0), "{output}");
+        assert_eq!(problems(&node), ["config_error"]);
+    });
+}
+
+#[test]
+fn the_unit_reloads_through_the_socket_if_there_is_one() {
+    fails_in_keepalived("the_unit_reloads_through_the_socket_if_there_is_one", || {
+        let lab = Lab::new(1);
+        let node = start_master(&lab, CONFIGURATION);
+        let await_reloads = |count| {
+            lab.wait(LIMIT, "the reload is complete", || node.count_log("Reload complete") == count);
+        };
+        node.write_configuration(&with_typo(CONFIGURATION));
+        assert_eq!(exec_reload(&node), Some(1));
+        assert!(node.has_address(VIP));
+
+        node.write_configuration(CONFIGURATION);
+        fs::remove_dir_all(node.directory().join("vrrp.pid.d")).unwrap();
+        assert_eq!(exec_reload(&node), Some(0));
+        await_reloads(1);
+
+        let without_socket = CONFIGURATION.replace("colour", "control off");
+        node.write_configuration(&without_socket);
+        node.signal(Signal::SIGHUP);
+        await_reloads(2);
+        node.write_configuration(&with_typo(&without_socket));
+        assert_eq!(exec_reload(&node), Some(0));
+        lab.wait(LIMIT, "SIGHUP has applied the error", || !node.has_address(VIP));
+    });
+}

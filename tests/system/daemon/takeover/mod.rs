@@ -1,0 +1,13 @@
+//! `vrrp_takeover`: services, the etcd lease and fencing.
+
+mod agent_adoption;
+mod etcd_access;
+mod etcd_loss;
+mod etcd_tls;
+mod fencing;
+mod guarantees;
+mod lease_preempt;
+mod leases;
+pub(crate) mod real_agents;
+mod service_commands;
+pub(crate) mod services;

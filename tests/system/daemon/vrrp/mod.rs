@@ -1,0 +1,14 @@
+//! Elections, adverts and their authentication.
+
+mod authentication;
+mod conflicts;
+mod failover;
+mod floods;
+mod packets;
+mod preemption;
+mod priority_zero;
+mod receive_time;
+mod simulation;
+mod split_brain;
+mod sync_groups;
+mod unicast_addresses;

@@ -1,0 +1,62 @@
+//! Runs the shell scenarios of `tests/guest/scenarios` in QEMU, and the Python tests of `tests/guest` with systemd.
+//!
+//! The scenarios of one test share a guest and run concurrently. More of them would disturb each other's timing.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::harness::guest::run;
+
+const VRRPD: &str = env!("CARGO_BIN_EXE_vrrpd");
+
+fn launcher(name: &str) -> Command {
+    Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/guest").join(name))
+}
+
+#[test]
+fn failover_works_with_ipvlan_vrf_vlans_and_load_balancing() {
+    let scenarios = ["own_interfaces.sh", "vlan.sh", "directors_nat.sh", "directors_dr.sh", "check_dump.sh"];
+    run(launcher("run.sh").arg(VRRPD).args(scenarios));
+}
+
+/// This scenario has a guest to itself, because a delay of 200 ms changes its result.
+#[test]
+fn a_backup_takes_over_only_after_three_lost_adverts() {
+    run(launcher("run.sh").args([VRRPD, "loss.sh"]));
+}
+
+#[test]
+fn the_ipvs_table_follows_checks_commands_and_upgrades() {
+    let scenarios = [
+        "table.sh",
+        "connections.sh",
+        "server_status.sh",
+        "steered_servers.sh",
+        "upgraded.sh",
+        "lacking.sh",
+        "reconcile.sh",
+        "unproven.sh",
+    ];
+    run(launcher("run.sh").arg(VRRPD).args(scenarios));
+}
+
+#[test]
+fn snmp_reports_virtual_servers() {
+    let mut command = launcher("run.sh");
+    for program in
+        ["snmpd=/usr/sbin/snmpd", "snmptrapd=/usr/sbin/snmptrapd", "snmpbulkwalk=/usr/bin/snmpbulkwalk"]
+    {
+        command.args(["--with", program]);
+    }
+    run(command.args([VRRPD, "snmp.sh"]));
+}
+
+#[test]
+fn the_tutorial_works_on_two_hosts_with_systemd() {
+    run(launcher("tutorial.py").arg(VRRPD));
+}
+
+#[test]
+fn the_daemon_works_in_the_strict_systemd_sandbox() {
+    run(launcher("strict.py").arg(VRRPD));
+}

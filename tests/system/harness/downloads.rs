@@ -1,0 +1,17 @@
+//! Locates the programs that `tests/setup/all.sh` has downloaded or built. No test downloads anything.
+
+use std::env;
+use std::path::{Path, PathBuf};
+
+/// Returns the path of `name` in the download directory. Panics if it does not exist.
+pub(crate) fn path(name: &str) -> PathBuf {
+    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(target).join("downloads").join(name);
+    assert!(path.exists(), "{} is missing; run tests/setup/all.sh", path.display());
+    path
+}
+
+/// Returns the vrrpd of a released commit.
+pub(crate) fn released(commit: &str) -> PathBuf {
+    path(&format!("vrrpd-{commit}/vrrpd"))
+}

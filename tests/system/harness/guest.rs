@@ -1,0 +1,52 @@
+//! Runs the current test again in a guest, whose kernel has IPVS and VRF even if the host's does not.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, thread};
+
+use vrrpd_test_support::{guest, sandbox};
+
+/// Environment variable that is set inside the guest.
+const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
+/// The environment variables that a user-mode Linux guest inherits.
+const INHERITED: [&str; 4] = ["CARGO_TARGET_DIR", "KEEPALIVED", "PEER", "SEEDS"];
+
+pub(crate) fn is_inside() -> bool {
+    env::var_os(IN_GUEST).is_some()
+}
+
+/// Calls `test` under user-mode Linux. On the host, this boots a guest that runs the current test again.
+pub(crate) fn in_uml(test: impl FnOnce()) {
+    if is_inside() { test() } else { rerun_in_uml() }
+}
+
+/// Runs the current test under user-mode Linux, where [`is_inside`] is true.
+pub(crate) fn rerun_in_uml() {
+    let mut command = guest::uml();
+    command.args(["env", &format!("{IN_GUEST}=1")]);
+    command.args(INHERITED.iter().filter_map(|name| Some(format!("{name}={}", env::var(name).ok()?))));
+    let text = run(command.arg(env::current_exe().unwrap()).args(["--exact", &current_test()]));
+    assert!(text.contains(" 1 passed"), "{text}");
+}
+
+/// Runs `scenario` in a QEMU guest, where its function `run_test` runs the current test. `variables` are shell
+/// assignments for that test.
+pub(crate) fn rerun_in_qemu(scenario: &str, programs: &[(&str, &Path)], variables: &str) {
+    let test = format!("{IN_GUEST}=1 {variables} daemon --nocapture --exact {}", current_test());
+    let text = run(guest::qemu(scenario, programs).env("GUEST_WORDS", test));
+    assert!(text.contains(" 1 passed"), "{text}");
+}
+
+/// Runs a command that boots a guest, and returns its output. Panics if it fails.
+pub(crate) fn run(command: &mut Command) -> String {
+    // A guest has the user database of its host.
+    sandbox::enter();
+    let output = command.output().unwrap();
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    assert!(output.status.success(), "{text}");
+    text
+}
+
+fn current_test() -> String {
+    thread::current().name().expect("the thread of a test has its name").to_owned()
+}
