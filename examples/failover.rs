@@ -1,24 +1,25 @@
-//! Runs two daemons in network namespaces, kills the MASTER and prints a timeline of the failover.
+//! Shows a failover as a client sees it: the service on the master fails, its health check lowers the priority, and the
+//! virtual IP (VIP) moves to the other node and later back.
 //!
-//! Run it with `cargo run --release --example failover`. It needs root or unprivileged user namespaces, and does not
-//! change the network of the host.
+//! Run it with `examples/failover.sh`, or with `cargo run --release --example failover`. It needs root or unprivileged
+//! user namespaces, and does not change the network of the host.
 
 use std::io;
 use std::net::Ipv4Addr;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use vrrpd_test_support::command::{exit_code, print_line};
-use vrrpd_test_support::lan::observer::{NetworkEvent, Observation, Observer};
+use vrrpd_test_support::lan::switch::hosts_on_a_switch;
 use vrrpd_test_support::lan::{self, Daemon, Host};
+use vrrpd_test_support::service::{self, Service};
 
-/// The virtual IP that moves from node A to node B.
 const VIP: Ipv4Addr = Ipv4Addr::new(10, 0, 0, 100);
-const ADVERT_INTERVAL: Duration = Duration::from_secs(1);
-const PRIORITY_A: u8 = 200;
-const PRIORITY_B: u8 = 100;
+const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 /// Timeout for each step of the demonstration.
-const TIMEOUT: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(30);
 
 fn main() -> ExitCode {
     // `cargo run --example` does not build the vrrpd binary, so this program also runs as the daemon.
@@ -28,75 +29,104 @@ fn main() -> ExitCode {
     }
 }
 
-fn configuration(priority: u8) -> String {
-    let interval = ADVERT_INTERVAL.as_secs_f64();
+fn configuration(name: &str, priority: u8) -> String {
     format!(
-        "vrrp_instance demo {{
+        "global_defs {{
+            router_id {name}
+        }}
+        vrrp_script port80 {{
+            probe tcp 127.0.0.1:80
+            weight -60
+        }}
+        vrrp_instance web {{
             interface eth0
-            version 3
             virtual_router_id 51
             priority {priority}
-            advert_int {interval}
             virtual_ipaddress {{
                 {VIP}/24
+            }}
+            track_script {{
+                port80
             }}
         }}\n"
     )
 }
 
 fn demonstrate() -> io::Result<()> {
-    let [host_a, host_b] = lan::two_hosts()?;
+    let ([host1, host2, client], _switch) = hosts_on_a_switch()?;
     let directory = tempfile::tempdir()?;
-    let observer = Observer::new(&host_b)?;
-    let wait_for_advert_of_a = || observer.wait(TIMEOUT, |event| event.is_advert_of(&host_a));
-
     print_line(&format!(
-        "A ({}) and B ({}) share {VIP}; A has priority {PRIORITY_A}, B {PRIORITY_B}.",
-        host_a.address(),
-        host_b.address()
+        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with the default timers.\n\
+         Each checks its own service on port 80. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
     ))?;
-    let mut a = Daemon::start_embedded(&host_a, directory.path(), &configuration(PRIORITY_A))?;
-    wait_for_advert_of_a().map_err(|error| a.with_log(&error))?;
 
-    let b = Daemon::start_embedded(&host_b, directory.path(), &configuration(PRIORITY_B))?;
-    print_line("A serves, B is started and listens ...")?;
-    wait_for_advert_of_a()?;
-    wait_for_advert_of_a()?;
-    let mut events = vec![wait_for_advert_of_a()?];
+    print_line("1. Both nodes start.")?;
+    let service1 = host1.inside(|| Service::start("lb1"))?;
+    let _service2 = host2.inside(|| Service::start("lb2"))?;
+    let mut lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
+    request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
+    let mut lb2 = Daemon::start_embedded(&host2, directory.path(), &configuration("lb2", 100))?;
+    wait_until_backup(&lb2)?;
+    print_line("   lb1 holds the VIP and answers the client.")?;
+    print_status("lb1", &lb1)?;
 
-    print_line("kill -9 of A.\n")?;
-    let killed = a.kill();
-    let takeover = observer.collect(TIMEOUT, |event| *event == NetworkEvent::GratuitousArp(VIP));
-    events.extend(takeover.map_err(|error| b.with_log(&error))?);
-    print_timeline(killed, &events, &host_a, &host_b)
+    print_line("2. The service on lb1 stops, so its health check fails.")?;
+    drop(service1);
+    let outage = request_until(&client, "lb2").map_err(|error| lb2.with_log(&error))?;
+    print_move("lb2", outage)?;
+    print_status("lb1", &lb1)?;
+    print_status("lb2", &lb2)?;
+
+    print_line("3. The service on lb1 starts again.")?;
+    let _service1 = host1.inside(|| Service::start("lb1"))?;
+    let outage = request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
+    print_move("lb1", outage)?;
+    lb2.stop()?;
+    lb1.stop()
 }
 
-/// Prints the steps of the failover in chronological order, relative to the time at which A was killed.
-fn print_timeline(killed: Duration, events: &[Observation], a: &Host, b: &Host) -> io::Result<()> {
-    let first =
-        |wanted: &dyn Fn(&NetworkEvent) -> bool| events.iter().find(|it| wanted(&it.event)).map(|it| it.at);
-    let last_advert_of_a = events.iter().rfind(|it| it.event.is_advert_of(a)).map(|it| it.at);
-    // RFC 9568 §6.1.
-    let master_down_interval = ADVERT_INTERVAL * 3 + ADVERT_INTERVAL * (256 - u32::from(PRIORITY_B)) / 256;
-    let mut steps = vec![
-        (Some(killed), "A is killed"),
-        (last_advert_of_a, "last advert of A"),
-        (
-            last_advert_of_a.map(|last| last + master_down_interval),
-            "B's down time for A ends: 3 intervals and (256 - priority)/256 after the last advert",
-        ),
-        (first(&|event| event.is_advert_of(b)), "first advert of B"),
-        (first(&|event| *event == NetworkEvent::AddressAdded(VIP)), "the address is on B"),
-        (
-            first(&|event| *event == NetworkEvent::GratuitousArp(VIP)),
-            "first gratuitous ARP of B: the network knows",
-        ),
-    ];
-    steps.sort_by_key(|(at, _)| *at);
-    print_line("     ms since the kill")?;
-    for (at, step) in steps {
-        let at = at.ok_or_else(|| io::Error::other(format!("not observed: {step}")))?;
-        print_line(&format!("{:>14.3}  {step}", (at.as_secs_f64() - killed.as_secs_f64()) * 1000.0))?;
+fn wait_until_backup(daemon: &Daemon<'_>) -> io::Result<()> {
+    let started = Instant::now();
+    loop {
+        match run(daemon, &["wait", "web", "backup"]) {
+            // The control socket may not exist yet.
+            Err(_) if started.elapsed() < TIMEOUT => thread::sleep(REQUEST_INTERVAL),
+            result => return result.map(drop),
+        }
     }
-    Ok(())
+}
+
+/// Sends requests to the VIP until `node` answers. Returns for how long requests failed meanwhile.
+fn request_until(client: &Host, node: &str) -> io::Result<Duration> {
+    client.inside(|| {
+        let (started, mut outage) = (Instant::now(), Duration::ZERO);
+        while started.elapsed() < TIMEOUT {
+            let sent = Instant::now();
+            let reply = service::request(VIP, REQUEST_TIMEOUT);
+            if reply.as_deref() == Some(node) {
+                return Ok(outage);
+            }
+            thread::sleep(REQUEST_INTERVAL);
+            if reply.is_none() {
+                outage += sent.elapsed();
+            }
+        }
+        Err(io::Error::other(format!("{node} did not answer at the VIP within {TIMEOUT:?}")))
+    })
+}
+
+fn print_move(node: &str, outage: Duration) -> io::Result<()> {
+    let seconds = outage.as_secs_f64();
+    print_line(&format!("   The VIP moved to {node}. The client was unanswered for {seconds:.2} s."))
+}
+
+fn print_status(name: &str, daemon: &Daemon<'_>) -> io::Result<()> {
+    print_line(&format!("\n{name}$ vrrpd status\n{}", run(daemon, &["status"])?))
+}
+
+/// Runs a subcommand, which must succeed, and returns its output.
+fn run(daemon: &Daemon<'_>, arguments: &[&str]) -> io::Result<String> {
+    let output = daemon.subcommand(arguments)?;
+    let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+    if output.status.success() { Ok(text) } else { Err(daemon.with_log(&io::Error::other(text))) }
 }
