@@ -89,6 +89,8 @@ all_tiers() {
     stage "failover demonstration" cargo run "${options[@]}" --profile test --example failover
     stage "long simulations" wait_for_background
     in_background cargo test "${options[@]}" --bench chaos -- --bench 100
+    # OpenSSL ignores the optimization level of the profile.
+    export CFLAGS=-O0
     # Only the libraries, because the binary is in use.
     stage "build with the vendored OpenSSL" chrt --idle 0 cargo build --locked --profile test --features vendored --lib
     stage "random faults for 100 s" wait_for_background
