@@ -28,6 +28,11 @@ fn under_filter(body: impl FnOnce() -> Vec<c_long>) {
     tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
         let (reports, sender) = Reports::open().unwrap();
         set_report_socket(sender);
+        // libc masks all signals in the main thread until it has finished starting this one. The filter applies to both
+        // threads, and would kill the process at the call that restores the mask.
+        while main_thread_masks_sigsys() {
+            thread::yield_now();
+        }
         super::install(Profile::Etcd).unwrap();
         let expected = body();
         assert_eq!(syscall(LAST_CALL.into(), [0; 3]), Err(Errno::ENOSYS));
@@ -41,6 +46,12 @@ fn under_filter(body: impl FnOnce() -> Vec<c_long>) {
         }
         assert_eq!(reported, expected);
     });
+}
+
+fn main_thread_masks_sigsys() -> bool {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap();
+    let mask = status.lines().find_map(|line| line.strip_prefix("SigBlk:\t")).unwrap();
+    u64::from_str_radix(mask, 16).unwrap() & (1 << (libc::SIGSYS - 1)) != 0
 }
 
 fn syscall(number: c_long, arguments: [i32; 3]) -> nix::Result<c_long> {
