@@ -137,11 +137,11 @@ fn the_scripts_of_a_daemon_without_root_inherit_all_its_ambient_capabilities() {
 #[test]
 fn a_private_binary_starts_scripts_and_reads_a_configuration_below_proc() {
     let (lab, recorder, home) = (Lab::new(1), Recorder::new(), TempDir::new().unwrap());
-    // Runs a copy that belongs to the user `daemon`, on the configuration as the test process sees it.
+    // Runs a copy that belongs to the user `daemon`, on the configuration as this thread sees it in its sandbox.
     let private = format!(
         r#"install -m 700 -o daemon "$1" "$0/vrrpd" && shift &&
            exec "$0/vrrpd" $(echo "$@" | sed "s|-f |-f /proc/{}/root|")"#,
-        std::process::id()
+        nix::unistd::gettid()
     );
     let wrapper = ["sh", "-c", &private, home.path().to_str().unwrap()];
     let text = recorder.insert_into(&instance("web", 100, "notify_backup \"RECORD backup\" root"));
