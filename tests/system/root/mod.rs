@@ -2,6 +2,7 @@
 
 mod fifo_files;
 mod install_packages;
+mod prerequisites;
 mod program_permissions;
 mod script_users;
 mod script_validation;
