@@ -189,8 +189,8 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
              --force to stop it anyway"
         ),
         TargetOutcome::EtcdUnreachable => format!(
-            "{name}: still MASTER, because etcd is unreachable and no other node can take over without it. `vrrpd \
-             maintenance on {name} --force` releases the VIP anyway"
+            "{name}: still MASTER, because etcd is unavailable and no other node can take over without it. `vrrpd \
+             status` shows the cause, and `vrrpd maintenance on {name} --force` releases the VIP anyway"
         ),
         TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(*master)),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),

@@ -258,15 +258,15 @@ impl Code {
                 Warning,
                 "etcd unavailable",
                 "Check etcd with `etcdctl endpoint health`, then the `lease` block's endpoints and \
-                 credentials. If etcd was rebuilt, reload every node. Without etcd a node takes over only with \
-                 `on_store_loss vrrp`.",
+                 credentials. If etcd was rebuilt, reload every node, the master first. Without etcd a node takes over \
+                 only with `on_store_loss vrrp`.",
             ),
             Self::LeaseMissing => (
                 "lease_missing",
                 Warning,
                 "Lease missing",
                 "Check that the lease holder's adverts reach this node, and that all nodes have the same \
-                 `lease` block.",
+                 `lease` block. If etcd was rebuilt, reload the master.",
             ),
             Self::FencingPending => (
                 "fencing_pending",
