@@ -2,6 +2,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::PermissionsExt;
+use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
@@ -65,7 +66,8 @@ impl Bus {
         let mut daemon = Command::new("dbus-daemon");
         daemon.args(["--nofork", "--nopidfile"]).arg(format!("--config-file={}", file.display()));
         self.processes.push(daemon.stderr(Stdio::null()).spawn().expect("dbus is installed"));
-        lab.wait(LIMIT, "there is a bus", || self.directory.path().join("bus").exists());
+        // The socket's file exists before the bus listens, and dbus-monitor tries to connect only once.
+        lab.wait(LIMIT, "the bus listens", || UnixStream::connect(self.directory.path().join("bus")).is_ok());
         let output = File::create(self.directory.path().join("said")).unwrap();
         let mut monitor = Command::new("dbus-monitor");
         monitor.args(["--address", &Self::address(&self.directory), "type=signal"]);
