@@ -18,7 +18,7 @@ pub(super) fn check(command: &Command, position: Position, context: &mut Context
                 .problems
                 .add(position, ProblemKind::Script { path: path.clone(), why: why.to_string(), noted: true });
         }
-        Some(why @ (BadHeader::ReturnInArgument | BadHeader::NotInPath(_))) => {
+        Some(why @ (BadHeader::ReturnInArgument | BadHeader::AbsentWithReturn | BadHeader::NotInPath(_))) => {
             context.warn(position, "script", format!("`{path}` {why}"));
         }
     }

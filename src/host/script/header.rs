@@ -11,7 +11,7 @@ use vrrpd_model::text::may_contain_arguments;
 use crate::{Identity, find_program, open_regular};
 
 /// How much of a file the kernel reads to find its interpreter.
-const HEADER_LEN: u64 = 256;
+const HEADER_LEN: usize = 256;
 
 /// A fault in the first line of a script. The message follows the script's name.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,13 +31,15 @@ pub enum BadHeader {
     ByteOrderMark,
     #[error("has no `#!` line")]
     Absent,
+    #[error("{}", Self::ReturnInArgument)]
+    AbsentWithReturn,
 }
 
 impl BadHeader {
     /// Examines a program. Returns `None` for a valid script, a binary, and a file that cannot be read.
     pub fn of(program: &Path) -> Option<Self> {
         let mut start = Vec::new();
-        open_regular(program).ok()?.take(HEADER_LEN).read_to_end(&mut start).ok()?;
+        open_regular(program).ok()?.take(HEADER_LEN as u64).read_to_end(&mut start).ok()?;
         Self::parse(&start)
     }
 
@@ -46,14 +48,15 @@ impl BadHeader {
         matches!(self, Self::ReturnInPath | Self::Interpreter(_))
     }
 
-    fn parse(start: &[u8]) -> Option<Self> {
+    pub(super) fn parse(content: &[u8]) -> Option<Self> {
+        let start = content.get(..HEADER_LEN).unwrap_or(content);
         let line = start.split(|byte| *byte == b'\n').next().filter(|_| !start.contains(&0))?;
         let has_return = line.ends_with(b"\r");
         if line.starts_with(b"\xef\xbb\xbf#!") {
             return Some(Self::ByteOrderMark);
         }
         let Some(command) = line.strip_prefix(b"#!") else {
-            return Some(if has_return { Self::ReturnInArgument } else { Self::Absent });
+            return Some(if has_return { Self::AbsentWithReturn } else { Self::Absent });
         };
         let mut words = command.split(|byte| matches!(byte, b' ' | b'\t')).filter(|word| !word.is_empty());
         let path = words.next()?;
@@ -105,7 +108,7 @@ mod tests {
             ("#!/bin/sh\r\n", Some(ReturnInPath)),
             ("#!/bin/sh -e\r\n", Some(ReturnInArgument)),
             ("#!/usr/bin/env sh\r\n", Some(ReturnInArgument)),
-            ("exit 0\r\n", Some(ReturnInArgument)),
+            ("exit 0\r\n", Some(AbsentWithReturn)),
             ("#!/nonexistent/python2 -psecret\n", Some(Interpreter("/nonexistent/python2".into()))),
             ("#!/etc/passwd\n", Some(Interpreter("/etc/passwd".into()))),
             ("#!/usr/bin/env nonexistent\n", Some(NotInPath("nonexistent".into()))),

@@ -109,7 +109,7 @@ impl Script {
         if bytes.contains(&0) {
             return None;
         }
-        let mut script = Self { header: BadHeader::of(&path), ..Self::default() };
+        let mut script = Self { header: BadHeader::parse(&bytes), ..Self::default() };
         for (number, line) in shell::lines(&String::from_utf8_lossy(&bytes)) {
             if let Some(operation) = Operation::of(&line)
                 && script.occurrences.iter().filter(|found| found.operation == operation).count() < MAX_LINES

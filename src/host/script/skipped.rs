@@ -39,7 +39,7 @@ pub struct Skipped {
 impl Skipped {
     pub(crate) fn of(name: &str, identity: &Identity, header: Option<&BadHeader>) -> Option<Self> {
         let path = find_program(name, identity, false).ok()?.written;
-        let lacks_header = header == Some(&BadHeader::Absent);
+        let lacks_header = matches!(header, Some(BadHeader::Absent | BadHeader::AbsentWithReturn));
         let (reason, by_all_versions) = if identity.uid != 0 && !name.contains('/') {
             (SkipReason::BareName(path), true)
         } else if header == Some(&BadHeader::ByteOrderMark) {
@@ -62,4 +62,21 @@ fn for_root(name: &str, path: &Path) -> Option<SkipReason> {
     let directory = path.parent()?;
     directory.ancestors().find(|part| part.is_symlink())?;
     Some(SkipReason::SymbolicLink(directory.canonicalize().ok()?.join(path.file_name()?)))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_keepalived_runs_a_script_without_a_header_below_a_linked_directory() {
+        let directory = tempfile::tempdir().unwrap();
+        std::os::unix::fs::symlink("/bin", directory.path().join("linked")).unwrap();
+        let (program, root) = (directory.path().join("linked/sh"), Identity { uid: 0, ..Identity::own() });
+        for (content, by_all_versions) in [("exit 0\n", true), ("exit 0\r\n", true), ("#!/bin/sh\n", false)] {
+            let header = BadHeader::parse(content.as_bytes());
+            let skipped = Skipped::of(program.to_str().unwrap(), &root, header.as_ref()).unwrap();
+            assert_eq!(skipped.by_all_versions, by_all_versions, "{content:?}");
+        }
+    }
 }
