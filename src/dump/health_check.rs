@@ -223,6 +223,7 @@ pub(super) fn weight_of(check: &FileCheck, files: &[TrackFile]) -> String {
 fn exit_status(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Passed { weight } => weight.map_or(0, |weight| weight + 2).to_string(),
+        Outcome::CommandNotFound => "0".to_owned(),
         Outcome::Failed(reason) => {
             // The script's output follows the colon, and `umask` can make a dump readable by all users.
             let end = reason.split_once(": ").map_or(reason.as_str(), |(end, _)| end);

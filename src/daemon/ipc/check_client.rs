@@ -74,7 +74,7 @@ impl RunOutcome {
 impl From<Outcome> for RunOutcome {
     fn from(outcome: Outcome) -> Self {
         match outcome {
-            Outcome::Passed { .. } => Self::Passed,
+            Outcome::Passed { .. } | Outcome::CommandNotFound => Self::Passed,
             Outcome::Failed(reason) => Self::Failed(reason),
             Outcome::Unknown(reason) => Self::Unknown(reason),
         }

@@ -104,6 +104,9 @@ pub enum Outcome {
         /// The real server's weight, if a `MISC_CHECK` script with `misc_dynamic` has set one through its exit status.
         weight: Option<u32>,
     },
+    /// The shell could not run a command of a script without a `#!` line. keepalived counts this as a success, but it
+    /// does not prove that the script works.
+    CommandNotFound,
     /// The real server failed the probe, with the reason for the log.
     Failed(String),
     /// A local error prevented the probe, so the state of the real server is unknown.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::Command;
+use vrrpd_proto::balancer::Outcome;
 
 use super::deadline::Deadline;
 use super::error::ProbeError;
@@ -59,14 +60,13 @@ impl Drop for KillOnDrop {
     }
 }
 
-/// Runs a `MISC_CHECK` script. Returns the real server weight that its exit status sets with `misc_dynamic`,
-/// if any.
+/// Runs a `MISC_CHECK` script.
 pub(super) async fn check(
     command: &Command,
     timeout: Duration,
     dynamic: bool,
     programs: &Programs,
-) -> Result<Option<u32>, ProbeError> {
+) -> Result<Outcome, ProbeError> {
     let deadline = Deadline::after(timeout);
     let group = Group::default();
     let guard = KillOnDrop(group.clone());
@@ -89,10 +89,9 @@ pub(super) async fn check(
         (_, output) if leader.failed_to_execute(output.as_deref()) => {
             Err(ProbeError::Host(output.unwrap_or_else(|| "cannot execute the script".to_owned())))
         }
-        // keepalived counts this as a success.
-        _ if leader.lacks_command() => Ok(None),
+        _ if leader.lacks_command() => Ok(Outcome::CommandNotFound),
         (Err(ProbeError::Server(why)), Some(output)) => Err(ProbeError::Server(format!("{why}: {output}"))),
-        (result, _) => result,
+        (result, _) => result.map(|weight| Outcome::Passed { weight }),
     }
 }
 

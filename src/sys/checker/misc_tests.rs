@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind};
+use vrrpd_proto::balancer::{Probe, ProbeKind};
 
 use super::*;
 use crate::checker::ProbeContext;
@@ -44,6 +44,13 @@ async fn the_exit_status_is_the_verdict_or_the_weight() {
         assert_eq!(run(command.clone(), LONG, false).await, plain, "{text}");
         assert_eq!(run(command, LONG, true).await, dynamic, "{text}, dynamic");
     }
+}
+
+#[tokio::test]
+async fn a_missing_command_is_reported_for_a_script_without_a_header() {
+    let directory = TempDir::new().unwrap();
+    let command = program(directory.path(), "/nonexistent\n");
+    assert_eq!(run(command, LONG, false).await, Outcome::CommandNotFound);
 }
 
 #[tokio::test]

@@ -17,8 +17,7 @@ use crate::script::ScriptPermissions;
 /// that times out gets 2 s more to exit. Needs a runtime with I/O and time. Dropping the future closes the socket or kills
 /// the program.
 pub async fn run_probe(probe: &Probe, context: &ProbeContext) -> Outcome {
-    let result = dispatch(probe, context).await;
-    result.map_or_else(|error| context.outcome_of(error, &probe.target), |weight| Outcome::Passed { weight })
+    dispatch(probe, context).await.unwrap_or_else(|error| context.outcome_of(error, &probe.target))
 }
 
 /// Starts a `TCP_CHECK` for a caller that waits for many connections at once, and returns the connecting socket.
@@ -29,8 +28,7 @@ pub fn begin_connection(target: &Target, context: &ProbeContext) -> Result<Owned
     socket::begin(target).map(OwnedFd::from).map_err(|error| context.outcome_of(error, target))
 }
 
-/// Runs the probe. Returns the weight if a `misc_dynamic` script sets one.
-async fn dispatch(probe: &Probe, context: &ProbeContext) -> Result<Option<u32>, ProbeError> {
+async fn dispatch(probe: &Probe, context: &ProbeContext) -> Result<Outcome, ProbeError> {
     let Probe { target, kind } = probe;
     match kind {
         ProbeKind::Tcp => tcp::check(target).await?,
@@ -47,7 +45,7 @@ async fn dispatch(probe: &Probe, context: &ProbeContext) -> Result<Option<u32>, 
             return misc::check(command, *timeout, *dynamic, &context.programs).await;
         }
     }
-    Ok(None)
+    Ok(Outcome::Passed { weight: None })
 }
 
 /// The shared resources that probes need: script permissions, the TLS context and the list of VIPs.

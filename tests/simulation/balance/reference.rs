@@ -51,6 +51,7 @@ impl CheckState {
         let retries = (self.is_up || kind == Kind::Smtp) && !self.is_first_probe && self.failures < retry;
         match outcome {
             Outcome::Unknown(_) => {}
+            Outcome::CommandNotFound => return self.record(kind, retry, &Outcome::Passed { weight: None }),
             Outcome::Passed { .. } if kind == Kind::Http && !self.is_up && !self.next_success_recovers => {
                 self.next_success_recovers = true
             }

@@ -1,5 +1,7 @@
 //! Tests that a `MISC_CHECK` which keepalived would have disabled is ignored until its first success.
 
+use vrrpd_proto::balancer::Outcome;
+
 use super::harness::Harness;
 
 /// Returns a `MISC_CHECK` command line that keepalived would disable as too long. Unlike keepalived's other reasons to
@@ -44,6 +46,15 @@ fn with_alpha_the_server_stays_out_until_the_first_success() {
     harness.fails(&command());
     assert_eq!(weight(&mut harness), None);
     harness.passes(&command());
+    assert_eq!(weight(&mut harness), Some(3));
+}
+
+#[test]
+fn a_missing_command_is_not_a_first_success() {
+    let mut harness = Harness::new(&config("", ""));
+    harness.results.insert(command(), Outcome::CommandNotFound);
+    assert_eq!(weight(&mut harness), Some(3));
+    harness.fails(&command());
     assert_eq!(weight(&mut harness), Some(3));
 }
 

@@ -213,6 +213,8 @@ impl Check {
             // `misc_dynamic` maps exit status 2 to weight 0, but shells and grep exit with 2 on a usage error.
             Outcome::Passed { weight: Some(0) } if self.is_unproven => self.ignore("weight 0".to_owned()),
             Outcome::Passed { weight } => self.passed(weight),
+            Outcome::CommandNotFound if self.is_unproven => self.ignore("command not found".to_owned()),
+            Outcome::CommandNotFound => self.passed(None),
             Outcome::Failed(why) if self.is_unproven => self.ignore(why),
             Outcome::Failed(why) => self.failed(why),
             Outcome::Unknown(why) => {

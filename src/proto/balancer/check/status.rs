@@ -93,7 +93,7 @@ impl Check {
                 let last = self.last.as_ref().map(|last| LastResult {
                     at: Some(last.ended),
                     passed: match last.outcome {
-                        Outcome::Passed { .. } => Some(true),
+                        Outcome::Passed { .. } | Outcome::CommandNotFound => Some(true),
                         Outcome::Failed(_) => Some(false),
                         Outcome::Unknown(_) => None,
                     },
@@ -124,7 +124,7 @@ impl Check {
 
 fn reason(probe: &Probe, outcome: &Outcome) -> String {
     match (outcome, &probe.kind) {
-        (Outcome::Passed { .. }, _) => String::new(),
+        (Outcome::Passed { .. } | Outcome::CommandNotFound, _) => String::new(),
         // The error contains the command line, which may contain a password.
         (Outcome::Unknown(_), ProbeKind::Misc { .. }) => {
             "the script cannot be run; see the log for the reason".to_owned()
