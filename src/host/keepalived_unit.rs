@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use super::files::{names_in, text_of};
+use super::unit_syntax::{Assignment, assignments, drop_ins};
 
 /// The directories for the administrator's units and for `systemctl set-property`.
 const DIRECTORIES: [&str; 3] = ["/etc/systemd/system", "/etc/systemd/system.control", "/run/systemd/system"];
@@ -21,39 +22,34 @@ pub struct UnitSetting {
 
 /// Returns the settings that are lost, or refer to the wrong unit, when `vrrpd.service` replaces `keepalived.service`.
 pub fn keepalived_unit_settings() -> Vec<UnitSetting> {
-    let directories = DIRECTORIES.iter().map(Path::new);
-    let all: Vec<_> =
-        directories.flat_map(unit_files).flat_map(|(unit, file)| assignments(&unit, &file)).collect();
-    let is_copied = |one: &Assignment| {
-        let is_same = |other: &Assignment| other.value == one.value.replace("sbin/keepalived", "sbin/vrrpd");
-        all.iter().any(|other| other.unit == VRRPD && other.key == one.key && is_same(other))
+    let files = DIRECTORIES.iter().map(Path::new).flat_map(unit_files);
+    let files: Vec<_> = files.map(|(unit, file)| (unit, assignments(&text_of(&file)), file)).collect();
+    let of_vrrpd = files.iter().filter(|(unit, ..)| unit == VRRPD).flat_map(|(_, lines, _)| lines);
+    let of_vrrpd: Vec<_> = of_vrrpd.collect();
+    let mut settings = Vec::new();
+    for (unit, lines, file) in &files {
+        settings.extend(lines.iter().filter(|one| is_affected(unit, one, &of_vrrpd)).map(|one| {
+            UnitSetting {
+                file: file.clone(),
+                line: one.line,
+                key: one.key.clone(),
+                is_reference: unit != KEEPALIVED,
+            }
+        }));
+    }
+    settings
+}
+
+fn is_affected(unit: &str, Assignment { key, value, .. }: &Assignment, of_vrrpd: &[&Assignment]) -> bool {
+    let has_word = |word| value.split_whitespace().any(|one| one == word);
+    let is_copy = |other: &&Assignment| {
+        other.key == *key && other.value == value.replace("sbin/keepalived", "sbin/vrrpd")
     };
-    let is_affected = |one: &&Assignment| match (one.unit.as_str(), one.key.as_str()) {
+    match (unit, key.as_str()) {
         (VRRPD, _) | (_, "Description" | "Documentation") => false,
-        (KEEPALIVED, _) => !one.value.is_empty() && !is_copied(one),
-        (_, "After" | "Before") => one.has_word(KEEPALIVED) && !one.has_word(VRRPD),
-        (_, key) => one.has_word(KEEPALIVED) || key.starts_with("Exec") && one.has_word("keepalived"),
-    };
-    let describe = |one: &Assignment| UnitSetting {
-        file: one.file.clone(),
-        line: one.line,
-        key: one.key.clone(),
-        is_reference: one.unit != KEEPALIVED,
-    };
-    all.iter().filter(is_affected).map(describe).collect()
-}
-
-struct Assignment {
-    unit: String,
-    file: PathBuf,
-    line: u32,
-    key: String,
-    value: String,
-}
-
-impl Assignment {
-    fn has_word(&self, word: &str) -> bool {
-        self.value.split_whitespace().any(|one| one == word)
+        (KEEPALIVED, _) => !value.is_empty() && !of_vrrpd.iter().any(is_copy),
+        (_, "After" | "Before") => has_word(KEEPALIVED) && !has_word(VRRPD),
+        _ => has_word(KEEPALIVED) || key.starts_with("Exec") && has_word("keepalived"),
     }
 }
 
@@ -63,28 +59,10 @@ fn unit_files(directory: &Path) -> Vec<(String, PathBuf)> {
     for name in names_in(directory) {
         let path = directory.join(&name);
         if let Some(unit) = name.strip_suffix(".d") {
-            let drop_ins = names_in(&path).into_iter().filter(|file| file.ends_with(".conf"));
-            files.extend(drop_ins.map(|file| (unit.to_owned(), path.join(file))));
+            files.extend(drop_ins([path]).into_iter().map(|file| (unit.to_owned(), file)));
         } else if name.ends_with(".service") && !path.is_symlink() {
             files.push((name, path));
         }
     }
     files
-}
-
-fn assignments(unit: &str, file: &Path) -> Vec<Assignment> {
-    let (mut found, mut is_continued) = (Vec::<Assignment>::new(), false);
-    let text = text_of(file);
-    for (line, text) in
-        (1..).zip(text.lines().map(str::trim)).filter(|(_, text)| !text.starts_with(['#', ';']))
-    {
-        if let Some(last) = found.last_mut().filter(|_| is_continued) {
-            last.value.extend([" ", text]);
-        } else if let Some((key, value)) = text.split_once('=') {
-            let (key, value) = (key.trim().to_owned(), value.trim().to_owned());
-            found.push(Assignment { unit: unit.to_owned(), file: file.to_owned(), line, key, value });
-        }
-        is_continued = text.ends_with('\\');
-    }
-    found
 }

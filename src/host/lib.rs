@@ -23,6 +23,7 @@ pub mod resources;
 pub mod script;
 mod systemd;
 mod this_host;
+pub mod unit_syntax;
 
 pub use self::access::Access;
 pub use self::account::{AccountError, Identity};

@@ -1,9 +1,9 @@
 //! Reads systemd's unit files, so that a unit can be checked without a running systemd.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use super::files::names_in;
+use super::files::{names_in, text_of};
+use super::unit_syntax::{Assignment, assignments, drop_ins};
 
 /// The system unit search path of `systemd.unit(5)`, highest precedence first.
 const SEARCH_PATH: [&str; 12] = [
@@ -105,20 +105,12 @@ impl UnitFiles {
         find(unit).or_else(|| find(&template_of(unit)?))
     }
 
-    /// Returns the unit's drop-in files in the order in which they apply. A file hides those of the same name
-    /// later in the search path.
-    fn drop_ins(&self, names: &[String]) -> impl Iterator<Item = PathBuf> + use<> {
+    /// Returns the unit's drop-in files in the order in which they apply.
+    fn drop_ins(&self, names: &[String]) -> Vec<PathBuf> {
         let templates: Vec<String> = names.iter().filter_map(|name| template_of(name)).collect();
-        let mut files = BTreeMap::new();
-        for directory in &self.directories {
-            for name in names.iter().chain(&templates) {
-                let directory = directory.join(format!("{name}.d"));
-                for file in names_in(&directory).into_iter().filter(|file| file.ends_with(".conf")) {
-                    files.entry(file).or_insert_with_key(|file| directory.join(file));
-                }
-            }
-        }
-        files.into_values()
+        drop_ins(self.directories.iter().flat_map(|directory| {
+            names.iter().chain(&templates).map(|name| directory.join(format!("{name}.d")))
+        }))
     }
 
     /// Returns the symbolic link through which a systemd target pulls the unit in, directly or through
@@ -182,27 +174,18 @@ fn template_of(unit: &str) -> Option<String> {
     Some(format!("{}@.{}", unit.split_once('@')?.0, unit.rsplit_once('.')?.1))
 }
 
-/// The assignments of a unit file and its drop-ins. The keys of interest each belong to one section, so sections are ignored.
-struct Settings(Vec<(String, String)>);
+/// The assignments of a unit file and its drop-ins.
+struct Settings(Vec<Assignment>);
 
 impl Settings {
     fn read(files: impl Iterator<Item = PathBuf>) -> Self {
-        let mut assignments = Vec::new();
-        for file in files {
-            let text = crate::files::text_of(&file);
-            let lines: Vec<&str> =
-                text.lines().map(str::trim).filter(|line| !line.starts_with(['#', ';'])).collect();
-            let text = lines.join("\n").replace("\\\n", " ");
-            let pairs = text.lines().filter_map(|line| line.split_once('='));
-            assignments.extend(pairs.map(|(key, value)| (key.trim().to_owned(), value.trim().to_owned())));
-        }
-        Self(assignments)
+        Self(files.flat_map(|file| assignments(&text_of(&file))).collect())
     }
 
     /// Returns the values assigned to `key` after its last empty assignment, which resets the list.
     fn values(&self, key: &str) -> Vec<&str> {
         let mut values = Vec::new();
-        for (_, value) in self.0.iter().filter(|(name, _)| name == key) {
+        for Assignment { value, .. } in self.0.iter().filter(|one| one.key == key) {
             if value.is_empty() { values.clear() } else { values.push(value.as_str()) }
         }
         values
