@@ -514,6 +514,13 @@ impl Node {
         fs::hard_link(self.directory().join("vrrpd"), self.directory().join("kept")).unwrap();
     }
 
+    /// Replaces the node's binary as a package manager does, by a rename.
+    pub(crate) fn install_binary(&self, binary: &Path) {
+        let new = self.directory().join("new");
+        assert!(Command::new("cp").arg(binary).arg(&new).status().unwrap().success());
+        fs::rename(new, self.directory().join("vrrpd")).unwrap();
+    }
+
     /// Restores the binary that [`Self::save_binary`] saved.
     pub(crate) fn restore_binary(&self) {
         fs::rename(self.directory().join("kept"), self.directory().join("vrrpd")).unwrap();

@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::io::Write as _;
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::{Path, PathBuf};
+
+use tempfile::TempDir;
 
 /// Writes an executable shell script into `directory` and returns its path.
 pub(crate) fn executable(directory: &Path, name: &str, commands: &str) -> PathBuf {
@@ -23,4 +25,18 @@ pub(crate) fn write_executable(path: &Path, text: &str) {
     file.set_permissions(fs::Permissions::from_mode(0o755)).unwrap();
     drop(file);
     fs::File::open(path).unwrap().lock_shared().unwrap();
+}
+
+/// Makes `path` accessible only to the user `daemon`.
+pub(crate) fn make_private(path: &Path) {
+    const DAEMON: u32 = 1;
+    fs::set_permissions(path, fs::Permissions::from_mode(0o700)).unwrap();
+    chown(path, Some(DAEMON), Some(DAEMON)).unwrap();
+}
+
+/// Returns a directory that only the user `daemon` can access.
+pub(crate) fn home() -> TempDir {
+    let directory = TempDir::new().unwrap();
+    make_private(directory.path());
+    directory
 }

@@ -1,9 +1,7 @@
 //! An upgrade from 0.1.0, or a rollback to it, does not change which failing health checks are ignored.
 
-use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;
-use std::process::Command;
 use std::time::Duration;
 
 use tempfile::TempDir;
@@ -24,12 +22,6 @@ fn below_link(directory: &TempDir) -> String {
     format!("{}/bin/false", directory.path().display())
 }
 
-fn install(node: &Node, binary: &Path) {
-    let new = node.directory().join("new");
-    assert!(Command::new("cp").arg(binary).arg(&new).status().unwrap().success());
-    fs::rename(new, node.directory().join("vrrpd")).unwrap();
-}
-
 /// Runs a failing check through two upgrades, a reload, a restart and a rollback. `failure` is the problem code for a
 /// check that counts, and `is_serving` tests whether the kernel has the VIP or the real server.
 fn upgrade_and_roll_back(configuration: &str, failure: &str, is_serving: impl Fn(&Node) -> bool) {
@@ -43,7 +35,7 @@ fn upgrade_and_roll_back(configuration: &str, failure: &str, is_serving: impl Fn
     };
     wait_for_status("check_disabled");
     lab.wait(LIMIT, "the check is ignored", || is_serving(&node));
-    install(&node, CURRENT.as_ref());
+    node.install_binary(CURRENT.as_ref());
     for command in ["upgrade", "reload", "upgrade"] {
         run(command);
         wait_for_status("next restart");
@@ -63,7 +55,7 @@ fn upgrade_and_roll_back(configuration: &str, failure: &str, is_serving: impl Fn
     node.restart_as(&node.directory().join("vrrpd"));
     wait_for_status(failure);
     for binary in [CURRENT.as_ref(), released.as_path()] {
-        install(&node, binary);
+        node.install_binary(binary);
         run("upgrade");
         wait_for_status(failure);
         lab.assert_holds(Duration::from_secs(2), "the failure counts", || !is_serving(&node));

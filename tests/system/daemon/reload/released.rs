@@ -190,11 +190,10 @@ impl Site {
         site
     }
 
-    /// Installs `binary` as a package manager does, by a rename, and runs `vrrpd upgrade`.
+    /// Installs `binary` and runs `vrrpd upgrade`.
     fn switch_to(&self, binary: &Path) {
-        let (new, installed) = (self.node.directory().join("new"), self.node.directory().join("vrrpd"));
-        assert!(Command::new("cp").arg(binary).arg(&new).status().unwrap().success());
-        fs::rename(new, &installed).unwrap();
+        let installed = self.node.directory().join("vrrpd");
+        self.node.install_binary(binary);
         self.command(&["upgrade"]);
         let runs_it = |pid_file: &str| {
             let pid = fs::read_to_string(self.node.directory().join(pid_file)).unwrap_or_default();

@@ -2,24 +2,19 @@
 
 use std::fs;
 use std::io::{BufRead, BufReader};
-use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
-
-use tempfile::TempDir;
 
 use crate::harness::cli::run_command;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::protocol::{HIGH, Protocol};
-use crate::harness::script::{executable, write_executable};
+use crate::harness::script::{executable, home, write_executable};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const VIP: &str = "10.0.0.100/24";
-/// The UID of the user `daemon`.
-const DAEMON: u32 = 1;
 
 /// Returns a configuration whose instance tracks `script`, run as `user`.
 fn tracking(script: &Path, user: &str) -> String {
@@ -28,14 +23,6 @@ fn tracking(script: &Path, user: &str) -> String {
         script.display()
     );
     check + &Protocol::V3.configuration(1, HIGH, &["track_script {\ncheck\n}"])
-}
-
-/// Returns a directory that only the user `daemon` can access.
-fn home() -> TempDir {
-    let directory = TempDir::new().unwrap();
-    fs::set_permissions(directory.path(), fs::Permissions::from_mode(0o700)).unwrap();
-    chown(directory.path(), Some(DAEMON), Some(DAEMON)).unwrap();
-    directory
 }
 
 fn wait_for_vip(lab: &Lab, node: &Node) {

@@ -1,7 +1,6 @@
 //! A daemon that runs as root can use the processes and files of other users, although it drops capabilities.
 
 use std::fs;
-use std::os::unix::fs::{PermissionsExt, chown};
 use std::path::Path;
 use std::time::Duration;
 
@@ -11,25 +10,11 @@ use tempfile::TempDir;
 use crate::harness::lab::Lab;
 use crate::harness::node::Program;
 use crate::harness::protocol::{HIGH, Protocol};
-use crate::harness::script::executable;
+use crate::harness::script::{executable, home, make_private};
 
 const LIMIT: Duration = Duration::from_secs(30);
 const VIP: &str = "10.0.0.100/24";
-/// The UID of the user `daemon`.
-const DAEMON: u32 = 1;
 const SETPRIV: &str = "exec setpriv --reuid=daemon";
-
-/// Makes `path` accessible only to the user `daemon`.
-fn make_private(path: &Path) {
-    fs::set_permissions(path, fs::Permissions::from_mode(0o700)).unwrap();
-    chown(path, Some(DAEMON), Some(DAEMON)).unwrap();
-}
-
-fn home() -> TempDir {
-    let directory = TempDir::new().unwrap();
-    make_private(directory.path());
-    directory
-}
 
 fn tracking(command: &str) -> String {
     let instance = Protocol::V3.configuration(1, HIGH, &["track_script {\ncheck\n}"]);
