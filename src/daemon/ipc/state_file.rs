@@ -25,9 +25,9 @@ use vrrpd_sys::os::SharedWords;
 
 use super::host_id::host_id;
 use super::state_records::{
-    CHECK_UNKNOWN, COUNT, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL, LEFT_RUNNING, NOTIFY_PENDING,
-    RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE, check_word, condition,
-    condition_word, name_hash, read_whole, session_word, state_word,
+    CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
+    LEFT_RUNNING, NOTIFY_PENDING, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE,
+    check_word, condition, condition_word, name_hash, read_whole, session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
@@ -120,12 +120,29 @@ pub(crate) fn last_heartbeat(file: &File) -> Option<Instant> {
     Some(Instant::from_nanos(u64::from_ne_bytes(bytes))).filter(|time| *time != Instant::ZERO)
 }
 
+/// The objects for which the state file has records.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Layout<'a> {
+    pub(crate) instances: &'a [(InstanceId, InstanceKey)],
+    pub(crate) groups: &'a [(InstanceId, &'a str)],
+    pub(crate) sessions: &'a [String],
+    pub(crate) services: &'a [String],
+    /// The names of the `vrrp_takeover` blocks with a lease.
+    pub(crate) leases: &'a [String],
+    /// The services that were removed from the configuration but may still run, each with the name of its
+    /// `vrrp_takeover` block.
+    pub(crate) left: &'a [(String, u64)],
+    /// The checks with probes, each with its current state.
+    pub(crate) checks: &'a [(ScriptId, ProbeKey, Option<SavedCheck>)],
+}
+
 /// A worker's memory mapping of the state file.
 #[derive(Debug)]
 pub(crate) struct StateWriter {
     file: File,
     words: SharedWords,
     instances: FxHashMap<InstanceId, usize>,
+    groups: FxHashMap<InstanceId, usize>,
     /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
     /// Offset of the record of each check with probes.
@@ -148,6 +165,7 @@ impl StateWriter {
             words,
             file,
             instances: FxHashMap::default(),
+            groups: FxHashMap::default(),
             sessions: FxHashMap::default(),
             checks: FxHashMap::default(),
             services: FxHashMap::default(),
@@ -162,33 +180,24 @@ impl StateWriter {
         Self { hang_timer: Some(timer), ..self }
     }
 
-    /// Lays out the state file with one record for each VRRP instance, BFD session, service and lease, and
-    /// keeps the values that the file already has. `left` lists the services that were removed from the
-    /// configuration but may still run, each with the name of its `vrrp_takeover` block. `checks` are the checks with
-    /// probes, each with its current state.
+    /// Lays out the state file, and keeps the values that it already has.
     ///
     /// # Errors
     ///
     /// The file system is full. A replacement process then finds no records.
-    pub(crate) fn arrange(
-        &mut self,
-        instances: &[(InstanceId, InstanceKey)],
-        sessions: &[String],
-        services: &[String],
-        leases: &[String],
-        left: &[(String, u64)],
-        checks: &[(ScriptId, ProbeKey, Option<SavedCheck>)],
-    ) -> io::Result<()> {
+    pub(crate) fn arrange(&mut self, layout: Layout<'_>) -> io::Result<()> {
+        let Layout { instances, groups, sessions, services, leases, left, checks } = layout;
         let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
+        self.groups.clear();
         self.sessions.clear();
         self.checks.clear();
         self.services.clear();
         self.leases.clear();
         let has_takeovers = !services.is_empty() || !leases.is_empty();
         let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
-        let count = count + checks.len() + usize::from(has_takeovers);
+        let count = count + groups.len() + 1 + checks.len() + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
         let mut offset = HEADER_WORDS;
@@ -204,6 +213,13 @@ impl StateWriter {
             }
             offset += RECORD_WORDS;
         }
+        for (id, name) in groups {
+            let key = name_hash(name);
+            self.groups.insert(*id, offset);
+            self.write(offset + 2, &[GROUP]);
+            offset = self.write(offset, &[key, 0, GROUP + previous.groups.get(&key).map_or(0, state_word)]);
+        }
+        offset = self.write(offset, &HAS_NOTIFICATIONS);
         for name in sessions {
             let up = previous.sessions.get(&name_hash(name)).copied();
             self.sessions.insert(name.clone(), offset);
@@ -267,10 +283,9 @@ impl StateWriter {
         self.store(self.sessions.get(name), 2, session_word(up));
     }
 
-    /// Returns the states of the checks with probes that the previous VRRP process saved. Must be called before
-    /// [`Self::arrange`] rewrites the state file.
-    pub(crate) fn checks_of_predecessor(&self) -> FxHashMap<ProbeKey, SavedCheck> {
-        read_records(&self.file, host_id()).unwrap_or_default().checks
+    /// Reads the state file. Until [`Self::arrange`] rewrites it, that is what the previous VRRP process saved.
+    pub(crate) fn records(&self) -> Records {
+        read_records(&self.file, host_id()).unwrap_or_default()
     }
 
     /// Records the state of a check with probes.
@@ -297,7 +312,7 @@ impl StateWriter {
         &self,
         takeovers: impl Iterator<Item = &'a str>,
     ) -> Vec<(String, u64)> {
-        let previous = read_records(&self.file, host_id()).unwrap_or_default();
+        let previous = self.records();
         let left_in = |name: &'a str| {
             let services_left =
                 previous.left_running.iter().filter(move |(takeover, _)| *takeover == name_hash(name));
@@ -344,18 +359,17 @@ impl StateWriter {
         self.store(self.instances.get(&id), 1, now.as_nanos());
     }
 
-    /// Records the state of an instance, and whether the notify scripts for that state have yet to start.
-    pub(crate) fn record_state(&self, id: InstanceId, state: State, hooks_wait: bool) {
-        self.store(
-            self.instances.get(&id),
-            2,
-            state_word(&Record { state, last_advert: Instant::ZERO, notify_pending: hooks_wait }),
-        );
+    /// Records the state of an instance or sync group, and whether the notify scripts for that state have yet to start.
+    pub(crate) fn record_state(&self, id: InstanceId, state: State, notify_pending: bool) {
+        let word = state_word(&Record::new(state, notify_pending));
+        self.store(self.instances.get(&id), 2, word);
+        self.store(self.groups.get(&id), 2, GROUP + word);
     }
 
-    /// Records that the notify scripts for an instance's current state have started.
+    /// Records that the notify scripts for the current state of an instance or sync group have started.
     pub(crate) fn record_notify_started(&self, id: InstanceId) {
-        if let Some(word) = self.instances.get(&id).and_then(|offset| self.words.get(offset + 2)) {
+        let offset = self.instances.get(&id).or_else(|| self.groups.get(&id));
+        if let Some(word) = offset.and_then(|offset| self.words.get(offset + 2)) {
             word.fetch_and(!NOTIFY_PENDING, Ordering::Release);
         }
     }

@@ -20,7 +20,7 @@ fn the_supervisor_sees_what_the_worker_wrote_last() {
     let file = StateFile::create(None, &Records::default()).unwrap();
     let all = instances(&[1, 2]);
     let mut writer = StateWriter::map(file.share().unwrap()).unwrap();
-    writer.arrange(&all, &[], &[], &[], &[], &[]).unwrap();
+    writer.arrange(Layout { instances: &all, ..Layout::default() }).unwrap();
     assert_eq!(file.last_heartbeat(), None);
     writer.heartbeat(Instant::from_nanos(9));
     writer.record_advert(all[0].0, Instant::from_nanos(7));
@@ -39,12 +39,12 @@ fn a_restart_and_a_reload_keep_the_records() {
     let all = instances(&[1, 2, 3]);
     let file = StateFile::create(None, &Records::default()).unwrap();
     let mut first = StateWriter::map(file.share().unwrap()).unwrap();
-    first.arrange(&all[..2], &[], &[], &[], &[], &[]).unwrap();
+    first.arrange(Layout { instances: &all[..2], ..Layout::default() }).unwrap();
     first.record_advert(all[1].0, Instant::from_nanos(7));
     first.record_state(all[1].0, State::Master, false);
 
     let mut second = StateWriter::map(file.share().unwrap()).unwrap();
-    second.arrange(&[all[2].clone(), all[1].clone()], &[], &[], &[], &[], &[]).unwrap();
+    second.arrange(Layout { instances: &[all[2].clone(), all[1].clone()], ..Layout::default() }).unwrap();
     let records = file.records();
     assert_eq!(records.instance(&all[1].1), Some(&master(7)));
     assert_eq!(records.instance(&all[2].1).unwrap().state, State::Init);
@@ -63,7 +63,7 @@ fn bfd_session_states_survive_a_restart() {
     let names = ["a", "b", "c"].map(str::to_owned);
     let file = StateFile::create(None, &Records::default()).unwrap();
     let mut first = StateWriter::map(file.share().unwrap()).unwrap();
-    first.arrange(&all[..1], &names, &[], &[], &[], &[]).unwrap();
+    first.arrange(Layout { instances: &all[..1], sessions: &names, ..Layout::default() }).unwrap();
     assert_eq!(sessions(&first), []);
     first.record_session("a", true);
     first.record_session("b", false);
@@ -71,7 +71,7 @@ fn bfd_session_states_survive_a_restart() {
     first.record_state(all[0].0, State::Master, false);
     let known = [("a", true), ("b", false)];
     let mut second = StateWriter::map(file.share().unwrap()).unwrap();
-    second.arrange(&all, &names, &[], &[], &[], &[]).unwrap();
+    second.arrange(Layout { instances: &all, sessions: &names, ..Layout::default() }).unwrap();
     assert_eq!(sessions(&second), known);
     assert_eq!(file.records().instance(&all[0].1).unwrap().state, State::Master);
     assert_eq!(file.records().count(State::Init), 1, "a session is no instance");
@@ -79,7 +79,7 @@ fn bfd_session_states_survive_a_restart() {
     let handed = Records::handed_over(&file.file, [(all[0].1.clone(), build_hash(&all[0].1))].into_iter());
     file.fill(&handed).unwrap();
     let mut third = StateWriter::map(file.share().unwrap()).unwrap();
-    third.arrange(&all, &names, &[], &[], &[], &[]).unwrap();
+    third.arrange(Layout { instances: &all, sessions: &names, ..Layout::default() }).unwrap();
     assert_eq!(sessions(&third), known);
 }
 
@@ -89,14 +89,21 @@ fn service_conditions_survive_a_restart() {
     let names = ["fs", "db", "app"].map(str::to_owned);
     let file = StateFile::create(None, &Records::default()).unwrap();
     let mut first = StateWriter::map(file.share().unwrap()).unwrap();
-    first.arrange(&all, &[], &names[..2], &[], &[], &[]).unwrap();
+    first.arrange(Layout { instances: &all, services: &names[..2], ..Layout::default() }).unwrap();
     first.record_service("fs", Condition::Running);
     first.record_service("db", Condition::Stopped);
     first.record_state(all[0].0, State::Master, false);
     let handed = Records::handed_over(&file.file, [(all[0].1.clone(), build_hash(&all[0].1))].into_iter());
     file.fill(&handed).unwrap();
     let mut second = StateWriter::map(file.share().unwrap()).unwrap();
-    second.arrange(&all, &["fs".to_owned()], &names, &[], &[], &[]).unwrap();
+    second
+        .arrange(Layout {
+            instances: &all,
+            sessions: &["fs".to_owned()],
+            services: &names,
+            ..Layout::default()
+        })
+        .unwrap();
     let mut known: Vec<_> = second.services().collect();
     known.sort_unstable_by_key(|(name, _)| *name);
     assert_eq!(known, [("app", Condition::Unknown), ("db", Condition::Stopped), ("fs", Condition::Running)]);
@@ -111,7 +118,7 @@ fn a_full_file_system_is_not_fatal() {
     let mut writer = StateWriter::map(&file).unwrap();
     fcntl(&file, FcntlArg::F_ADD_SEALS(SealFlag::F_SEAL_GROW)).unwrap();
     let all = instances(&[1]);
-    assert!(writer.arrange(&all, &[], &[], &[], &[], &[]).is_err());
+    assert!(writer.arrange(Layout { instances: &all, ..Layout::default() }).is_err());
     writer.record_state(all[0].0, State::Master, true);
     writer.record_notify_started(all[0].0);
     writer.heartbeat(Instant::from_nanos(9));
@@ -129,6 +136,8 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
         left_running: [(1, 5), (2, 5)].into(),
         leases: [(2, [77, 9]), (1, [78, 0])].into(),
         has_takeover_file: true,
+        groups: [(3, Record::new(State::Fault, true))].into_iter().collect(),
+        has_notifications: true,
     };
     let text = known.to_bytes(1);
     assert_eq!(Records::read(&text, 1), Some(known));
@@ -146,7 +155,14 @@ fn leases_survive_a_restart() {
     let writer = || StateWriter::map(file.share().unwrap()).unwrap();
     let (all, names) = (instances(&[1, 2]), ["web".to_owned(), "db".to_owned()]);
     let mut first = writer();
-    first.arrange(&all, &[], &["fs".to_owned()], &names, &[], &[]).unwrap();
+    first
+        .arrange(Layout {
+            instances: &all,
+            services: &["fs".to_owned()],
+            leases: &names,
+            ..Layout::default()
+        })
+        .unwrap();
     assert_eq!(first.leases().count(), 0);
     let until = |nanos| Some(Instant::from_nanos(nanos));
     first.record_lease("web", LeaseId(7), until(9));
@@ -154,7 +170,7 @@ fn leases_survive_a_restart() {
     first.record_service("fs", Condition::Running);
     first.record_state(all[0].0, State::Master, false);
     let mut second = writer();
-    second.arrange(&all[..1], &[], &[], &names[..1], &[], &[]).unwrap();
+    second.arrange(Layout { instances: &all[..1], leases: &names[..1], ..Layout::default() }).unwrap();
     let known: Vec<_> = second.leases().collect();
     assert_eq!(known, [("web".to_owned(), LeaseId(7), until(9))]);
     assert_eq!(file.records().instance(&all[0].1).unwrap().state, State::Master);
@@ -167,7 +183,15 @@ fn services_left_running_survive_a_restart() {
     let (all, names) = (instances(&[1]), ["web".to_owned()]);
     let left = [("web".to_owned(), 7), ("db".to_owned(), 8), ("web".to_owned(), 9)];
     let mut first = writer();
-    first.arrange(&all, &[], &["fs".to_owned()], &names, &left, &[]).unwrap();
+    first
+        .arrange(Layout {
+            instances: &all,
+            services: &["fs".to_owned()],
+            leases: &names,
+            left: &left,
+            ..Layout::default()
+        })
+        .unwrap();
     first.record_service("fs", Condition::Running);
     first.record_lease("web", LeaseId(7), None);
     assert_eq!(first.left_running(), left);
@@ -180,9 +204,9 @@ fn services_left_running_survive_a_restart() {
     file.fill(&file.records().resumed(&[])).unwrap();
     assert_eq!(known().len(), 2);
     let mut second = writer();
-    second.arrange(&all, &[], &[], &names, &known(), &[]).unwrap();
+    second.arrange(Layout { instances: &all, leases: &names, left: &known(), ..Layout::default() }).unwrap();
     assert_eq!(second.leases().count(), 1);
-    second.arrange(&all, &[], &[], &names, &[], &[]).unwrap();
+    second.arrange(Layout { instances: &all, leases: &names, ..Layout::default() }).unwrap();
     assert_eq!(known(), []);
 }
 
@@ -193,11 +217,18 @@ fn the_takeover_file_is_valid_only_after_a_worker_that_writes_it() {
     let file = StateFile::create(None, &released).unwrap();
     let writer = || StateWriter::map(file.share().unwrap()).unwrap();
     assert!(file.records().has_takeovers() && !writer().predecessor_saved_takeovers());
-    writer().arrange(&instances(&[1]), &[], &["fs".to_owned()], &["web".to_owned()], &[], &[]).unwrap();
+    writer()
+        .arrange(Layout {
+            instances: &instances(&[1]),
+            services: &["fs".to_owned()],
+            leases: &["web".to_owned()],
+            ..Layout::default()
+        })
+        .unwrap();
     assert_eq!(file.records().services, released.services);
     file.clear_instances();
     assert!(writer().predecessor_saved_takeovers());
-    writer().arrange(&instances(&[1]), &[], &[], &[], &[], &[]).unwrap();
+    writer().arrange(Layout { instances: &instances(&[1]), ..Layout::default() }).unwrap();
     assert!(!file.records().has_takeovers());
 }
 
@@ -207,10 +238,10 @@ fn the_states_of_checks_survive_a_restart_and_an_upgrade() {
     let mut first = StateWriter::map(file.share().unwrap()).unwrap();
     let state = |is_up| SavedCheck { is_up, since: Instant::from_nanos(7) };
     let checks = [0, 1, 2].map(|id| (ScriptId(id), ProbeKey(id.into()), (id == 0).then(|| state(true))));
-    first.arrange(&instances(&[1]), &[], &[], &[], &[], &checks).unwrap();
+    first.arrange(Layout { instances: &instances(&[1]), checks: &checks, ..Layout::default() }).unwrap();
     first.record_check(ScriptId(1), &state(false));
     let expected = FxHashMap::from_iter([(ProbeKey(0), state(true)), (ProbeKey(1), state(false))]);
-    assert_eq!(first.checks_of_predecessor(), expected);
+    assert_eq!(first.records().checks, expected);
     file.fill(&Records::handed_over(&file.file, std::iter::empty())).unwrap();
     assert_eq!(file.records().checks, expected);
     file.clear_instances();

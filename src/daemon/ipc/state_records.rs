@@ -55,11 +55,16 @@ pub(crate) const LEASE_UNTIL: u64 = 65;
 pub(crate) const CHECK_UNKNOWN: u64 = 68;
 const CHECK_DOWN: u64 = 69;
 const CHECK_UP: u64 = 70;
+/// A record that shows that the writer saves the notifications of sync groups. Releases up to 84e3157 drop it.
+pub(crate) const HAS_NOTIFICATIONS: [u64; RECORD_WORDS] = [0, 0, 71];
+/// A sync group's record holds its name hash, and this number plus the state field of an instance's record.
+pub(crate) const GROUP: u64 = 72;
 /// The VRRP states, indexed by their value in the state file.
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
     [Condition::Unknown, Condition::Stopped, Condition::Running, Condition::Broken, Condition::Unclean];
-/// The saved state of one VRRP instance.
+
+/// The saved state of one VRRP instance or sync group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Record {
     pub(crate) state: State,
@@ -69,10 +74,20 @@ pub(crate) struct Record {
     pub(crate) notify_pending: bool,
 }
 
+impl Record {
+    /// Creates a record without an advert.
+    pub(crate) fn new(state: State, notify_pending: bool) -> Self {
+        Self { state, last_advert: Instant::ZERO, notify_pending }
+    }
+}
+
 /// The parsed contents of a state file. Everything is keyed by a hash of its name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Records {
     pub(crate) instances: FxHashMap<u64, Record>,
+    pub(crate) groups: FxHashMap<u64, Record>,
+    /// Whether the writer has saved `groups`.
+    pub(crate) has_notifications: bool,
     /// Whether each BFD session is up.
     pub(crate) sessions: FxHashMap<u64, bool>,
     pub(crate) checks: FxHashMap<ProbeKey, SavedCheck>,
@@ -106,6 +121,7 @@ impl Records {
         for (index, entry) in entries.iter().enumerate() {
             match *entry {
                 TAKEOVER_FILE => records.has_takeover_file = true,
+                HAS_NOTIFICATIONS => records.has_notifications = true,
                 [key, _, SESSION_DOWN] => drop(records.sessions.insert(key, false)),
                 [key, _, SESSION_UP] => drop(records.sessions.insert(key, true)),
                 [key, since, kind @ (CHECK_DOWN | CHECK_UP)] => {
@@ -121,6 +137,7 @@ impl Records {
                 },
                 [key, last_advert, kind] => {
                     records.instances.extend(record(last_advert, kind).map(|record| (key, record)));
+                    records.groups.extend(record(0, kind.wrapping_sub(GROUP)).map(|record| (key, record)));
                     records.services.extend(condition(kind).map(|condition| (key, condition)));
                 }
             }
@@ -152,8 +169,11 @@ impl Records {
             )
         };
         let instances = past.iter().map(record).collect();
+        // Only masters resume, so any other group starts again and is notified again.
+        let mut groups = self.groups.clone();
+        groups.retain(|_, group| group.state == State::Master && !past.is_empty());
         let (sessions, checks, services) = Default::default();
-        Self { instances, sessions, checks, services, ..self.clone() }
+        Self { instances, groups, sessions, checks, services, ..self.clone() }
     }
 
     /// Returns the saved state of the VRRP instance with this key.
@@ -177,6 +197,8 @@ impl Records {
         entries.extend(
             self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), state_word(one)]),
         );
+        entries.extend(self.groups.iter().map(|(key, one)| [*key, 0, GROUP + state_word(one)]));
+        entries.extend(self.has_notifications.then_some(HAS_NOTIFICATIONS));
         entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));
         entries.extend(self.checks.iter().map(|(key, one)| [key.0, one.since.as_nanos(), check_word(one)]));
         entries.extend(self.services.iter().map(|(key, condition)| [*key, 0, condition_word(*condition)]));
@@ -231,7 +253,7 @@ pub(crate) fn condition(word: u64) -> Option<Condition> {
     CONDITIONS.get(code).copied()
 }
 
-/// Hashes the name of a BFD session, service or `vrrp_takeover` block. The result is the same in every build
+/// Hashes the name of a sync group, BFD session, service or `vrrp_takeover` block. The result is the same in every build
 /// (FNV-1a), so it survives an upgrade.
 pub(crate) fn name_hash(name: &str) -> u64 {
     stable_hash(name.bytes())

@@ -56,7 +56,7 @@ pub enum Action {
     RefreshClaimFilter,
     /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
-    /// Save the new state of a check with probes, for [`super::Event::SavedChecks`].
+    /// Save the new state of a check with probes, for [`super::Resume::checks`].
     SaveCheck(ScriptId, SavedCheck),
 }
 

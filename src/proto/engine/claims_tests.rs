@@ -47,7 +47,7 @@ impl Master {
         master.handle(Event::Link(eth0));
         let own = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
         master.handle(Event::Address(own));
-        master.handle(Event::Start(&[]));
+        master.handle(Event::Start(&Default::default()));
         master
     }
 

@@ -31,6 +31,7 @@ use super::problems::{Impairments, ProblemView};
 use super::reconfiguration::{Reconfiguration, vips_ahead_of};
 use super::reload::{ReloadPlan, ReloadStep};
 use super::removals::Removals;
+use super::resume::Resume;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 use super::statics::StaticResources;
 use super::takeover_status::TakeoverStatus;
@@ -109,7 +110,7 @@ pub struct Engine {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
-    /// The engine collects interfaces, addresses and saved state. No instance has started yet.
+    /// The engine collects interfaces, addresses and tracked values. No instance has started yet.
     Gathering,
     Running,
     Stopped,
@@ -410,7 +411,7 @@ impl Engine {
         self.admin.take_changed(&self.instances)
     }
 
-    /// Returns the unmanaged services, if they have changed since the last call. See [`Event::Unmanaged`].
+    /// Returns the unmanaged services, if they have changed since the last call.
     pub fn take_unmanaged(&mut self) -> Option<Unmanaged> {
         self.service_commands.take_changed()
     }
@@ -435,12 +436,12 @@ impl Engine {
         entries.flat_map(|entry| entry.services().left_running().map(|service| (entry.name(), service)))
     }
 
-    /// Returns the etcd leases to save, which a restarted VRRP process receives as [`Event::Leases`].
+    /// Returns the etcd leases to save, which a restarted VRRP process receives in [`Resume::leases`].
     pub fn leases(&self) -> impl Iterator<Item = SavedLease> {
         self.takeovers.saved_leases()
     }
 
-    /// Returns the state of the `vrrp_takeover` blocks to save for [`Event::Takeovers`]. Returns `None`
+    /// Returns the state of the `vrrp_takeover` blocks to save for [`Resume::takeovers`]. Returns `None`
     /// before [`Event::Start`], while the state that the previous VRRP process saved is still valid.
     pub fn saved_takeovers(&self) -> Option<Vec<SavedTakeover>> {
         let (instances, admin, commands) = (&self.instances, &self.admin, &self.commands);
@@ -448,16 +449,32 @@ impl Engine {
         (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
     }
 
-    /// Returns the instance states to save, which a restarted VRRP process receives in [`Event::Start`].
-    pub fn resume_states(&self) -> Vec<ResumeState> {
+    /// Returns the ID and name of each sync group, and the state that was last notified for it.
+    pub fn groups(&self) -> impl Iterator<Item = (InstanceId, &Arc<str>, Option<State>)> {
+        self.groups.notified()
+    }
+
+    /// Returns the state from which another engine resumes, provided that all actions so far have been performed.
+    pub fn save(&self) -> Resume {
         let state = |instance: &Instance| ResumeState {
             key: instance.settings().key(),
-            state: instance.reported_state(),
+            state: instance.notified_state(),
             last_advert: instance.last_advert().unwrap_or(Instant::ZERO),
-            is_notify_pending: false,
+            is_notify_pending: instance.must_renotify(),
             replay: instance.replay_state(),
         };
-        self.instances().map(state).collect()
+        Resume {
+            instances: self.instances().map(state).collect(),
+            groups: self.groups().filter_map(|(_, name, state)| Some((name.clone(), state?))).collect(),
+            admin_states: self.admin.save(&self.instances),
+            unmanaged: self.service_commands.save(),
+            checks: self.tracking.save_checks(),
+            services: self.services().collect(),
+            left_running: self.left_running().map(|(name, service)| (name.to_owned(), service)).collect(),
+            takeovers: self.saved_takeovers().unwrap_or_default(),
+            leases: self.leases().collect(),
+            is_stopping: self.takeovers.is_shutting_down(),
+        }
     }
 }
 
@@ -511,18 +528,7 @@ impl Engine {
         self.is_timer_only = matches!(event, Event::Packet(..)) && !self.needs_every_event();
         match event {
             Event::Prepare(wanted) => self.prepare_interfaces(wanted, out),
-            Event::AdminStates(states) => self.admin.restore(&states, &self.instances),
-            Event::Unmanaged(services) => self.service_commands.restore(services),
-            Event::Services(conditions) => self.takeovers.inherit_conditions(conditions),
-            Event::LeftRunning(services) => self.takeovers.inherit_left_running(&services),
-            Event::Takeovers(takeovers) => self.takeovers.inherit_takeovers(takeovers),
-            Event::ShuttingDown => {
-                self.takeovers.resume_shutdown();
-                self.tracking.cancel_first_runs();
-            }
-            Event::Leases(leases) => self.takeovers.inherit_leases(leases),
-            Event::SavedChecks(checks) => self.tracking.resume_checks(checks),
-            Event::Start(previous) => self.start(now, previous, out),
+            Event::Start(resume) => self.start(now, resume, out),
             Event::Due => self.run_timers(now, out),
             Event::Packet(listen, datagram) => self.receive(now, listen, &datagram, out),
             Event::Tapped(interface, datagram) => self.count_tapped(now, interface, &datagram, out),
@@ -690,13 +696,34 @@ impl Engine {
     }
 
     /// Starts every instance, in the state that the previous VRRP process left if there was one.
-    fn start(&mut self, now: Instant, saved: &[ResumeState], out: &mut Vec<Action>) {
+    fn start(&mut self, now: Instant, resume: &Resume, out: &mut Vec<Action>) {
+        let Resume {
+            instances,
+            groups,
+            admin_states,
+            unmanaged,
+            checks,
+            services,
+            left_running,
+            takeovers,
+            leases,
+            is_stopping,
+        } = resume;
+        self.admin.restore(admin_states, &self.instances);
+        self.service_commands.restore(unmanaged.clone());
+        self.tracking.resume_checks(checks);
+        self.groups.resume(groups);
+        self.takeovers.inherit_left_running(left_running);
+        if *is_stopping {
+            self.takeovers.resume_shutdown();
+            self.tracking.cancel_first_runs();
+        }
         self.stage = Stage::Running;
         self.synchronize_time_limits(now, Duration::ZERO);
         self.own_interfaces.ensure_all(now, &self.interfaces, out);
         self.statics.add_missing(&self.model.statics, &self.interfaces, out);
         let mut by_key: HashMap<_, VecDeque<&ResumeState>> = HashMap::new();
-        for state in saved {
+        for state in instances {
             by_key.entry(&state.key).or_default().push_back(state);
         }
         let previous: Vec<Option<&ResumeState>> = self
@@ -706,7 +733,9 @@ impl Engine {
         let was_master = |slot: usize| previous[slot].is_some_and(|saved| saved.state == State::Master);
 
         let model = self.model.clone();
-        self.run_coordinator(now, out, |takeovers, cx| takeovers.start(&model, &previous, cx));
+        self.run_coordinator(now, out, |coordinator, cx| {
+            coordinator.start(&model, &previous, services, takeovers, leases, cx)
+        });
         self.withhold_vips();
         self.service_commands.apply_unmanaged(&mut self.takeovers);
         for slot in 0..self.instances.len() {
@@ -715,7 +744,6 @@ impl Engine {
             }
         }
         self.assess_groups();
-        self.groups.assume_notified(|slot| previous[slot].map(|saved| saved.state));
 
         let first = out.len();
         // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.

@@ -83,7 +83,7 @@ pub(in crate::engine) fn started(instances: impl Into<Vec<VrrpInstance>>) -> Eng
     ] {
         assert_eq!(handle(&mut engine, 0, event), []);
     }
-    handle(&mut engine, 0, Event::Start(&[]));
+    handle(&mut engine, 0, Event::Start(&Default::default()));
     engine
 }
 
@@ -156,7 +156,7 @@ fn receive_buffer_is_the_sum_over_the_instances_of_a_socket() {
     let mut engine = Engine::new(model(all(Some(500))), at(0));
     handle(&mut engine, 0, Event::Link(link(2, "eth0", true)));
     handle(&mut engine, 0, Event::Address(on_eth0("10.0.0.1")));
-    let actions = handle(&mut engine, 0, Event::Start(&[]));
+    let actions = handle(&mut engine, 0, Event::Start(&Default::default()));
     assert_eq!(sizes(&actions), [(group, 1_000), (group, 1_500)]);
     assert_eq!(sizes(&reload(&mut engine, all(Some(500)))), []);
     assert_eq!(sizes(&reload(&mut engine, all(Some(700)))), [(group, 1_700)]);
@@ -254,7 +254,7 @@ fn unicast_instances_of_one_key_are_each_kept_and_each_ended() {
 #[test]
 fn instances_with_one_key_each_resume_after_a_restart() {
     let both = || [unicast(51, "10.0.0.2", "10.0.0.100"), unicast(51, "10.0.0.3", "10.0.0.101")];
-    let saved = started(both()).resume_states();
+    let saved = started(both()).save();
     let mut successor = Engine::new(model(both()), at(500));
     handle(&mut successor, 500, Event::Link(link(2, "eth0", true)));
     handle(&mut successor, 500, Event::Address(on_eth0("10.0.0.9")));

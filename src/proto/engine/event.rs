@@ -5,16 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{InstanceKey, Model, OwnInterface, TrackProcess};
+use vrrpd_model::config::{Model, OwnInterface, TrackProcess};
 use vrrpd_model::units::IfIndex;
 
-use super::{AdminOverride, Listen, OperatorCommand, SavedLease, SavedTakeover, ScriptId, Unmanaged};
+use super::{Listen, OperatorCommand, Resume, ScriptId};
 use crate::bfd;
 use crate::packet::{Datagram, ReceivedClaim};
 use crate::takeover::lease;
-use crate::takeover::services::{CallId, CallResult, Condition};
-use crate::track::{Link, LinkAddress, Outcome, RunResult, SavedCheck};
-use crate::vrrp::{ResumeState, Routing};
+use crate::takeover::services::{CallId, CallResult};
+use crate::track::{Link, LinkAddress, Outcome, RunResult};
+use crate::vrrp::Routing;
 
 /// An input to the engine. The time at which it happened is passed with it.
 #[derive(Debug)]
@@ -22,30 +22,9 @@ pub enum Event<'a> {
     /// Create the given VMAC and ipvlan interfaces now, so that they exist at the following [`Event::Start`]
     /// or [`Event::Reload`].
     Prepare(&'a [OwnInterface]),
-    /// The saved administrative states of the instances; must precede [`Event::Start`].
-    AdminStates(Vec<(InstanceKey, AdminOverride)>),
-    /// The services that `vrrpd service unmanage` had excluded from monitoring before this process started;
-    /// must precede [`Event::Start`].
-    Unmanaged(Unmanaged),
-    /// The last known state of each service in the previous VRRP process, by name; must precede
-    /// [`Event::Start`].
-    Services(Vec<(String, Condition)>),
-    /// The services that a reload removed but that the previous VRRP process could not stop. Each is identified by the
-    /// name of its `vrrp_takeover` block and a number.
-    LeftRunning(Vec<(String, u64)>),
-    /// The state of the `vrrp_takeover` blocks that the previous VRRP process saved; must precede
-    /// [`Event::Start`].
-    Takeovers(Vec<SavedTakeover>),
-    /// The previous VRRP process died during a shutdown, so no service may be started. This event must precede
-    /// [`Event::Start`].
-    ShuttingDown,
-    /// The etcd leases of the previous VRRP process; must precede [`Event::Start`].
-    Leases(Vec<SavedLease>),
-    /// The states of the checks with probes that the previous VRRP process saved; must precede [`Event::Start`].
-    SavedChecks(Vec<(ScriptId, SavedCheck)>),
-    /// Start all instances, resuming the given states that a previous VRRP process saved, if any. All existing links
-    /// and addresses must have been reported before this event.
-    Start(&'a [ResumeState]),
+    /// Start all instances, and resume the work of the previous VRRP process if there was one. All existing links and
+    /// addresses must have been reported before this event.
+    Start(&'a Resume),
     /// The time at which the VRRP engine asked to be woken has passed.
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].

@@ -160,7 +160,7 @@ mod tests {
         let (interface, address) = (IfIndex::new(2).unwrap(), ip("10.0.0.1"));
         let own = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
         handle(&mut engine, 0, Event::Address(own));
-        handle(&mut engine, 0, Event::Start(&[]));
+        handle(&mut engine, 0, Event::Start(&Default::default()));
         assert_eq!(engine.announced().count(), 2);
         engine
     }

@@ -145,13 +145,16 @@ impl SyncGroups {
         }
     }
 
-    /// After a restart of the VRRP process, marks a sync group as already notified if all its members had the same
-    /// state before the restart. The group's notify scripts then do not run again for that state.
-    pub(super) fn assume_notified(&mut self, previous_state: impl Fn(usize) -> Option<State>) {
+    /// Returns the ID and name of each group, and the state that was last notified for it.
+    pub(super) fn notified(&self) -> impl Iterator<Item = (InstanceId, &Arc<str>, Option<State>)> {
+        self.groups.iter().map(|group| (group.id, &group.name, group.notified))
+    }
+
+    /// Records the states that the previous VRRP process has notified, so that they are not notified again.
+    pub(super) fn resume(&mut self, notified: &[(Arc<str>, State)]) {
+        let notified: HashMap<_, _> = notified.iter().cloned().collect();
         for group in &mut self.groups {
-            let mut states = group.members.iter().map(|slot| previous_state(*slot));
-            let first = states.next().flatten();
-            group.notified = first.filter(|first| states.all(|state| state == Some(*first)));
+            group.notified = notified.get(&group.name).copied();
         }
     }
 

@@ -14,6 +14,7 @@ use vrrpd_model::units::{
 };
 
 use super::*;
+use crate::engine::Resume;
 use crate::engine::{Engine, Event, Listen, ListenTo, ScriptId};
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use crate::track::{Link, LinkAddress, Outcome, ScriptAction};
@@ -112,14 +113,14 @@ impl Host {
         host
     }
 
-    fn started_with(model: Model, saved: &[ResumeState]) -> (Self, Vec<String>) {
+    fn started_with(model: Model, saved: &Resume) -> (Self, Vec<String>) {
         let mut host = Self::gathering(model);
         let trace = host.handle(0, Event::Start(saved));
         (host, trace)
     }
 
     fn started(model: Model) -> Self {
-        Self::started_with(model, &[]).0
+        Self::started_with(model, &Resume::default()).0
     }
 
     /// Handles an event, and describes the resulting adverts, address changes and notifications.
@@ -229,7 +230,7 @@ fn master_group() -> Host {
 
 #[test]
 fn at_the_start_a_group_in_backup_is_notified_before_its_members() {
-    let (_, trace) = Host::started_with(grouped(members(&[150, 150])), &[]);
+    let (_, trace) = Host::started_with(grouped(members(&[150, 150])), &Resume::default());
     assert_eq!(trace, ["G BACKUP", "V1 removes", "V1 BACKUP", "V2 removes", "V2 BACKUP"]);
 }
 
@@ -389,7 +390,7 @@ fn owners_in_a_group_claim_together_after_one_interval() {
 
 #[test]
 fn restarted_worker_resumes_a_group_without_notifications() {
-    let saved = master_group().engine.resume_states();
+    let saved = master_group().engine.save();
     let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &saved);
     assert_eq!(host.states(), ALL_MASTER);
     assert!(!trace.iter().any(|line| line.contains("MASTER")), "{trace:?}");
@@ -397,8 +398,16 @@ fn restarted_worker_resumes_a_group_without_notifications() {
 }
 
 #[test]
+fn restarted_worker_notifies_a_group_whose_scripts_had_not_started() {
+    let saved = Resume { groups: Vec::new(), ..master_group().engine.save() };
+    let (_, mut trace) = Host::started_with(grouped(members(&[150, 150])), &saved);
+    trace.retain(|line| line.contains("MASTER"));
+    assert_eq!(trace, ["G MASTER"]);
+}
+
+#[test]
 fn restarted_worker_with_a_faulty_member_releases_the_whole_group() {
-    let saved = master_group().engine.resume_states();
+    let saved = master_group().engine.save();
     let mut model = grouped(members(&[150, 150]));
     let name = IfName::new("eth9").unwrap();
     let tracked = vrrpd_model::config::TrackInterface { name, weight: Weight::FAULT, reverse: false };
@@ -459,7 +468,8 @@ fn group_added_by_a_reload_is_notified() {
 
 #[test]
 fn pending_track_script_keeps_the_whole_group_in_init() {
-    let (mut host, trace) = Host::started_with(with_script(grouped(members(&[150, 150]))), &[]);
+    let (mut host, trace) =
+        Host::started_with(with_script(grouped(members(&[150, 150]))), &Resume::default());
     assert_eq!(trace, ["V1 removes", "V2 removes"]);
     assert_eq!(host.states(), [State::Init, State::Init]);
     host.script = BAD;

@@ -23,6 +23,7 @@ mod problems;
 mod reconfiguration;
 mod reload;
 mod removals;
+mod resume;
 mod schedule;
 mod snapshot;
 mod statics;
@@ -39,6 +40,7 @@ pub use commands::{
 };
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
+pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;
 pub use taps::Tap;

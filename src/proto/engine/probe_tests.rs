@@ -97,7 +97,6 @@ fn a_new_state_is_saved_before_it_takes_effect_and_is_resumed() {
     let saved = SavedCheck { is_up: false, since: at(0) };
     assert_eq!(actions[0], Action::SaveCheck(CHECK, saved));
     let mut second = Host::gathering(model(80));
-    second.handle(0, Event::SavedChecks(vec![(CHECK, saved)]));
-    second.handle(0, Event::Start(&[]));
+    second.handle(0, Event::Start(&first.engine.save()));
     assert_eq!(second.states()[1], State::Fault);
 }

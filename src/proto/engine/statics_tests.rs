@@ -60,7 +60,7 @@ fn describe(action: &Action) -> Vec<String> {
 fn started() -> Engine {
     let mut engine = Engine::new(model(statics()), Instant::ZERO);
     assert_eq!(handle(&mut engine, link(3, "eth1", true)), Vec::<String>::new(), "nothing before the start");
-    let all = handle(&mut engine, Event::Start(&[]));
+    let all = handle(&mut engine, Event::Start(&Default::default()));
     assert_eq!(
         all,
         ["+10.0.0.1", "+10.0.0.2", "+route 10.1.0.0/16 dev eth1", "+route 10.2.0.0/16", "+rule 5: from all"]

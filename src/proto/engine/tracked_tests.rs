@@ -80,7 +80,7 @@ fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
         let (instances, virtual_servers) = (members(&[255, 255]), vec![VirtualServer::of(service)]);
         let mut host = Host::gathering(Model { instances, virtual_servers, ..Model::default() });
         host.handle(0, Event::Ipvs(IpvsStatus::NotYet));
-        let trace = host.handle(0, Event::Start(saved));
+        let trace = host.handle(0, Event::Start(&Resume { instances: saved.to_vec(), ..Resume::default() }));
         (host, trace.into_iter().filter(|line| line.contains("sends")).collect::<Vec<_>>())
     };
     let (mut host, trace) = started(&[]);
@@ -205,7 +205,7 @@ fn bfd_session_keeps_its_state_over_a_start_and_a_reload() {
     let mut model = with_session([(0, false), (20, false)]);
     let mut host = Host::gathering(model.clone());
     host.handle(0, session(true));
-    host.handle(0, Event::Start(&[]));
+    host.handle(0, Event::Start(&Default::default()));
     assert_eq!((host.states(), priorities(&host)), (ALL_BACKUP.into(), vec![100, 120]));
     Arc::make_mut(&mut model.instances[0]).priority = Priority::new(90).unwrap();
     assert_eq!(host.handle(1, Event::Reload(Box::new(model.clone()))), Vec::<String>::new());

@@ -286,10 +286,19 @@ impl Tracking {
         &mut self.probe_deadlines
     }
 
-    pub(super) fn resume_checks(&mut self, saved: Vec<(ScriptId, SavedCheck)>) {
-        for (id, state) in saved {
-            if let Some(&index) = self.check_indexes.get(&id) {
-                self.checks[index].1.resume(state);
+    pub(super) fn save_checks(&self) -> Vec<(Arc<VrrpScript>, SavedCheck)> {
+        self.probed_checks()
+            .filter_map(|(_, check)| Some((check.settings().clone(), check.saved()?)))
+            .collect()
+    }
+
+    pub(super) fn resume_checks(&mut self, saved: &[(Arc<VrrpScript>, SavedCheck)]) {
+        let by_name: HashMap<_, _> = saved.iter().map(|saved| (&saved.0.name, saved)).collect();
+        for (_, check) in &mut self.checks {
+            if let Some((settings, state)) = by_name.get(&check.settings().name)
+                && settings == check.settings()
+            {
+                check.resume(*state);
             }
         }
     }

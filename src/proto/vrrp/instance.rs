@@ -1160,18 +1160,29 @@ impl Instance {
         }
     }
 
+    /// Returns the state that this or a previous VRRP process has notified last; INIT if there is none.
+    pub fn notified_state(&self) -> State {
+        self.notified.unwrap_or(State::Init)
+    }
+
+    /// Whether the previous VRRP process had yet to start the scripts for [`Self::notified_state`], and no state has
+    /// been notified since.
+    pub fn must_renotify(&self) -> bool {
+        self.must_renotify
+    }
+
     /// Emits a notification. A state that has already been notified is not repeated.
     fn notify(&mut self, kind: NoticeKind, out: &mut Vec<Action>) {
         if self.is_withheld && kind == NoticeKind::Entered(State::Master) {
             // MASTER is notified only when the VIPs have been added.
             return;
         }
-        if let NoticeKind::Entered(state) = kind
-            && self.notified.replace(state) == Some(state)
-            && !std::mem::take(&mut self.must_renotify)
-        {
-            // This happens only after a restart: the previous VRRP process has already run the scripts.
-            return;
+        if let NoticeKind::Entered(state) = kind {
+            let is_repeat = self.notified.replace(state) == Some(state);
+            if !std::mem::take(&mut self.must_renotify) && is_repeat {
+                // This happens only after a restart: the previous VRRP process has already run the scripts.
+                return;
+            }
         }
         out.push(Action::Notify(Notice {
             name: self.name.clone(),

@@ -10,15 +10,15 @@ use vrrpd_model::config::{InstanceKey, Model, OwnInterface, OwnKind, Prefix, Vrr
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
 use vrrpd_proto::engine::{
-    AdminOverride, Engine, InstanceId, InterfaceRequest, Listen, ListenTo, OperatorReply, SavedLease,
-    ScriptId, Unmanaged,
+    AdminOverride, Engine, InstanceId, InterfaceRequest, Listen, ListenTo, OperatorReply, Resume, ScriptId,
+    Unmanaged,
 };
 use vrrpd_proto::packet::ReceivedClaim;
 use vrrpd_proto::takeover::fence;
 use vrrpd_proto::takeover::lease::QueryReply;
 use vrrpd_proto::takeover::services::{CallId, CallResult, Task};
 use vrrpd_proto::track::{Link, LinkAddress, Stacking, StackingKind};
-use vrrpd_proto::vrrp::{ResumeState, Routing};
+use vrrpd_proto::vrrp::Routing;
 
 use super::bfd::BfdPacket;
 use super::saved::SavedServices;
@@ -113,8 +113,8 @@ pub struct Host {
     /// Packets that arrived while the daemon was paused, with their arrival times.
     pub(super) packets: VecDeque<(Instant, Listen, Rc<Packet>)>,
     pub(super) queued_inputs: VecDeque<Input>,
-    /// The instance states from which a restarted VRRP process resumes.
-    pub(super) resume_states: Vec<ResumeState>,
+    /// What a killed VRRP process has left for its replacement.
+    pub(super) resume: Resume,
     /// The administrative states that `vrrpd switchover` and `vrrpd maintenance` have set, as the supervisor
     /// stores them.
     pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
@@ -136,8 +136,6 @@ pub struct Host {
     pub(super) fence_calls: Vec<FenceCall>,
     /// For each instance with an etcd lease, the time by which the kernel must have removed its VIPs.
     pub(super) expiries: BTreeMap<InstanceId, Instant>,
-    /// The etcd leases that a restarted VRRP process inherits.
-    pub(super) leases: Vec<SavedLease>,
     /// The daemon is shutting down, and exits when its services have stopped.
     pub(super) is_stopping: bool,
     /// Whether the supervisor was killed. A new daemon then starts when the VRRP process has exited.

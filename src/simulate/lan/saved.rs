@@ -1,7 +1,7 @@
 //! Simulates the files in which the VRRP process saves the state of its services, so that it can resume after
 //! a restart.
 
-use vrrpd_proto::engine::{Engine, Event, SavedTakeover};
+use vrrpd_proto::engine::{Engine, Resume, SavedTakeover};
 use vrrpd_proto::takeover::services::{CallId, Condition};
 
 /// The state of the services that the VRRP process saves for its next restart.
@@ -39,12 +39,10 @@ impl SavedServices {
         }
     }
 
-    /// Returns the events that restore the saved state in a restarted VRRP process, before [`Event::Start`].
-    pub(super) fn events(&self) -> Vec<Event<'static>> {
-        vec![
-            Event::LeftRunning(self.left_running.clone()),
-            Event::Takeovers(self.takeovers.clone()),
-            Event::Services(self.conditions.clone()),
-        ]
+    /// Replaces the services in `resume` with the saved ones, so that a change which the engine failed to report is
+    /// lost, as it would be in the daemon.
+    pub(super) fn apply_to(&self, resume: Resume) -> Resume {
+        let Self { conditions: services, left_running, takeovers } = self.clone();
+        Resume { services, left_running, takeovers, ..resume }
     }
 }

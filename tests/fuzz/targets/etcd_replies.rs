@@ -37,7 +37,7 @@ pub(super) fn run(input: &[u8]) {
 
 /// Lets a node win the election and ask for the lease.
 fn run_node(server: &mut Server<'_>) {
-    let (mut node, mut was_granted) = (Node::start(&MODEL, [], &[]), false);
+    let (mut node, mut was_granted) = (Node::start(&MODEL), false);
     let leased = MODEL.instances.iter().find(|instance| instance.name == "db").unwrap();
     for step in [0, 3500, 100, 100, 100, 1000, 1000, 1000] {
         node.advance(Duration::from_millis(step));

@@ -12,11 +12,10 @@ use vrrpd_control::{ControlService, Description, serve_connection};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::balancer::{self, Balancer, RealServerOverride, StatusCursor, StatusPage};
-use vrrpd_proto::engine::{Action, Engine, EtcdQuery, Event, Listen};
+use vrrpd_proto::engine::{Action, Engine, EtcdQuery, Event, Listen, Resume};
 use vrrpd_proto::takeover::fence::FenceCommand;
 use vrrpd_proto::takeover::services::{ServiceCommand, Task, ocf};
 use vrrpd_proto::track::{Link, LinkAddress, Outcome};
-use vrrpd_proto::vrrp::ResumeState;
 
 use super::support::{assert_printable, exchange};
 
@@ -35,7 +34,7 @@ pub(super) static MODEL: LazyLock<Model> = LazyLock::new(|| {
 thread_local! {
     /// The control process of a node that has become MASTER, for the targets that do not change its state.
     pub(super) static SERVICE: Rc<ControlService> = {
-        let mut node = Node::start(&MODEL, [], &[]);
+        let mut node = Node::start(&MODEL);
         node.advance(Duration::from_secs(4));
         Rc::new(node.service())
     };
@@ -52,12 +51,12 @@ pub(super) struct Node {
 }
 
 impl Node {
-    /// Starts a node. `saved` and `resumed` are what a previous VRRP process has left.
-    pub(super) fn start(
-        model: &Model,
-        saved: impl IntoIterator<Item = Event<'static>>,
-        resumed: &[ResumeState],
-    ) -> Self {
+    pub(super) fn start(model: &Model) -> Self {
+        Self::resume(model, &Resume::default())
+    }
+
+    /// Starts a node with what a previous VRRP process has left.
+    pub(super) fn resume(model: &Model, resumed: &Resume) -> Self {
         let (engine, queries) = (Engine::new(model.clone(), START), VecDeque::new());
         let mut node = Self { engine, now: START, sockets: Vec::new(), queries, is_service_running: false };
         node.handle(Event::Clock(BOOT));
@@ -67,9 +66,6 @@ impl Node {
             let address =
                 LinkAddress { interface: ETH0, address, prefix_len, secondary: false, tentative: false };
             node.handle(Event::Address(address));
-        }
-        for event in saved {
-            node.handle(event);
         }
         node.handle(Event::Start(resumed));
         node

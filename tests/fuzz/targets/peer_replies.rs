@@ -12,7 +12,7 @@ use super::support::{assert_printable, assert_short_line, block_on, split_respon
 
 thread_local! {
     static MASTER: Node = {
-        let mut node = Node::start(&MODEL, [], &[]);
+        let mut node = Node::start(&MODEL);
         node.advance(Duration::from_secs(4));
         node
     };

@@ -6,7 +6,7 @@ use vrrpd::daemon::fuzz;
 use vrrpd_control::{History, InstanceTransition, ServerHistory, ServerRecord};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::RealServerOverride;
-use vrrpd_proto::engine::Event;
+use vrrpd_proto::engine::{Event, Resume};
 use vrrpd_proto::takeover::lease::LeaseId;
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
 
@@ -34,22 +34,25 @@ fn load(kind: u8, content: &[u8]) -> Option<()> {
             let lease =
                 |[id, until]: [u64; 2]| ("db".to_owned(), LeaseId(id), Some(Instant::from_nanos(until)));
             let states = saved.instances.into_iter().map(|(state, at)| (state, at, ReplayState::default()));
-            resume([Event::Leases(saved.leases.into_iter().map(lease).collect())], states);
+            resume(
+                Resume { leases: saved.leases.into_iter().map(lease).collect(), ..Resume::default() },
+                states,
+            );
         }
         b'i' => fuzz::inventory(content, &MODEL),
         b'u' => {
             let (replay_states, changes) = fuzz::handover(content, &MODEL)?;
-            resume([], replay_states.into_iter().map(|replay| (State::Master, START, replay)));
+            resume(Resume::default(), replay_states.into_iter().map(|replay| (State::Master, START, replay)));
             show_history(&changes, Vec::new());
         }
         b'm' => {
-            let (instances, unmanaged) = fuzz::maintenance(content, "this boot")?;
-            resume([Event::AdminStates(instances), Event::Unmanaged(unmanaged)], []);
+            let (admin_states, unmanaged) = fuzz::maintenance(content, "this boot")?;
+            resume(Resume { admin_states, unmanaged, ..Resume::default() }, []);
         }
         b'o' => apply_overrides(fuzz::overrides(content)?),
         b'l' => fuzz::undo_log(content),
         b'b' => bfd::resume(fuzz::session_store(content).unwrap(), BFD_MESSAGES),
-        b't' => resume([Event::Takeovers(fuzz::takeover_file(content)?)], []),
+        b't' => resume(Resume { takeovers: fuzz::takeover_file(content)?, ..Resume::default() }, []),
         b'h' => {
             let (instances, servers) = fuzz::history(content);
             show_history(&instances, servers);
@@ -60,27 +63,24 @@ fn load(kind: u8, content: &[u8]) -> Option<()> {
 }
 
 /// Runs a node whose first instances resume from `states`.
-fn resume(
-    saved: impl IntoIterator<Item = Event<'static>>,
-    states: impl IntoIterator<Item = (State, Instant, ReplayState)>,
-) {
+fn resume(saved: Resume, states: impl IntoIterator<Item = (State, Instant, ReplayState)>) {
     let states = MODEL.instances.iter().zip(states).map(|(instance, (state, last_advert, replay))| {
         ResumeState { key: instance.key(), state, last_advert, is_notify_pending: false, replay }
     });
-    let mut node = Node::start(&MODEL, saved, &states.collect::<Vec<_>>());
+    let mut node = Node::resume(&MODEL, &Resume { instances: states.collect(), ..saved });
     node.advance(Duration::from_secs(4));
     assert_status_is_printable(&node.service());
     node.handle(Event::Stop);
 }
 
 fn apply_overrides(overrides: Vec<RealServerOverride>) {
-    let service = Node::start(&MODEL, [], &[]).service();
+    let service = Node::start(&MODEL).service();
     service.update(|cache| cache.virtual_servers.add_page(server_status(overrides)));
     assert_status_is_printable(&service);
 }
 
 fn show_history(instances: &[InstanceTransition], servers: Vec<ServerRecord>) {
-    let service = Node::start(&MODEL, [], &[]).service();
+    let service = Node::start(&MODEL).service();
     let mut server_history = ServerHistory::default();
     for record in servers {
         server_history.add(record);

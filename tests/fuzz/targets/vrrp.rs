@@ -31,7 +31,7 @@ const KEY: &[u8] = b"thirty-two bytes of a shared key";
 const MAX_MESSAGES: usize = 32;
 
 pub(super) fn run(input: &[u8]) {
-    let mut host = Host { node: Node::start(&MODEL, [], &[]), observation: Observation::default() };
+    let mut host = Host { node: Node::start(&MODEL), observation: Observation::default() };
     for (kind, bytes) in messages(input).take(MAX_MESSAGES) {
         match (kind, bytes) {
             (b'c', _) => vrrpd_proto::check_packet_invariants(bytes),

@@ -115,7 +115,7 @@ fn started_engine(kind: &Kind, node: u8, priority: u8, now: Instant, out: &mut V
     engine.handle(now, Event::Clock(Duration::from_secs(1_700_000_000)), out);
     engine.handle(now, Event::Link(link), out);
     engine.handle(now, Event::Address(address), out);
-    engine.handle(now, Event::Start(&[]), out);
+    engine.handle(now, Event::Start(&Default::default()), out);
     engine
 }
 

@@ -3,6 +3,7 @@
 
 mod cleanup;
 mod inventory;
+mod older_release;
 mod predecessor;
 mod state;
 

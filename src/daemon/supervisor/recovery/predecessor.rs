@@ -17,6 +17,7 @@ use vrrpd_sys::kernel::{self, ChangedSetting};
 
 use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
+use super::older_release::infer_groups;
 use crate::daemon::ipc::state_file::{Record, Records, last_heartbeat};
 use crate::daemon::process::heartbeat::Heartbeat;
 use crate::daemon::process::procfs::Stat;
@@ -64,7 +65,8 @@ impl Predecessor {
             (may_be_master && is_recent).then(|| resume_state(instance, record, ReplayState::default()))
         };
         let resumed: Vec<_> = model.instances.iter().filter_map(resumed).collect();
-        let records = self.records.resumed(&resumed);
+        let mut records = self.records.resumed(&resumed);
+        infer_groups(&mut records, model);
         (resumed, records)
     }
 

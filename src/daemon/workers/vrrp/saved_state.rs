@@ -3,20 +3,31 @@
 //! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
 
 use tracing::warn;
+use vrrpd_model::config::InstanceKey;
 use vrrpd_proto::bfd::SessionUpdate;
-use vrrpd_proto::engine::{Action, Engine, Event, InstanceId};
+use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
-use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
+use vrrpd_proto::track::{SavedCheck, ScriptMonitor};
+use vrrpd_proto::vrrp::{self, NoticeKind, ResumeState, State};
 use vrrpd_sys::kernel;
-use vrrpd_sys::script::Agents;
 
 use super::etcd_clients::EtcdClients;
+use super::executor::Executor;
 use super::orphans;
 use super::takeover_file::TakeoverFile;
 use crate::daemon::ipc::probes::key_of;
-use crate::daemon::ipc::state_file::StateWriter;
+use crate::daemon::ipc::state_file::{Layout, StateWriter};
+use crate::daemon::ipc::state_records::name_hash;
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
+
+/// The parts of a [`Resume`] that the supervisor provides.
+pub(super) struct Kept {
+    pub(super) instances: Vec<ResumeState>,
+    pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
+    pub(super) unmanaged: Unmanaged,
+    pub(super) is_stopping: bool,
+}
 
 /// The two files from which a replacement VRRP process resumes: the shared state file and the file with the
 /// `vrrp_takeover` state.
@@ -35,22 +46,35 @@ impl SavedState {
         &self.states
     }
 
-    /// Returns an event that lists the services which a reload removed but the previous VRRP process could not stop.
-    /// Must be called before [`Self::arrange`] rewrites the state file.
-    pub(super) fn resume_left_running(&self, engine: &Engine) -> Option<Event<'static>> {
-        let takeovers = engine.model().takeovers.iter().map(|takeover| takeover.name.as_str());
-        let services = self.states.left_by_predecessor(takeovers);
-        (!services.is_empty()).then_some(Event::LeftRunning(services))
-    }
-
-    /// Returns the saved states of the unchanged checks with probes. Must be called before [`Self::arrange`] rewrites the
-    /// state file.
-    pub(super) fn resume_checks(&self, engine: &Engine) -> Event<'static> {
-        let saved = self.states.checks_of_predecessor();
-        let checks = engine.probed_checks();
-        Event::SavedChecks(
-            checks.filter_map(|(id, check)| Some((id, *saved.get(&key_of(check.settings()))?))).collect(),
-        )
+    /// Combines what the supervisor has `kept` with what the previous VRRP process saved, and lays out the state file.
+    /// `executor` receives the agents that are still running, and the cached addresses and cluster IDs of etcd.
+    pub(super) fn resume(&mut self, engine: &Engine, kept: Kept, executor: &mut Executor) -> Resume {
+        let Kept { instances, admin_states, unmanaged, is_stopping } = kept;
+        let (records, takeovers) = (self.states.records(), &engine.model().takeovers);
+        let left_running = self.states.left_by_predecessor(takeovers.iter().map(|one| one.name.as_str()));
+        let saved_check = |check: &ScriptMonitor| records.checks.get(&key_of(check.settings())).copied();
+        self.lay_out(engine, &left_running, saved_check);
+        let checks = engine
+            .probed_checks()
+            .filter_map(|(_, check)| Some((check.settings().clone(), saved_check(check)?)));
+        let groups = engine.groups().filter_map(|(_, name, _)| {
+            let record = records.groups.get(&name_hash(name))?;
+            (record.state != State::Init && !record.notify_pending).then(|| (name.clone(), record.state))
+        });
+        let file = &mut self.takeover_file;
+        executor.etcd().cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
+        Resume {
+            instances,
+            groups: groups.collect(),
+            admin_states,
+            unmanaged,
+            checks: checks.collect(),
+            services: self.states.services().map(|(name, condition)| (name.to_owned(), condition)).collect(),
+            left_running,
+            takeovers: orphans::adopt(takeovers, file, executor.agents()),
+            leases: self.states.leases().collect(),
+            is_stopping,
+        }
     }
 
     /// The saved BFD session states. They apply until the BFD process sends current ones, so that a restart moves no VIP.
@@ -60,65 +84,61 @@ impl SavedState {
         self.states.sessions().map(event).collect()
     }
 
-    /// Returns the saved state of the `vrrp_takeover` blocks. The agents that the previous process left
-    /// running are handed to `agents`.
-    pub(super) fn resume_takeovers(&mut self, engine: &Engine, agents: &mut Agents) -> Event<'static> {
-        Event::Takeovers(orphans::adopt(&engine.model().takeovers, &mut self.takeover_file, agents))
-    }
-
-    /// Returns the saved state of each `vrrp_service`, as an event for the engine.
-    pub(super) fn resume_services(&self) -> Option<Event<'static>> {
-        let services: Vec<_> =
-            self.states.services().map(|(name, condition)| (name.to_owned(), condition)).collect();
-        (!services.is_empty()).then_some(Event::Services(services))
-    }
-
-    /// Returns an event with the etcd leases that the previous VRRP process saved, so that their VIPs stay until the
-    /// leases expire. Also restores the cached IP addresses and cluster IDs of etcd.
-    pub(super) fn resume_leases(&self, etcd: &mut EtcdClients) -> Option<Event<'static>> {
-        let file = &self.takeover_file;
-        etcd.cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
-        let leases: Vec<_> = self.states.leases().collect();
-        (!leases.is_empty()).then_some(Event::Leases(leases))
-    }
-
     /// Lays out the state file for the engine's configuration. A failure is logged and does not stop VRRP.
     pub(super) fn arrange(&mut self, engine: &Engine) {
+        self.lay_out(engine, &left_running(engine), ScriptMonitor::saved);
+    }
+
+    fn lay_out(
+        &mut self,
+        engine: &Engine,
+        left: &[(String, u64)],
+        check_state: impl Fn(&ScriptMonitor) -> Option<SavedCheck>,
+    ) {
         let keys = engine.instances().map(|instance| instance.settings().key());
-        let keys: Vec<_> = engine.ids().zip(keys).collect();
         let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
-        let sessions: Vec<String> = sessions.map(|session| session.name.clone()).collect();
-        let services: Vec<String> = engine.services().map(|(name, _)| name).collect();
-        let leases: Vec<String> = engine.leased_takeovers().map(str::to_owned).collect();
-        let checks = engine.probed_checks().map(|(id, check)| (id, key_of(check.settings()), check.saved()));
-        let (left, checks): (_, Vec<_>) = (left_running(engine), checks.collect());
-        if let Err(error) = self.states.arrange(&keys, &sessions, &services, &leases, &left, &checks) {
+        let checks =
+            engine.probed_checks().map(|(id, check)| (id, key_of(check.settings()), check_state(check)));
+        let layout = Layout {
+            instances: &engine.ids().zip(keys).collect::<Vec<_>>(),
+            groups: &engine.groups().map(|(id, name, _)| (id, &**name)).collect::<Vec<_>>(),
+            sessions: &sessions.map(|session| session.name.clone()).collect::<Vec<_>>(),
+            services: &engine.services().map(|(name, _)| name).collect::<Vec<_>>(),
+            leases: &engine.leased_takeovers().map(str::to_owned).collect::<Vec<_>>(),
+            left,
+            checks: &checks.collect::<Vec<_>>(),
+        };
+        if let Err(error) = self.states.arrange(layout) {
             warn!(
                 "cannot extend the state file, so states will be lost if this process is replaced: {error}"
             );
         }
     }
 
-    /// Saves the VRRP state of every instance. This is needed after a reload, because new instances start before the
-    /// state file has room for their records.
+    /// Saves the state of every instance and sync group. This is needed after a reload, because new ones start before
+    /// the state file has room for their records.
     pub(super) fn save_instances(&self, engine: &Engine, notify_pending: impl Fn(InstanceId) -> bool) {
+        for (id, _, state) in engine.groups() {
+            self.states.record_state(id, state.unwrap_or(State::Init), notify_pending(id));
+        }
         for (id, instance) in engine.ids().zip(engine.instances()) {
-            self.states.record_state(id, instance.reported_state(), notify_pending(id));
+            let is_pending = instance.must_renotify() || notify_pending(id);
+            self.states.record_state(id, instance.notified_state(), is_pending);
             if let Some(at) = instance.last_advert() {
                 self.states.record_advert(id, at);
             }
         }
     }
 
-    /// Saves the new state of an instance or a check to the state file, if `action` reports one.
+    /// Saves the new state of an instance, sync group or check to the state file, if `action` reports one.
     pub(super) fn record(&self, action: &Action) {
         if let Action::SaveCheck(id, state) = action {
             self.states.record_check(*id, state);
         }
         let Action::Vrrp(id, vrrp::Action::Notify(notice)) = action else { return };
-        match (&notice.subject, &notice.kind) {
-            (Subject::Instance(_), NoticeKind::Entered(state)) => self.states.record_state(*id, *state, true),
-            (Subject::Instance(_), NoticeKind::Stopped) => self.states.record_state(*id, State::Init, false),
+        match notice.kind {
+            NoticeKind::Entered(state) => self.states.record_state(*id, state, true),
+            NoticeKind::Stopped => self.states.record_state(*id, State::Init, false),
             _ => {}
         }
     }

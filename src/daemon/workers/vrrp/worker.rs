@@ -27,7 +27,7 @@ use super::probe_results::ProbeResults;
 use super::reload::{self, Reloader, Unpacked};
 use super::reporter::Reporter;
 use super::rollback::Rollback;
-use super::saved_state::SavedState;
+use super::saved_state::{Kept, SavedState};
 use super::tap::MasterTap;
 use super::watches::Watches;
 use crate::cli::ProgramName;
@@ -193,13 +193,9 @@ impl Worker {
             has_log_backlog: true,
             log_thread,
         };
-        worker.handle_all(worker.saved.resume_left_running(worker.driver.engine()));
-        worker.handle(worker.saved.resume_checks(worker.driver.engine()));
         let engine = worker.driver.engine();
         worker.probes.configure(engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
-        worker.saved.arrange(engine);
-        worker.handle_all(worker.saved.resume_sessions());
         for change in links {
             worker.handle_link_event(change);
         }
@@ -214,14 +210,9 @@ impl Worker {
         worker.create_interfaces(&interfaces);
         worker.handle_all(tracked);
         worker.check_clocks();
-        worker.handle(Event::AdminStates(start.admin_states));
-        worker.handle(Event::Unmanaged(start.unmanaged));
         worker.handle(Event::Ipvs(start.balanced));
-        worker.resume_takeovers();
-        if start.is_stopping {
-            worker.handle(Event::ShuttingDown);
-        }
-        worker.handle(Event::Start(&start.resume_states));
+        let Start { resume_states: instances, admin_states, unmanaged, is_stopping, .. } = start;
+        worker.resume(Kept { instances, admin_states, unmanaged, is_stopping });
         worker.enable_flood_filter();
         if !worker.driver.engine().model().global.process.without_vrrp {
             worker.executor.sweep_firewall();
@@ -231,13 +222,11 @@ impl Worker {
         Ok(worker)
     }
 
-    /// Takes over the running resource and fence agent calls, services and etcd leases of the previous VRRP process.
-    fn resume_takeovers(&mut self) {
-        let takeovers = self.saved.resume_takeovers(self.driver.engine(), self.executor.agents());
-        self.handle(takeovers);
-        self.handle_all(self.saved.resume_services());
-        let leases = self.saved.resume_leases(self.executor.etcd());
-        self.handle_all(leases);
+    /// Starts the engine where the previous VRRP process has left off.
+    fn resume(&mut self, kept: Kept) {
+        let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
+        self.handle_all(self.saved.resume_sessions());
+        self.handle(Event::Start(&resume));
     }
 
     async fn run(&mut self, receiver: &mut Receiver<ToVrrp>) -> io::Result<()> {

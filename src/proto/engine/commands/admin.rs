@@ -149,13 +149,18 @@ impl AdminStates {
             return None;
         }
         self.update_first_expiry(instances);
+        Some(self.save(instances))
+    }
+
+    /// Returns the administrative states that outlast the VRRP process.
+    pub(crate) fn save(&self, instances: &Instances) -> Vec<(InstanceKey, AdminOverride)> {
         let saved = instances.ids().zip(instances.iter()).filter_map(|(id, instance)| {
             let state = self
                 .get(id)
                 .filter(|state| matches!(state.state, AdminState::Maintenance | AdminState::Hold))?;
             Some((instance.settings().key(), state.clone()))
         });
-        Some(saved.collect())
+        saved.collect()
     }
 
     fn discard(&mut self, name: &str, state: &AdminOverride) {

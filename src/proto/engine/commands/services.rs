@@ -54,7 +54,11 @@ impl ServiceCommands {
 
     /// Returns the unmanaged services if they have changed since the last call.
     pub(crate) fn take_changed(&mut self) -> Option<Unmanaged> {
-        std::mem::take(&mut self.has_changed).then(|| self.unmanaged.clone())
+        std::mem::take(&mut self.has_changed).then(|| self.save())
+    }
+
+    pub(crate) fn save(&self) -> Unmanaged {
+        self.unmanaged.clone()
     }
 
     /// Restores the unmanaged services of an earlier VRRP process. [`Self::apply_unmanaged`] must follow.

@@ -26,7 +26,6 @@ use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, State};
 #[derive(Debug, Default)]
 pub(crate) struct Coordinator {
     entries: Vec<TakeoverEntry>,
-    inherited: Inherited,
     removed: Removed,
     /// During startup, the indices of the instances that continue as MASTER after a restart of the VRRP
     /// worker.
@@ -44,15 +43,6 @@ pub(crate) struct Coordinator {
     is_dirty: bool,
     /// A reload has happened, and the etcd leases and fence agents that it removed have yet to be released.
     needs_cleanup: bool,
-}
-
-/// The service and lease state inherited from the previous VRRP worker, kept until [`Coordinator::start`].
-#[derive(Debug, Default)]
-struct Inherited {
-    /// The last known state of each service, by name.
-    conditions: HashMap<String, Condition>,
-    takeovers: Vec<SavedTakeover>,
-    leases: Vec<SavedLease>,
 }
 
 /// Pending cleanup for the etcd leases and fencing settings that a reload has removed.
@@ -173,19 +163,6 @@ impl Coordinator {
         }
     }
 
-    /// Records the state in which the previous VRRP worker left each service.
-    pub(crate) fn inherit_conditions(&mut self, conditions: Vec<(String, Condition)>) {
-        self.inherited.conditions = conditions.into_iter().collect();
-    }
-
-    pub(crate) fn inherit_takeovers(&mut self, takeovers: Vec<SavedTakeover>) {
-        self.inherited.takeovers = takeovers;
-    }
-
-    pub(crate) fn inherit_leases(&mut self, leases: Vec<SavedLease>) {
-        self.inherited.leases = leases;
-    }
-
     /// Records the services that a reload had removed and the previous VRRP worker could not stop. Each is
     /// given as the name of its `vrrp_takeover` block and a hash of its settings.
     pub(crate) fn inherit_left_running(&mut self, services: &[(String, u64)]) {
@@ -198,14 +175,21 @@ impl Coordinator {
 
     /// Resumes the inherited leases and services before the first instance starts. `previous` has the saved
     /// state of each instance, by index.
-    pub(crate) fn start(&mut self, model: &Model, previous: &[Option<&ResumeState>], cx: &mut Context<'_>) {
-        let Inherited { conditions, mut takeovers, leases } = std::mem::take(&mut self.inherited);
+    pub(crate) fn start(
+        &mut self,
+        model: &Model,
+        previous: &[Option<&ResumeState>],
+        conditions: &[(String, Condition)],
+        takeovers: &[SavedTakeover],
+        leases: &[SavedLease],
+        cx: &mut Context<'_>,
+    ) {
+        let conditions: HashMap<_, _> = conditions.iter().cloned().collect();
         let adopted = takeovers.iter().filter_map(SavedTakeover::call);
         self.next_call = adopted.map(|call| call.id.0.wrapping_add(1)).fold(self.next_call, u32::max);
         for entry in &mut self.entries {
-            entry.resume_lease(&leases, cx);
-            let index = takeovers.iter().position(|saved| saved.name() == entry.name());
-            let saved = index.map(|index| takeovers.swap_remove(index));
+            entry.resume_lease(leases, cx);
+            let saved = takeovers.iter().find(|saved| saved.name() == entry.name()).cloned();
             self.resuming.extend(entry.resume_services(cx.now, model, previous, saved, &conditions));
         }
     }
@@ -424,6 +408,10 @@ impl Coordinator {
     /// Suspends or resumes the monitoring of `service`. Returns whether the service exists.
     pub(crate) fn set_managed(&mut self, service: &str, is_managed: bool) -> bool {
         self.of_service_mut(service).is_some_and(|takeover| takeover.set_managed(service, is_managed).is_ok())
+    }
+
+    pub(crate) fn is_shutting_down(&self) -> bool {
+        self.is_shutting_down
     }
 
     /// Continues a shutdown during which the previous VRRP worker died: no service is started any more.

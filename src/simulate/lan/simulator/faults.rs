@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, MacAddr};
-use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply};
+use vrrpd_proto::engine::{Engine, Event, Listen, OperatorCommand, OperatorReply, Resume};
 use vrrpd_proto::takeover::services::Task;
 use vrrpd_proto::track::Link;
-use vrrpd_proto::vrrp::{AdminState, ResumeState, Routing, State};
+use vrrpd_proto::vrrp::{AdminState, Routing};
 
 use super::Lan;
 use crate::lan::host::Input;
@@ -30,10 +30,9 @@ impl<W: Observer> Lan<W> {
     /// Starts a new daemon on a host where none runs. It does not resume the state of an earlier daemon.
     pub fn start(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Off, HostState::Stopped, HostState::WorkerDead])?;
-        self.hosts[host].resume_states.clear();
+        self.hosts[host].resume = Resume::default();
         self.hosts[host].saved.forget_conditions();
         self.hosts[host].is_stopping = false;
-        self.hosts[host].leases.clear();
         self.boot(host, Cause::Start);
         Ok(())
     }
@@ -101,16 +100,7 @@ impl<W: Observer> Lan<W> {
     pub fn kill_worker(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Running, HostState::Paused])?;
         let host = &mut self.hosts[host];
-        let engine = host.engine.take();
-        host.leases = engine.iter().flat_map(Engine::leases).collect();
-        let resumed = engine.map(|engine| engine.resume_states()).unwrap_or_default();
-        // INIT is never reported, so the supervisor still has the preceding state.
-        let before = std::mem::take(&mut host.resume_states);
-        let last_reported = |resumed: ResumeState| {
-            let earlier = before.iter().find(|earlier| earlier.key == resumed.key);
-            earlier.filter(|_| resumed.state == State::Init).cloned().unwrap_or(resumed)
-        };
-        host.resume_states = resumed.into_iter().map(last_reported).collect();
+        host.resume = host.engine.take().map(|engine| engine.save()).unwrap_or_default();
         host.state = HostState::WorkerDead;
         host.wake = None;
         host.listens.clear();
@@ -374,7 +364,6 @@ impl<W: Observer> Lan<W> {
         let links = booted.links().cloned().map(Event::Link);
         let kernel_state: Vec<_> =
             links.chain(booted.link_addresses().into_iter().map(Event::Address)).collect();
-        let resumed = booted.resume_states.clone();
         let model = booted.model.clone();
         booted.engine = Some(Engine::new(model.clone(), self.now - booted.clock_lag));
         booted.worker += 1;
@@ -398,19 +387,15 @@ impl<W: Observer> Lan<W> {
         for (path, value) in self.hosts[host].files.clone() {
             self.dispatch(host, Cause::Setup, Event::File { path, value });
         }
-        let states = self.hosts[host].admin_states.clone();
-        self.dispatch(host, Cause::Setup, Event::AdminStates(states));
-        let unmanaged = self.hosts[host].unmanaged.clone();
-        self.dispatch(host, Cause::Setup, Event::Unmanaged(unmanaged));
-        for event in self.hosts[host].saved.events() {
-            self.dispatch(host, Cause::Setup, event);
-        }
-        if self.hosts[host].is_stopping {
-            self.dispatch(host, Cause::Setup, Event::ShuttingDown);
-        }
-        let leases = std::mem::take(&mut self.hosts[host].leases);
-        self.dispatch(host, Cause::Setup, Event::Leases(leases));
-        self.dispatch(host, cause, Event::Start(&resumed));
+        let booted = &mut self.hosts[host];
+        // The supervisor keeps these three itself.
+        let resume = Resume {
+            admin_states: booted.admin_states.clone(),
+            unmanaged: booted.unmanaged.clone(),
+            is_stopping: booted.is_stopping,
+            ..booted.saved.apply_to(std::mem::take(&mut booted.resume))
+        };
+        self.dispatch(host, cause, Event::Start(&resume));
         self.start_probes(host);
     }
 
