@@ -14,7 +14,9 @@ use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::config::{Fifo, GlobalDefs, InstanceKey, Model, Statics, Test, VirtualServer, VrrpInstance};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::engine::{AdminOverride, InstanceId, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged};
+use vrrpd_proto::engine::{
+    AdminOverride, InstanceId, InstanceRef, IpvsStatus, OperatorCommand, OperatorReply, Unmanaged,
+};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::AlertEvent;
 use vrrpd_proto::vrrp::{NodeAlert, Notice, Rejection, ReplayState, ResumeState};
@@ -268,7 +270,7 @@ pub(crate) struct Start {
     pub(crate) proven: Vec<Test>,
     /// The administrative states that an operator has set for instances, as last reported in
     /// [`FromVrrp::AdminStates`].
-    pub(crate) admin_states: Vec<(InstanceKey, AdminOverride)>,
+    pub(crate) admin_states: Vec<(InstanceRef, AdminOverride)>,
     /// The services that an operator has set to unmanaged, as last reported in [`FromVrrp::Unmanaged`].
     pub(crate) unmanaged: Unmanaged,
     /// Which virtual servers are in the IPVS table, as last sent in [`ToVrrp::Balanced`].
@@ -350,7 +352,7 @@ pub(crate) enum FromVrrp {
     Rejections(Vec<Rejection>),
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
-    AdminStates(Vec<(InstanceKey, AdminOverride)>),
+    AdminStates(Vec<(InstanceRef, AdminOverride)>),
     /// All services that an operator has set to unmanaged; sent before the response to the command that
     /// changed the list.
     Unmanaged(Unmanaged),

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_control::{InstanceTransition, ServerRecord};
-use vrrpd_model::config::{InstanceKey, Model};
+use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::RealServerOverride;
-use vrrpd_proto::engine::{AdminOverride, Unmanaged};
+use vrrpd_proto::engine::{AdminOverride, InstanceRef, Unmanaged};
 use vrrpd_proto::vrrp::{ReplayState, State};
 
 use super::children::{OverrideFile, StoredUndoLog};
@@ -61,7 +61,7 @@ pub fn handover(bytes: &[u8], model: &Model) -> Option<(Vec<ReplayState>, Vec<In
 }
 
 /// Parses a maintenance file in the boot with the ID `boot`.
-pub fn maintenance(bytes: &[u8], boot: &str) -> Option<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
+pub fn maintenance(bytes: &[u8], boot: &str) -> Option<(Vec<(InstanceRef, AdminOverride)>, Unmanaged)> {
     super::commands::parse_maintenance_file(bytes, boot).ok()
 }
 

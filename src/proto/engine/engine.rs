@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::virtual_server::Service;
-use vrrpd_model::config::{InstanceKey, Model, OmittedScript, OwnInterface, Test};
+use vrrpd_model::config::{Model, OmittedScript, OwnInterface, Test};
 use vrrpd_model::units::{IfIndex, IfName, Instant, LogLimit, Priority};
 
 use super::action::{Action, Listen, ScriptId};
@@ -24,6 +24,7 @@ use super::event::{Event, FailedVirtualServers, IpvsStatus};
 use super::foreign_routers::ForeignRouters;
 use super::group::SyncGroups;
 use super::index::Index;
+use super::instance_ref::InstanceRef;
 use super::instances::{Instances, Recipient, Removed};
 use super::own_interfaces::{OwnInterfaces, parent_announcement};
 use super::pacing::Pacing;
@@ -407,8 +408,8 @@ impl Engine {
     }
 
     /// Returns the administrative states to save, if they have changed since the last call.
-    pub fn take_admin_states(&mut self) -> Option<Vec<(InstanceKey, AdminOverride)>> {
-        self.admin.take_changed(&self.instances)
+    pub fn take_admin_states(&mut self) -> Option<Vec<(InstanceRef, AdminOverride)>> {
+        self.admin.take_changed(&self.model, &self.instances)
     }
 
     /// Returns the unmanaged services, if they have changed since the last call.
@@ -466,7 +467,7 @@ impl Engine {
         Resume {
             instances: self.instances().map(state).collect(),
             groups: self.groups().filter_map(|(_, name, state)| Some((name.clone(), state?))).collect(),
-            admin_states: self.admin.save(&self.instances),
+            admin_states: self.admin.save(&self.model, &self.instances),
             unmanaged: self.service_commands.save(),
             checks: self.tracking.save_checks(),
             services: self.services().collect(),
@@ -709,7 +710,7 @@ impl Engine {
             leases,
             is_stopping,
         } = resume;
-        self.admin.restore(admin_states, &self.instances);
+        self.admin.restore(admin_states, &self.model, &self.instances, &self.groups);
         self.service_commands.restore(unmanaged.clone());
         self.tracking.resume_checks(checks);
         self.groups.resume(groups);
@@ -786,7 +787,9 @@ impl Engine {
     fn begin_reload(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
         let removed_interfaces = self.own_interfaces.replace(&model);
+        let admin_states = self.admin.before_reload(&self.model, &self.instances);
         let removed = self.configure(now, model, out);
+        self.admin.restore(&admin_states, &self.model, &self.instances, &self.groups);
         self.service_commands.apply_unmanaged(&mut self.takeovers);
         self.withhold_vips();
         self.run_coordinator(now, out, |takeovers, cx| takeovers.reapply_leases(cx));
@@ -814,7 +817,6 @@ impl Engine {
                 let (id, mut instance, listen) = *removed;
                 instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
                 self.forward_actions(now, id, out);
-                self.admin.remove(id, &instance.settings().name);
                 self.impairments.remove(id);
                 self.causes.remove(id);
                 self.instances.release_socket(listen, out);

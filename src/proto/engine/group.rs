@@ -106,6 +106,11 @@ impl SyncGroups {
         self.groups.iter().find(|group| *group.name == *name).map(|group| group.members.as_slice())
     }
 
+    /// Returns the indexes of the members of each group.
+    pub(super) fn member_lists(&self) -> impl Iterator<Item = &[usize]> {
+        self.groups.iter().map(|group| group.members.as_slice())
+    }
+
     /// Returns the other members of the instance's sync group, in the order in which the group lists them.
     pub(super) fn siblings(&self, slot: usize) -> Vec<usize> {
         self.with_siblings(slot).iter().copied().filter(|other| *other != slot).collect()

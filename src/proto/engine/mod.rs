@@ -15,6 +15,7 @@ mod event;
 mod foreign_routers;
 mod group;
 mod index;
+mod instance_ref;
 mod instances;
 mod own_interfaces;
 mod pacing;
@@ -40,6 +41,7 @@ pub use commands::{
 };
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};
+pub use instance_ref::InstanceRef;
 pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;

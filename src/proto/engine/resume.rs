@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use vrrpd_model::config::{InstanceKey, VrrpScript};
+use vrrpd_model::config::VrrpScript;
 
-use super::{AdminOverride, SavedLease, SavedTakeover, Unmanaged};
+use super::{AdminOverride, InstanceRef, SavedLease, SavedTakeover, Unmanaged};
 use crate::takeover::services::Condition;
 use crate::track::SavedCheck;
 use crate::vrrp::{ResumeState, State};
@@ -20,7 +20,7 @@ pub struct Resume {
     /// left out, and so is notified again.
     pub groups: Vec<(Arc<str>, State)>,
     /// The instances that are in maintenance, or on hold after a switchover.
-    pub admin_states: Vec<(InstanceKey, AdminOverride)>,
+    pub admin_states: Vec<(InstanceRef, AdminOverride)>,
     pub unmanaged: Unmanaged,
     /// The states of the checks with probes. Each applies only to a check with the same settings.
     pub checks: Vec<(Arc<VrrpScript>, SavedCheck)>,

@@ -6,12 +6,12 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::{InstanceKey, Model, OwnInterface, OwnKind, Prefix, VrrpScript};
+use vrrpd_model::config::{Model, OwnInterface, OwnKind, Prefix, VrrpScript};
 use vrrpd_model::units::{Family, IfIndex, IfName, Instant, MacAddr};
 use vrrpd_proto::bfd::Sessions;
 use vrrpd_proto::engine::{
-    AdminOverride, Engine, InstanceId, InterfaceRequest, Listen, ListenTo, OperatorReply, Resume, ScriptId,
-    Unmanaged,
+    AdminOverride, Engine, InstanceId, InstanceRef, InterfaceRequest, Listen, ListenTo, OperatorReply,
+    Resume, ScriptId, Unmanaged,
 };
 use vrrpd_proto::packet::ReceivedClaim;
 use vrrpd_proto::takeover::fence;
@@ -117,7 +117,7 @@ pub struct Host {
     pub(super) resume: Resume,
     /// The administrative states that `vrrpd switchover` and `vrrpd maintenance` have set, as the supervisor
     /// stores them.
-    pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
+    pub(super) admin_states: Vec<(InstanceRef, AdminOverride)>,
     /// The unmanaged services, which the supervisor keeps on disk.
     pub(super) unmanaged: Unmanaged,
     /// Replies to operator commands, each with the ID of its command.
@@ -182,7 +182,7 @@ impl Host {
 
     /// Returns the administrative states that `vrrpd switchover` and `vrrpd maintenance` have set on the
     /// host.
-    pub fn admin_states(&self) -> &[(InstanceKey, AdminOverride)] {
+    pub fn admin_states(&self) -> &[(InstanceRef, AdminOverride)] {
         &self.admin_states
     }
 

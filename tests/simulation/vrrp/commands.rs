@@ -40,8 +40,8 @@ impl Observer for Invariants {
         let host = &step.hosts[step.host];
         let Some(engine) = host.engine().filter(|_| host.state() == HostState::Running) else { return };
         for instance in engine.instances() {
-            let is_out = host.admin_states().iter().any(|(key, ordered)| {
-                *key == instance.settings().key() && ordered.state == AdminState::Maintenance
+            let is_out = host.admin_states().iter().any(|(saved, ordered)| {
+                *saved.key() == instance.settings().key() && ordered.state == AdminState::Maintenance
             });
             assert!(!(is_out && instance.state() == State::Master), "MASTER in maintenance at {}", step.at);
         }

@@ -16,7 +16,7 @@ use tracing::warn;
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
 use vrrpd_model::config::InstanceKey;
-use vrrpd_proto::engine::{AdminOverride, OperatorCommand, Unmanaged};
+use vrrpd_proto::engine::{AdminOverride, InstanceRef, OperatorCommand, Unmanaged};
 use vrrpd_proto::vrrp::AdminState;
 
 use super::socket::CommandId;
@@ -27,7 +27,7 @@ use crate::daemon::process::state_directory::is_volatile;
 const NAME: &str = "maintenance";
 /// Format version of the maintenance file.
 const FORMAT: u32 = 1;
-/// Upper bound of the bytes that one VRRP instance takes in the maintenance file.
+/// The space that is reserved for one VRRP instance in the maintenance file.
 const BYTES_PER_INSTANCE: usize = 1024;
 
 /// The JSON format of the maintenance file, which other versions also read.
@@ -46,7 +46,8 @@ struct AdminFile {
 
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 struct InstanceEntry {
-    instance: InstanceKey,
+    #[serde(flatten)]
+    instance: InstanceRef,
     #[serde(flatten)]
     admin: AdminOverride,
 }
@@ -64,7 +65,7 @@ pub(crate) enum AfterWrite {
 /// The administrative state in memory, and the writes of its file that are in progress.
 pub(crate) struct AdminStore {
     file: PathBuf,
-    instances: Vec<(InstanceKey, AdminOverride)>,
+    instances: Vec<(InstanceRef, AdminOverride)>,
     unmanaged: Unmanaged,
     /// Version number of the administrative state, which keeps an older write from overwriting a newer one.
     version: u64,
@@ -87,12 +88,18 @@ impl AdminStore {
     }
 
     /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
-    pub(crate) fn state(&self) -> (Vec<(InstanceKey, AdminOverride)>, Unmanaged) {
+    pub(crate) fn state(&self) -> (Vec<(InstanceRef, AdminOverride)>, Unmanaged) {
         (self.instances.clone(), self.unmanaged.clone())
     }
 
+    /// Returns the keys of the instances that are in maintenance.
+    pub(crate) fn maintenance_keys(&self) -> impl Iterator<Item = &InstanceKey> {
+        let entries = self.instances.iter().filter(|(_, admin)| admin.state == AdminState::Maintenance);
+        entries.map(|(instance, _)| instance.key())
+    }
+
     /// Replaces the administrative states of the instances, and saves them if they have changed.
-    pub(crate) fn set_instances(&mut self, states: Vec<(InstanceKey, AdminOverride)>) {
+    pub(crate) fn set_instances(&mut self, states: Vec<(InstanceRef, AdminOverride)>) {
         if states != self.instances {
             self.instances = states;
             self.version += 1;
@@ -187,7 +194,7 @@ fn boot_id() -> String {
     id.trim().to_owned()
 }
 
-fn serialize(states: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
+fn serialize(states: &[(InstanceRef, AdminOverride)], unmanaged: &Unmanaged) -> io::Result<Vec<u8>> {
     let instances =
         states.iter().cloned().map(|(instance, admin)| InstanceEntry { instance, admin }).collect();
     let content =
@@ -195,7 +202,7 @@ fn serialize(states: &[(InstanceKey, AdminOverride)], unmanaged: &Unmanaged) -> 
     Ok(serde_json::to_vec_pretty(&content)?)
 }
 
-fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
+fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceRef, AdminOverride)>, Unmanaged)> {
     match fs::read(file) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Default::default()),
         bytes => parse(&bytes?, boot),
@@ -203,7 +210,7 @@ fn read(file: &Path, boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)
 }
 
 /// Parses the maintenance file, and drops the entries that have ended if it is from a boot other than `boot`.
-pub(crate) fn parse(bytes: &[u8], boot: &str) -> io::Result<(Vec<(InstanceKey, AdminOverride)>, Unmanaged)> {
+pub(crate) fn parse(bytes: &[u8], boot: &str) -> io::Result<(Vec<(InstanceRef, AdminOverride)>, Unmanaged)> {
     let AdminFile { format, boot: stored_boot, mut instances, mut unmanaged_services } =
         serde_json::from_slice(bytes)?;
     if format != FORMAT {
@@ -265,9 +272,9 @@ mod tests {
 
     use super::*;
 
-    fn admin(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceKey, AdminOverride) {
+    fn admin(vrid: u8, duty: AdminState, until_boot: bool) -> (InstanceRef, AdminOverride) {
         let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
-        let key = VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval).key();
+        let key = InstanceRef::of(&VrrpInstance::with_defaults("one", Vrid::new(vrid).unwrap(), interval));
         let remark = CommandInfo {
             at: 1,
             by: "alice".into(),

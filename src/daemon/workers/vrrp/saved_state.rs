@@ -3,9 +3,8 @@
 //! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
 
 use tracing::warn;
-use vrrpd_model::config::InstanceKey;
 use vrrpd_proto::bfd::SessionUpdate;
-use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, Resume, Unmanaged};
+use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{SavedCheck, ScriptMonitor};
 use vrrpd_proto::vrrp::{self, NoticeKind, ResumeState, State};
@@ -24,7 +23,7 @@ use crate::daemon::process::run_files::RunFile;
 /// The parts of a [`Resume`] that the supervisor provides.
 pub(super) struct Kept {
     pub(super) instances: Vec<ResumeState>,
-    pub(super) admin_states: Vec<(InstanceKey, AdminOverride)>,
+    pub(super) admin_states: Vec<(InstanceRef, AdminOverride)>,
     pub(super) unmanaged: Unmanaged,
     pub(super) is_stopping: bool,
 }

@@ -1,14 +1,14 @@
 //! The administrative state of each instance: the lasting effect of `maintenance` and `switchover`.
 
-use std::collections::HashMap;
-
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::info;
-use vrrpd_model::config::{InstanceKey, Model, VrrpInstance};
+use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{Instant, Priority};
 
 use super::message::{AdminOverride, Clock};
 use super::weights::degraded_priorities;
+use crate::engine::InstanceRef;
+use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::vrrp::{AdminState, InstanceId};
 
@@ -92,13 +92,6 @@ impl AdminStates {
         }
     }
 
-    /// Drops the administrative state of an instance that a reload has removed.
-    pub(crate) fn remove(&mut self, id: InstanceId, name: &str) {
-        if let Some(state) = self.by_id.remove(&id) {
-            self.discard(name, &state);
-        }
-    }
-
     /// Resets the administrative states whose time limit has passed, and returns the indexes of their
     /// instances.
     pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<usize> {
@@ -124,16 +117,48 @@ impl AdminStates {
         expired
     }
 
-    /// Applies the administrative states that the previous VRRP process saved.
-    pub(crate) fn restore(&mut self, saved: &[(InstanceKey, AdminOverride)], instances: &Instances) {
-        let mut saved: HashMap<_, _> = saved.iter().map(|(key, state)| (key, state)).collect();
-        for (id, instance) in instances.ids().zip(instances.iter()) {
-            if let Some(state) = saved.remove(&instance.settings().key()) {
-                self.set(id, state);
+    /// Returns what [`Self::restore`] needs after a reload. Instances without an administrative state are included, so
+    /// that none of them is mistaken for the successor of a removed one.
+    pub(crate) fn before_reload(
+        &self,
+        model: &Model,
+        instances: &Instances,
+    ) -> Vec<(InstanceRef, AdminOverride)> {
+        if self.is_empty() {
+            return Vec::new();
+        }
+        let states = instances.ids().map(|id| self.lasting(id).cloned().unwrap_or_default());
+        InstanceRef::of_all(&model.instances).into_iter().zip(states).collect()
+    }
+
+    /// Applies the states from before a start or a reload to the instances of `model`, which may have been edited.
+    pub(crate) fn restore(
+        &mut self,
+        saved: &[(InstanceRef, AdminOverride)],
+        model: &Model,
+        instances: &Instances,
+        groups: &SyncGroups,
+    ) {
+        if saved.is_empty() {
+            return;
+        }
+        let mut states = carry_over(saved, &InstanceRef::of_all(&model.instances));
+        // Each member gets its own copy, so that the maintenance outlasts a later change of the group.
+        for members in groups.member_lists() {
+            if let Some(maintenance) =
+                members.iter().find_map(|slot| states[*slot].filter(|one| is_maintenance(one)))
+            {
+                for slot in members {
+                    states[*slot] = states[*slot].filter(|one| is_maintenance(one)).or(Some(maintenance));
+                }
             }
         }
-        for state in saved.into_values() {
-            self.discard("a saved instance", state);
+        let before = std::mem::take(&mut self.by_id);
+        for (id, state) in instances.ids().zip(states) {
+            // A switchover in progress finds its instances by ID.
+            let transient = before.get(&id).filter(|state| !is_lasting(state));
+            self.by_id
+                .extend(state.filter(|one| is_lasting(one)).or(transient).map(|state| (id, state.clone())));
         }
         self.has_changed = true;
         self.update_first_expiry(instances);
@@ -143,36 +168,68 @@ impl AdminStates {
     /// since the last call.
     pub(crate) fn take_changed(
         &mut self,
+        model: &Model,
         instances: &Instances,
-    ) -> Option<Vec<(InstanceKey, AdminOverride)>> {
+    ) -> Option<Vec<(InstanceRef, AdminOverride)>> {
         if !std::mem::take(&mut self.has_changed) {
             return None;
         }
         self.update_first_expiry(instances);
-        Some(self.save(instances))
+        Some(self.save(model, instances))
     }
 
     /// Returns the administrative states that outlast the VRRP process.
-    pub(crate) fn save(&self, instances: &Instances) -> Vec<(InstanceKey, AdminOverride)> {
-        let saved = instances.ids().zip(instances.iter()).filter_map(|(id, instance)| {
-            let state = self
-                .get(id)
-                .filter(|state| matches!(state.state, AdminState::Maintenance | AdminState::Hold))?;
-            Some((instance.settings().key(), state.clone()))
+    pub(crate) fn save(&self, model: &Model, instances: &Instances) -> Vec<(InstanceRef, AdminOverride)> {
+        let saved = instances.ids().zip(&model.instances).filter_map(|(id, settings)| {
+            self.lasting(id).map(|state| (InstanceRef::of(settings), state.clone()))
         });
         saved.collect()
     }
 
-    fn discard(&mut self, name: &str, state: &AdminOverride) {
-        if state.state != AdminState::Ordinary {
-            info!("{} of {name} ended: the instance is no longer configured", describe(state.state));
-            self.has_changed = true;
-        }
+    fn lasting(&self, id: InstanceId) -> Option<&AdminOverride> {
+        self.get(id).filter(|one| is_lasting(one))
     }
 
     fn update_first_expiry(&mut self, instances: &Instances) {
         self.first_expiry = instances.ids().filter_map(|id| self.get(id)?.info.expires).min();
     }
+}
+
+/// Returns the state that each of the `configured` instances inherits: that of its predecessor, or else the maintenance
+/// of an instance from which it has received a VIP.
+fn carry_over<'a>(
+    saved: &'a [(InstanceRef, AdminOverride)],
+    configured: &[InstanceRef],
+) -> Vec<Option<&'a AdminOverride>> {
+    let successors = InstanceRef::successors(saved.iter().map(|(instance, _)| instance), configured);
+    let mut states = vec![None; configured.len()];
+    let mut moved_vips = FxHashMap::default();
+    for ((old, state), successor) in saved.iter().zip(successors) {
+        if let Some(slot) = successor {
+            states[slot] = Some(state);
+            if is_maintenance(state) {
+                let kept: FxHashSet<_> = configured[slot].vips().iter().collect();
+                moved_vips
+                    .extend(old.vips().iter().filter(|vip| !kept.contains(vip)).map(|vip| (vip, state)));
+            }
+        } else if is_lasting(state) {
+            let name = old.name().unwrap_or("a saved instance");
+            info!("{} of {name} ended: the instance is no longer configured", describe(state.state));
+        }
+    }
+    for (state, instance) in states.iter_mut().zip(configured).filter(|(state, _)| state.is_none()) {
+        *state = instance.vips().iter().find_map(|vip| moved_vips.get(vip).copied());
+    }
+    states
+}
+
+fn is_maintenance(state: &AdminOverride) -> bool {
+    state.state == AdminState::Maintenance
+}
+
+/// Whether a state outlasts the command that set it.
+fn is_lasting(state: &AdminOverride) -> bool {
+    matches!(state.state, AdminState::Maintenance | AdminState::Hold)
 }
 
 /// Names an administrative state in log messages.
