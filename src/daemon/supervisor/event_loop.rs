@@ -153,6 +153,7 @@ impl<'a> Supervisor<'a> {
         let mut commands =
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
         commands.configure(&model.global);
+        commands.admin_state().identify(handover.map(|handover| &handover.model), model);
 
         let mut checker =
             CheckerProcess::new(logs.checker, &config, &mut pid_files, sessions.checker, probe_sender.into());

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 use tracing::warn;
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
-use vrrpd_model::config::InstanceKey;
+use vrrpd_model::config::{InstanceKey, Model};
 use vrrpd_proto::engine::{AdminOverride, InstanceRef, OperatorCommand, Unmanaged};
 use vrrpd_proto::vrrp::AdminState;
 
@@ -90,6 +90,26 @@ impl AdminStore {
     /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
     pub(crate) fn state(&self) -> (Vec<(InstanceRef, AdminOverride)>, Unmanaged) {
         (self.instances.clone(), self.unmanaged.clone())
+    }
+
+    /// Adds the names and VIPs that releases up to 84e3157 do not store. In an upgrade they are those of the `previous`
+    /// configuration. At a start, an unknown key is taken for the only instance of `model` with its VRID.
+    pub(crate) fn identify(&mut self, previous: Option<&Model>, model: &Model) {
+        if self.instances.is_empty() {
+            return;
+        }
+        let known = InstanceRef::of_all(&previous.unwrap_or(model).instances);
+        let mut states = self.instances.clone();
+        let matches = InstanceRef::successors(states.iter().map(|(saved, _)| saved), &known);
+        for ((saved, _), index) in states.iter_mut().zip(matches) {
+            if (previous.is_some() || saved.name().is_none())
+                && let Some(found) =
+                    index.map(|index| &known[index]).or_else(|| with_same_vrid(saved, &known))
+            {
+                *saved = found.clone();
+            }
+        }
+        self.set_instances(states);
     }
 
     /// Returns the keys of the instances that are in maintenance.
@@ -183,6 +203,17 @@ impl AdminStore {
     pub(crate) fn file(&self) -> &Path {
         &self.file
     }
+}
+
+/// Returns the instance in `known` with the VRID and address family of `saved`, if there is exactly one.
+fn with_same_vrid<'a>(saved: &InstanceRef, known: &'a [InstanceRef]) -> Option<&'a InstanceRef> {
+    let router = |instance: &InstanceRef| {
+        let stored = serde_json::to_value(instance.key()).unwrap_or_default();
+        ["vrid", "family"].map(|field| stored[field].clone())
+    };
+    let wanted = router(saved);
+    let mut found = known.iter().filter(|instance| router(instance) == wanted);
+    found.next().filter(|_| found.next().is_none())
 }
 
 fn survives_reboot(admin: &AdminOverride) -> bool {

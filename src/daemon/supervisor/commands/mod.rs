@@ -5,5 +5,5 @@ mod dispatch;
 mod peer_checks;
 mod socket;
 
-pub(super) use admin_state::parse as parse_maintenance_file;
+pub(super) use admin_state::{AdminStore, parse as parse_maintenance_file};
 pub(super) use dispatch::{Commands, Request};

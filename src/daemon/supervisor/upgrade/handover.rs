@@ -59,6 +59,9 @@ pub(crate) struct Handover {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ignored_checks: Option<Vec<Test>>,
     pub(crate) instances: Vec<SavedInstance>,
+    /// Whether the writer keeps the maintenance of an instance whose key a reload changes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) carries_maintenance: bool,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
     #[serde(deserialize_with = "kernel_model::deserialize")]
@@ -228,6 +231,7 @@ impl Handover {
             place: model.global.place.clone(),
             pid_files: pid_files.clone(),
             model: stored,
+            carries_maintenance: true,
             ..Self::default()
         }
     }

@@ -6,6 +6,7 @@
 //! (`rollback`).
 
 mod cutover;
+mod dropped;
 mod handover;
 mod ignored_checks;
 mod inherited;

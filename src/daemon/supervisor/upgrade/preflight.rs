@@ -4,7 +4,6 @@
 //! handover, the command line and the configuration. It writes two lines of JSON, [`Hello`] and [`CheckResult`], followed by the
 //! serialized configuration. The two sides may be different versions, so this protocol must stay compatible.
 
-use std::collections::HashSet;
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, Write};
@@ -20,6 +19,7 @@ use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
 
+use super::dropped::{self, EndsMaintenance};
 use super::handover::{Handover, HandoverError, VERSION};
 use crate::cli::{self, Action, ProgramName};
 use crate::daemon::process::exec;
@@ -206,6 +206,8 @@ enum Refusal {
     NoHandover,
     #[error(transparent)]
     Handover(#[from] HandoverError),
+    #[error(transparent)]
+    EndsMaintenance(#[from] EndsMaintenance),
     #[error("it rejects the daemon's command line: {0}")]
     CommandLine(String),
     #[error("the daemon's command line would not start a daemon in that version")]
@@ -270,8 +272,7 @@ fn prepare(
         },
     )?;
     let model = config.model.unpack();
-    let keys: HashSet<_> = model.without_servers().instances.iter().map(|instance| instance.key()).collect();
-    let drops_instances = handover.instances.iter().any(|saved| !keys.contains(&saved.instance));
+    let drops_instances = dropped::needs_reload(&handover, model.without_servers())?;
     // An upgrade must not apply an edit that `vrrpd reload` would reject. Errors that only this version finds in an
     // unchanged configuration do not prevent it.
     if let Some(errors) = handover.error_baseline.as_ref().and_then(|old| config.errors.added_by_edit(old)) {
