@@ -203,13 +203,14 @@ impl StateWriter {
         let mut offset = HEADER_WORDS;
         for (id, key) in instances {
             self.instances.insert(*id, offset);
-            // An instance never changes its key, and most keep their offset in a reload.
-            if before.get(id) != Some(&offset) {
-                let record = previous.instance(key);
+            // Most instances keep their key and their offset in a reload.
+            let key = build_hash(key);
+            if before.get(id) != Some(&offset) || self.words[offset].load(Ordering::Acquire) != key {
+                let record = previous.instances.get(&key);
                 let last_advert = record.map_or(0, |record| record.last_advert.as_nanos());
                 // A reader of the half-written record sees an instance in INIT.
                 self.write(offset + 2, &[0]);
-                self.write(offset, &[build_hash(key), last_advert, record.map_or(0, state_word)]);
+                self.write(offset, &[key, last_advert, record.map_or(0, state_word)]);
             }
             offset += RECORD_WORDS;
         }

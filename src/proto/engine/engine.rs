@@ -817,6 +817,7 @@ impl Engine {
                 let (id, mut instance, listen) = *removed;
                 instance.end(now, NoticeKind::Deleted, &mut self.instance_actions);
                 self.forward_actions(now, id, out);
+                self.takeovers.forget_alerts(id);
                 self.impairments.remove(id);
                 self.causes.remove(id);
                 self.instances.release_socket(listen, out);

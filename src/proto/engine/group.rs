@@ -28,6 +28,8 @@ struct Group {
     name: Arc<str>,
     /// The indexes of the group's members, in the order in which the group lists them.
     members: Vec<usize>,
+    /// The IDs of the members, by which a reload recognizes a renamed group.
+    member_ids: Vec<InstanceId>,
     scripts: Arc<NotifyScripts>,
     /// The state that was last reported to the group's notify scripts.
     notified: Option<State>,
@@ -60,8 +62,8 @@ impl Health {
 }
 
 impl SyncGroups {
-    /// Applies the sync groups of `model`, whose instances must already be in `routers`. A group keeps its ID
-    /// if it keeps its name.
+    /// Applies the sync groups of `model`, whose instances must already be in `instances`. A group keeps its ID
+    /// if it keeps its name, or else one of its members.
     ///
     /// [`Self::record_health`] must follow for every member.
     pub(super) fn configure(&mut self, model: &Model, instances: &mut Instances) {
@@ -71,17 +73,27 @@ impl SyncGroups {
             self.groups.drain(..).map(|group| (group.name.clone(), group)).collect();
         self.members =
             vec![Member::default(); if model.sync_groups.is_empty() { 0 } else { instances.len() }];
-        for settings in &model.sync_groups {
+        let same_name: Vec<_> =
+            model.sync_groups.iter().map(|group| before.remove(group.name.as_str())).collect();
+        let mut former_group = HashMap::new();
+        for group in before.values() {
+            instances.release_id(&group.name, group.id);
+            former_group.extend(group.member_ids.iter().map(|id| (*id, &*group.name)));
+        }
+        for (settings, previous) in model.sync_groups.iter().zip(same_name) {
             let members: Vec<usize> =
                 settings.members.iter().filter_map(|name| slots.get(name.as_str()).copied()).collect();
             for slot in &members {
                 self.members[*slot].group = Some(self.groups.len());
             }
-            let previous = before.remove(settings.name.as_str());
+            let member_ids: Vec<_> = members.iter().map(|slot| instances.id(*slot)).collect();
+            let former_name =
+                member_ids.iter().find_map(|id| former_group.get(id).copied()).unwrap_or(&settings.name);
             self.groups.push(Group {
-                id: previous.as_ref().map_or_else(|| instances.new_id(), |group| group.id),
+                id: previous.as_ref().map_or_else(|| instances.new_id(former_name), |group| group.id),
                 name: settings.name.as_str().into(),
                 members,
+                member_ids,
                 scripts: settings.notify.clone(),
                 notified: previous.and_then(|group| group.notified),
                 health: Health::default(),

@@ -12,11 +12,13 @@ use vrrpd_model::config::{Authentication, InstanceKey, Transport, VrrpInstance};
 use vrrpd_model::units::{Instant, Vrid};
 
 use super::action::{Action, Listen, ListenTo};
+use super::former_names::FormerNames;
 use super::index::Index;
+use super::instance_ref::InstanceRef;
 use super::schedule::Schedule;
 use crate::packet::Datagram;
 use crate::track::Interfaces;
-use crate::vrrp::{Instance, InstanceId, Path};
+use crate::vrrp::{Instance, InstanceId, Path, State};
 
 /// Maximum number of adverts sent in one wake-up by instances that became MASTER together. Batching saves wake-ups. But
 /// a batch of thousands would delay its last advert, and no packet would be read meanwhile.
@@ -33,6 +35,7 @@ pub(super) struct Instances {
     /// The number of instances that use each open receive socket.
     listeners: FxHashMap<Listen, usize>,
     next_id: u32,
+    former: FormerNames,
     /// Whether a state or a receive socket has changed since [`Self::take_changed`].
     has_changed: bool,
 }
@@ -145,10 +148,17 @@ impl Instances {
         self.list[slot].pending = None;
     }
 
-    /// Allocates an ID for an instance or a sync group.
-    pub(super) fn new_id(&mut self) -> InstanceId {
-        self.next_id += 1;
-        InstanceId(self.next_id - 1)
+    /// Returns the ID for a new instance or sync group: that of a removed one with this name, or else an unused one.
+    pub(super) fn new_id(&mut self, name: &str) -> InstanceId {
+        self.former.take_id(name).unwrap_or_else(|| {
+            self.next_id += 1;
+            InstanceId(self.next_id - 1)
+        })
+    }
+
+    /// Keeps the ID of a removed sync group for [`Self::new_id`].
+    pub(super) fn release_id(&mut self, name: &str, id: InstanceId) {
+        self.former.record_id(name, id);
     }
 
     /// Reorders the instances to match the configuration `wanted`, creates new instances, and returns those
@@ -175,7 +185,7 @@ impl Instances {
         let mut slots = FxHashMap::default();
         for (slot, settings) in wanted.iter().enumerate().skip(unmoved) {
             let index = by_key.get_mut(&settings.key()).and_then(Vec::pop).unwrap_or_else(|| {
-                let (id, instance) = (self.new_id(), create(settings.clone()));
+                let (id, instance) = (self.new_id(&settings.name), create(settings.clone()));
                 let pending = Some(PendingChange::Start);
                 self.list.push(Entry {
                     id,
@@ -193,14 +203,53 @@ impl Instances {
         let removed = self.list.split_off(wanted.len());
         self.list.shrink_to_fit();
         self.has_changed |= !removed.is_empty();
+        self.former.limit();
+        self.pass_on_ids(&removed);
         for (entry, settings) in self.list.iter_mut().zip(wanted) {
             let before = entry.instance.settings();
             if !Arc::ptr_eq(before, settings) && before != settings {
                 entry.pending = Some(PendingChange::Reconfigure);
             }
         }
+        self.correct_reused_names(wanted, &removed);
         self.timers = Schedule::new(self.list.iter().map(Entry::deadline));
         removed.into_iter().map(|entry| (entry.id, entry.instance, entry.listen)).collect()
+    }
+
+    /// Gives each instance that a reload recreates the ID of the one that it replaces.
+    fn pass_on_ids(&mut self, removed: &[Entry]) {
+        if removed.is_empty() {
+            return;
+        }
+        let mut added: Vec<_> =
+            self.list.iter_mut().filter(|entry| entry.pending == Some(PendingChange::Start)).collect();
+        let old: Vec<_> = removed.iter().map(|entry| InstanceRef::of(entry.instance.settings())).collect();
+        let new: Vec<_> = added.iter().map(|entry| InstanceRef::of(entry.instance.settings())).collect();
+        for (entry, successor) in removed.iter().zip(InstanceRef::successors(&old, &new)) {
+            match successor {
+                Some(index) => added[index].id = entry.id,
+                None => self.former.record_id(&entry.instance.settings().name, entry.id),
+            }
+        }
+    }
+
+    /// Makes a renamed instance notify its state if another state was last notified under its new name.
+    fn correct_reused_names(&mut self, wanted: &[Arc<VrrpInstance>], removed: &[Entry]) {
+        let changed = self.list.iter_mut().zip(wanted).filter(|(entry, _)| entry.pending.is_some());
+        let renamed: Vec<_> =
+            changed.filter(|(entry, new)| entry.instance.settings().name != new.name).collect();
+        for entry in removed {
+            self.former.record_state(&entry.instance.settings().name, State::Init);
+        }
+        for (entry, _) in &renamed {
+            self.former.record_state(&entry.instance.settings().name, entry.instance.notified_state());
+        }
+        for (entry, new) in renamed {
+            if self.former.take_state(&new.name).is_some_and(|state| state != entry.instance.notified_state())
+            {
+                entry.instance.renotify();
+            }
+        }
     }
 
     /// Returns the earliest deadline of any instance.

@@ -13,6 +13,7 @@ mod commands;
 mod engine;
 mod event;
 mod foreign_routers;
+mod former_names;
 mod group;
 mod index;
 mod instance_ref;

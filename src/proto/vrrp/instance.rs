@@ -84,8 +84,8 @@ pub struct Instance {
     quiet_until: Instant,
     /// The state that was last reported to the notify scripts.
     notified: Option<State>,
-    /// Whether the notify scripts for the current state must still run, because the previous VRRP process
-    /// died before it started them.
+    /// Whether the next state is notified even if it equals `notified`: the previous VRRP process had yet to start the
+    /// scripts, or a reload gives the instance a name that was last notified with another state.
     must_renotify: bool,
     /// Whether the instance is in a sync group, which decides when it may become MASTER.
     grouped: bool,
@@ -364,6 +364,9 @@ impl Instance {
         if !listening && let Phase::Master(master) = &mut self.phase {
             master.bursts = master.bursts.rescheduled(now, &self.settings.announce);
             self.advertise(now, out);
+        }
+        if self.must_renotify && self.phase != Phase::Init {
+            self.notify(NoticeKind::Entered(self.reported_state()), out);
         }
     }
 
@@ -1165,8 +1168,12 @@ impl Instance {
         self.notified.unwrap_or(State::Init)
     }
 
-    /// Whether the previous VRRP process had yet to start the scripts for [`Self::notified_state`], and no state has
-    /// been notified since.
+    /// Makes the following [`Self::reconfigure`] notify the state even if it does not change.
+    pub fn renotify(&mut self) {
+        self.must_renotify = true;
+    }
+
+    /// Whether [`Self::notified_state`] has yet to be notified again.
     pub fn must_renotify(&self) -> bool {
         self.must_renotify
     }

@@ -9,8 +9,8 @@ use vrrpd_model::units::Instant;
 
 use super::authenticator::ReplayState;
 
-/// Identifies an instance or a sync group. An ID is not reused after a reload has removed its instance or
-/// group.
+/// Identifies an instance or a sync group. The actions and notify scripts of one ID run in order, so an instance or
+/// group that replaces a removed one takes over its ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct InstanceId(pub u32);
 

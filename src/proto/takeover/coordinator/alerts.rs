@@ -43,6 +43,10 @@ impl Alerts {
         self.list.iter().filter_map(Alert::deadline).min()
     }
 
+    pub(super) fn forget(&mut self, member: InstanceId) {
+        self.list.retain(|alert| alert.member != member);
+    }
+
     /// Records the current failures of all `vrrp_takeover` blocks, and raises or clears the alerts that are
     /// due.
     pub(super) fn update(&mut self, takeovers: &[TakeoverEntry], cx: &mut Context<'_>) {

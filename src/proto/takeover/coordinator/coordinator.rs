@@ -30,8 +30,9 @@ pub(crate) struct Coordinator {
     /// During startup, the indices of the instances that continue as MASTER after a restart of the VRRP
     /// worker.
     resuming: Vec<usize>,
-    /// The VRRP instances that needed an etcd lease before the last reload.
-    leased: Vec<InstanceId>,
+    /// The VRRP instances that needed an etcd lease before the last reload. Removed ones stay, because their IDs may
+    /// be reused.
+    leased: BTreeSet<InstanceId>,
     fence_calls: SharedCalls,
     alerts: Alerts,
     readiness: Readiness,
@@ -119,7 +120,7 @@ impl Coordinator {
     ///
     /// `state` returns the VRRP state of the instance at an index of `model`.
     pub(crate) fn configure(&mut self, model: &Model, state: impl Fn(usize) -> State) {
-        if self.entries.is_empty() && model.takeovers.is_empty() {
+        if self.entries.is_empty() && model.takeovers.is_empty() && self.leased.is_empty() {
             return;
         }
         self.is_dirty = true;
@@ -153,6 +154,11 @@ impl Coordinator {
                 }
             }
         }
+    }
+
+    /// Forgets the alerts of an instance that a reload has stopped, so that its replacement raises them again.
+    pub(crate) fn forget_alerts(&mut self, member: InstanceId) {
+        self.alerts.forget(member);
     }
 
     /// Passes the state of each etcd lease to its instances during a reload, before any instance acts on the
@@ -237,13 +243,14 @@ impl Coordinator {
     fn clear_unneeded_leases(&mut self, cx: &mut Context<'_>) {
         let with_lease = self.entries.iter().filter(|entry| entry.needs_lease());
         let leased = with_lease.flat_map(TakeoverEntry::members).map(|slot| cx.view.id(*slot)).collect();
-        let before = std::mem::replace(&mut self.leased, leased);
+        let mut before = std::mem::replace(&mut self.leased, leased);
         for slot in 0..cx.view.count() {
             let id = cx.view.id(slot);
-            if before.contains(&id) && !self.leased.contains(&id) {
+            if before.remove(&id) && !self.leased.contains(&id) {
                 cx.effects.extend([TakeoverEffect::ClearLease(slot), TakeoverEffect::Expire(id, None)]);
             }
         }
+        self.leased.append(&mut before);
     }
 
     /// Kills the fence agents whose configuration was removed, and replies to the `vrrpd fenced` commands
