@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use rustc_hash::FxHashMap;
@@ -26,11 +26,13 @@ use vrrpd_sys::os::SharedWords;
 use super::host_id::host_id;
 use super::state_records::{
     CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
-    LEFT_RUNNING, NOTIFY_PENDING, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN, SESSION_UP, TAKEOVER_FILE,
-    check_word, condition, condition_word, name_hash, read_whole, session_word, state_word,
+    LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN,
+    SESSION_UP, TAKEOVER_FILE, check_word, condition, condition_word, name_hash, read_whole, session_word,
+    state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
+use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
 
 /// The supervisor's handle to the state file.
@@ -125,6 +127,8 @@ pub(crate) fn last_heartbeat(file: &File) -> Option<Instant> {
 pub(crate) struct Layout<'a> {
     pub(crate) instances: &'a [(InstanceId, InstanceKey)],
     pub(crate) groups: &'a [(InstanceId, &'a str)],
+    /// The instances and sync groups that have notify scripts.
+    pub(crate) scripts: &'a [InstanceId],
     pub(crate) sessions: &'a [String],
     pub(crate) services: &'a [String],
     /// The names of the `vrrp_takeover` blocks with a lease.
@@ -143,6 +147,8 @@ pub(crate) struct StateWriter {
     words: SharedWords,
     instances: FxHashMap<InstanceId, usize>,
     groups: FxHashMap<InstanceId, usize>,
+    /// Offset of the notify script records of each instance and sync group.
+    scripts: FxHashMap<InstanceId, usize>,
     /// Offset of each BFD session's record, by `bfd_instance` name.
     sessions: FxHashMap<String, usize>,
     /// Offset of the record of each check with probes.
@@ -166,6 +172,7 @@ impl StateWriter {
             file,
             instances: FxHashMap::default(),
             groups: FxHashMap::default(),
+            scripts: FxHashMap::default(),
             sessions: FxHashMap::default(),
             checks: FxHashMap::default(),
             services: FxHashMap::default(),
@@ -186,18 +193,29 @@ impl StateWriter {
     ///
     /// The file system is full. A replacement process then finds no records.
     pub(crate) fn arrange(&mut self, layout: Layout<'_>) -> io::Result<()> {
-        let Layout { instances, groups, sessions, services, leases, left, checks } = layout;
+        let Layout { instances, groups, scripts, sessions, services, leases, left, checks } = layout;
         let previous = read_records(&self.file, host_id())?;
         let before = std::mem::take(&mut self.instances);
         self.instances.reserve(instances.len());
         self.groups.clear();
+        // The scripts follow the ID, which outlasts a change of the key or name.
+        let old_keys: FxHashMap<_, _> = self
+            .scripts
+            .drain()
+            .map(|(id, offset)| (id, self.words[offset].load(Ordering::Acquire)))
+            .collect();
         self.sessions.clear();
         self.checks.clear();
         self.services.clear();
         self.leases.clear();
         let has_takeovers = !services.is_empty() || !leases.is_empty();
         let count = instances.len() + sessions.len() + services.len() + left.len() + 2 * leases.len();
-        let count = count + groups.len() + 1 + checks.len() + usize::from(has_takeovers);
+        let count = count
+            + groups.len()
+            + 1
+            + MAX_SCRIPTS * scripts.len()
+            + checks.len()
+            + usize::from(has_takeovers);
         let words = SharedWords::map(&self.file, HEADER_WORDS + count * RECORD_WORDS);
         self.words = words.inspect_err(|_| self.words[COUNT].store(0, Ordering::Release))?;
         let mut offset = HEADER_WORDS;
@@ -254,6 +272,16 @@ impl StateWriter {
             offset += RECORD_WORDS;
             if let Some(state) = state {
                 self.record_check(*id, state);
+            }
+        }
+        for id in scripts {
+            let key = self.offset_of(*id).map_or(0, |owner| self.words[owner].load(Ordering::Acquire));
+            let mut saved = previous.scripts.get(old_keys.get(id).unwrap_or(&key)).into_iter().flatten();
+            self.scripts.insert(*id, offset);
+            for _ in 0..MAX_SCRIPTS {
+                self.write(offset + 2, &[NOTIFY_SCRIPT]);
+                offset = self
+                    .write(offset, &[key, saved.next().map_or(0, |script| script.to_word()), NOTIFY_SCRIPT]);
             }
         }
         self.write(COUNT, &[count as u64]);
@@ -369,10 +397,38 @@ impl StateWriter {
 
     /// Records that the notify scripts for the current state of an instance or sync group have started.
     pub(crate) fn record_notify_started(&self, id: InstanceId) {
-        let offset = self.instances.get(&id).or_else(|| self.groups.get(&id));
-        if let Some(word) = offset.and_then(|offset| self.words.get(offset + 2)) {
+        if let Some(word) = self.offset_of(id).and_then(|offset| self.words.get(offset + 2)) {
             word.fetch_and(!NOTIFY_PENDING, Ordering::Release);
         }
+    }
+
+    /// Records a running notify script, in place of one that has exited or else of the oldest.
+    pub(crate) fn record_script(&self, id: InstanceId, script: ProcessId) {
+        let replaced = self.script_words(id).min_by_key(|word| {
+            let word = word.load(Ordering::Acquire);
+            (word != 0 && ProcessId::from_word(word).is_running(), word)
+        });
+        if let Some(word) = replaced {
+            word.store(script.to_word(), Ordering::Release);
+        }
+    }
+
+    /// Returns the recorded notify scripts, each with its instance or sync group. They may have exited.
+    pub(crate) fn scripts(&self) -> impl Iterator<Item = (InstanceId, ProcessId)> {
+        self.scripts.keys().flat_map(|id| {
+            let words = self.script_words(*id).map(|word| word.load(Ordering::Acquire));
+            words.filter(|word| *word != 0).map(|word| (*id, ProcessId::from_word(word)))
+        })
+    }
+
+    fn script_words(&self, id: InstanceId) -> impl Iterator<Item = &AtomicU64> {
+        let words = self.scripts.get(&id).into_iter().flat_map(|offset| &self.words[offset + 1..]);
+        words.step_by(RECORD_WORDS).take(MAX_SCRIPTS)
+    }
+
+    /// Returns the offset of the record of an instance or sync group.
+    fn offset_of(&self, id: InstanceId) -> Option<usize> {
+        self.instances.get(&id).or_else(|| self.groups.get(&id)).copied()
     }
 
     /// Writes the current time to shared memory as this worker's heartbeat. Passing a future time suspends

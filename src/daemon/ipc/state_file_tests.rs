@@ -137,6 +137,7 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
         leases: [(2, [77, 9]), (1, [78, 0])].into(),
         has_takeover_file: true,
         groups: [(3, Record::new(State::Fault, true))].into_iter().collect(),
+        scripts: [(3, vec![ProcessId::from_word(u64::MAX)])].into_iter().collect(),
         has_notifications: true,
     };
     let text = known.to_bytes(1);

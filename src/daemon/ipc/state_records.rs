@@ -18,6 +18,7 @@ use vrrpd_proto::track::{ProbeKey, SavedCheck};
 use vrrpd_proto::vrrp::{ResumeState, State};
 
 use super::host_id::host_id;
+use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
 
 /// Length of the state file's header in 64-bit words: [`MAGIC`], the host ID, the heartbeat and the record
@@ -55,10 +56,16 @@ pub(crate) const LEASE_UNTIL: u64 = 65;
 pub(crate) const CHECK_UNKNOWN: u64 = 68;
 const CHECK_DOWN: u64 = 69;
 const CHECK_UP: u64 = 70;
-/// A record that shows that the writer saves the notifications of sync groups. Releases up to 84e3157 drop it.
+/// A record that shows that the writer saves sync groups and notify scripts. Releases up to 84e3157 drop it.
 pub(crate) const HAS_NOTIFICATIONS: [u64; RECORD_WORDS] = [0, 0, 71];
 /// A sync group's record holds its name hash, and this number plus the state field of an instance's record.
 pub(crate) const GROUP: u64 = 72;
+/// Record type of a notify script that may still be running. The record holds the hash that identifies its instance or
+/// sync group, and a [`ProcessId`] or 0.
+pub(crate) const NOTIFY_SCRIPT: u64 = 76;
+/// Number of [`NOTIFY_SCRIPT`] records per instance or sync group: for the state's own script, `notify` and
+/// `notify_master_rx_lower_pri`.
+pub(crate) const MAX_SCRIPTS: usize = 3;
 /// The VRRP states, indexed by their value in the state file.
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
@@ -86,7 +93,9 @@ impl Record {
 pub(crate) struct Records {
     pub(crate) instances: FxHashMap<u64, Record>,
     pub(crate) groups: FxHashMap<u64, Record>,
-    /// Whether the writer has saved `groups`.
+    /// The latest notify scripts of each instance and sync group, which may have exited.
+    pub(crate) scripts: FxHashMap<u64, Vec<ProcessId>>,
+    /// Whether the writer has saved `groups` and `scripts`.
     pub(crate) has_notifications: bool,
     /// Whether each BFD session is up.
     pub(crate) sessions: FxHashMap<u64, bool>,
@@ -122,6 +131,9 @@ impl Records {
             match *entry {
                 TAKEOVER_FILE => records.has_takeover_file = true,
                 HAS_NOTIFICATIONS => records.has_notifications = true,
+                [key, process, NOTIFY_SCRIPT] if process != 0 => {
+                    records.scripts.entry(key).or_default().push(ProcessId::from_word(process));
+                }
                 [key, _, SESSION_DOWN] => drop(records.sessions.insert(key, false)),
                 [key, _, SESSION_UP] => drop(records.sessions.insert(key, true)),
                 [key, since, kind @ (CHECK_DOWN | CHECK_UP)] => {
@@ -151,9 +163,16 @@ impl Records {
         let bytes = read_whole(file).unwrap_or_default();
         // The host ID depends on the build, but an upgrade stays within the same boot and network namespace.
         let old_host = bytes.get(8..16).and_then(|word| word.try_into().ok()).map(u64::from_ne_bytes);
-        let old = old_host.and_then(|old_host| Self::read(&bytes, old_host)).unwrap_or_default();
-        let record = |(key, old_hash)| Some((build_hash(&key), *old.instances.get(&old_hash)?));
-        Self { instances: instances.filter_map(record).collect(), ..old }
+        let mut records = old_host.and_then(|old_host| Self::read(&bytes, old_host)).unwrap_or_default();
+        let old = std::mem::take(&mut records.instances);
+        for (key, old_hash) in instances {
+            let hash = build_hash(&key);
+            records.instances.extend(old.get(&old_hash).map(|record| (hash, *record)));
+            if let Some(scripts) = records.scripts.remove(&old_hash) {
+                records.scripts.insert(hash, scripts);
+            }
+        }
+        records
     }
 
     /// Returns the records for a VRRP process that resumes the `past` instance states.
@@ -198,6 +217,9 @@ impl Records {
             self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), state_word(one)]),
         );
         entries.extend(self.groups.iter().map(|(key, one)| [*key, 0, GROUP + state_word(one)]));
+        for (key, scripts) in &self.scripts {
+            entries.extend(scripts.iter().map(|script| [*key, script.to_word(), NOTIFY_SCRIPT]));
+        }
         entries.extend(self.has_notifications.then_some(HAS_NOTIFICATIONS));
         entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));
         entries.extend(self.checks.iter().map(|(key, one)| [key.0, one.since.as_nanos(), check_word(one)]));

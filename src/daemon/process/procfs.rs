@@ -20,6 +20,19 @@ pub(crate) struct ProcessId {
 }
 
 impl ProcessId {
+    /// Linux limits a pid to this many bits (`PID_MAX_LIMIT`).
+    const PID_BITS: u32 = 22;
+
+    /// Packs the ID into one word, which shared memory can store atomically. A later process has a greater word.
+    pub(crate) fn to_word(self) -> u64 {
+        (self.started << Self::PID_BITS) | u64::from(self.pid.cast_unsigned())
+    }
+
+    pub(crate) fn from_word(word: u64) -> Self {
+        let pid = i32::try_from(word % (1 << Self::PID_BITS)).unwrap_or_default();
+        Self { pid, started: word >> Self::PID_BITS }
+    }
+
     /// Reads this process's `/proc/PID/stat`. Returns `None` if the process has been reaped.
     fn stat(self) -> Option<Stat> {
         Stat::read(self.pid).filter(|stat| stat.id == self)

@@ -125,6 +125,13 @@ impl<H> InstanceQueue<H> {
         joins
     }
 
+    /// Adds a notify script that a previous process has `started` to the running batch.
+    pub(super) fn adopt(&mut self, started: Instant) {
+        self.started = self.started.max(started);
+        self.of_state += 1;
+        self.alive += 1;
+    }
+
     /// Sequence number of the most recently started batch of notify scripts.
     pub(super) fn state(&self) -> u64 {
         self.state

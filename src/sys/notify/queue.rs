@@ -108,6 +108,15 @@ impl<H> Queue<H> {
         }
     }
 
+    /// Makes later scripts of an instance wait for one that a previous process has `started`. Its exit must be reported
+    /// to [`Self::ended`].
+    pub(super) fn adopt(&mut self, instance: InstanceId, started: Instant) -> RunId {
+        let queue = self.instances.entry(instance).or_default();
+        queue.adopt(started);
+        let state = queue.state();
+        self.start(instance, state)
+    }
+
     /// Records that a script has exited or could not be started.
     pub(super) fn ended(&mut self, now: Instant, id: RunId) {
         let Some(Running { instance, state }) = self.running.remove(&id) else { return };

@@ -34,15 +34,35 @@ pub struct NotifyRunner {
     starting: HashSet<RunId>,
     /// One task per running notify script. It reports when the script has exited or has run long enough for another to
     /// start.
-    tasks: Tasks<RunId, RunId>,
+    tasks: Tasks<Settled, RunId>,
+}
+
+/// A notify script that has run long enough for another to start.
+#[derive(Debug)]
+struct Settled {
+    id: RunId,
+    /// The script's instance and PID; `None` while its spawn hangs.
+    process: Option<(InstanceId, i32)>,
 }
 
 /// Reports that a notify script has exited, or has run long enough for another to start. Pass it to
 /// [`NotifyRunner::ended`].
 #[derive(Debug)]
-pub struct NotifyRunEvent(TaskEvent<RunId, RunId>);
+pub struct NotifyRunEvent(TaskEvent<Settled, RunId>);
+
+impl NotifyRunEvent {
+    /// Returns the instance and the PID of the script, if it is still running.
+    pub fn running(&self) -> Option<(InstanceId, i32)> {
+        match &self.0 {
+            TaskEvent::Progress(settled) => settled.process,
+            TaskEvent::Finished(_) => None,
+        }
+    }
+}
 
 impl NotifyRunner {
+    /// How long after its start a notify script delays those of the next state change.
+    pub const WAIT_TIMEOUT: Duration = InstanceQueue::<Call>::WAIT_TIMEOUT;
     /// Maximum number of notify scripts that are starting at once, so that adverts stay on time when a
     /// thousand instances become MASTER. It also limits how many scripts a worker crash can lose, since the
     /// next worker assumes that they ran.
@@ -98,6 +118,16 @@ impl NotifyRunner {
         self.take_steps(now, &notice.name);
     }
 
+    /// Makes the scripts of an instance wait for one that a previous VRRP process has `started`, until `exit` completes.
+    /// Must precede [`Self::notice`], and needs a tokio runtime.
+    pub fn adopt(&mut self, instance: InstanceId, started: Instant, exit: impl Future + Send + 'static) {
+        let id = self.queue.adopt(instance, started);
+        self.tasks.spawn(async move {
+            exit.await;
+            id
+        });
+    }
+
     /// Whether scripts of this instance are queued or running.
     pub fn has_scripts(&self, instance: InstanceId) -> bool {
         self.queue.has_scripts(instance)
@@ -125,7 +155,7 @@ impl NotifyRunner {
             if !self.has_unstarted(instance) {
                 on_last(instance);
             }
-            if !self.start(id, call) {
+            if !self.start(id, instance, call) {
                 self.ended(now, NotifyRunEvent(TaskEvent::Finished(id)));
             }
         }
@@ -143,7 +173,7 @@ impl NotifyRunner {
 
     /// Records that a notify script has exited or has run for a while, which may allow queued scripts to start.
     pub fn ended(&mut self, now: Instant, ended: NotifyRunEvent) {
-        let (TaskEvent::Progress(id) | TaskEvent::Finished(id)) = ended.0;
+        let (TaskEvent::Progress(Settled { id, .. }) | TaskEvent::Finished(id)) = ended.0;
         self.starting.remove(&id);
         if let TaskEvent::Finished(_) = ended.0 {
             self.groups.remove(&id);
@@ -237,7 +267,7 @@ impl NotifyRunner {
     }
 
     /// Spawns a script in the background. Returns `false` if it is not permitted to run.
-    fn start(&mut self, id: RunId, call: Call) -> bool {
+    fn start(&mut self, id: RunId, owner: InstanceId, call: Call) -> bool {
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
@@ -252,14 +282,14 @@ impl NotifyRunner {
             let started = match timeout(Self::SPAWN_TIMEOUT, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {
-                    settle(id);
+                    settle(Settled { id, process: None });
                     starts.await
                 }
             };
             match started {
                 Ok(mut leader) => {
                     if timeout(Self::BUSY_TIME, leader.ended()).await.is_err() {
-                        settle(id);
+                        settle(Settled { id, process: Some((owner, leader.pid())) });
                         // The exit status of a notify script is ignored.
                         drop(leader.ended().await);
                     }

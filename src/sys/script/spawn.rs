@@ -89,7 +89,7 @@ pub struct Leader {
 }
 
 impl Leader {
-    pub(super) fn pid(&self) -> i32 {
+    pub fn pid(&self) -> i32 {
         self.child.pid().as_raw()
     }
 

@@ -73,6 +73,8 @@ pub(super) enum Outcome {
     Event(Event<'static>),
     /// The resource or fence agent for this call has been started with this PID.
     AgentStarted(CallId, i32),
+    /// A notify script of this instance or sync group keeps running with this PID.
+    ScriptRunning(InstanceId, i32),
     /// An event was handled without the engine. The caller should check for new work and a new deadline.
     Handled,
 }
@@ -167,6 +169,10 @@ impl Executor {
         &mut self.agents
     }
 
+    pub(super) fn notify_scripts(&mut self) -> &mut NotifyRunner {
+        &mut self.notify_scripts
+    }
+
     pub(super) fn etcd(&mut self) -> &mut EtcdClients {
         &mut self.etcd
     }
@@ -243,8 +249,9 @@ impl Executor {
             },
             response = self.etcd.next() => Outcome::Event(Event::EtcdResponse(response)),
             ended = self.notify_scripts.next() => {
+                let running = ended.running();
                 self.notify_scripts.ended(kernel::now(), ended);
-                Outcome::Handled
+                running.map_or(Outcome::Handled, |(id, pid)| Outcome::ScriptRunning(id, pid))
             }
             () = self.fifos.writable() => {
                 self.fifos.flush();

@@ -1,4 +1,4 @@
-//! Finds and adopts the resource and fence agents that a previous VRRP process left running.
+//! Finds and adopts the resource agents, fence agents and notify scripts that a previous VRRP process left running.
 //!
 //! A start, stop or fence action is never interrupted: it may have sent a request to another daemon, which
 //! would carry on. Monitor actions change nothing and are killed.
@@ -14,9 +14,10 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use vrrpd_model::config::{Agent, VrrpService, VrrpTakeover};
-use vrrpd_proto::engine::SavedTakeover;
+use vrrpd_proto::engine::{InstanceId, SavedTakeover};
 use vrrpd_proto::takeover::services::{CallId, RunningCall, Task};
 use vrrpd_sys::kernel;
+use vrrpd_sys::notify::NotifyRunner;
 use vrrpd_sys::os::PidFd;
 use vrrpd_sys::script::{self, Agents, Orphan};
 
@@ -77,6 +78,20 @@ pub(super) fn adopt(
         resumed.push(saved);
     }
     resumed
+}
+
+/// Makes `runner` wait for those notify `scripts` of a previous VRRP process that are still running.
+pub(super) fn adopt_scripts(
+    scripts: impl Iterator<Item = (InstanceId, ProcessId)>,
+    runner: &mut NotifyRunner,
+) {
+    for (id, process) in scripts {
+        let Some(age) = process.age().filter(|age| *age < NotifyRunner::WAIT_TIMEOUT) else { continue };
+        let pidfd = PidFd::open(process.pid).ok();
+        if process.is_running() {
+            runner.adopt(id, kernel::now() - age, exit(process, pidfd));
+        }
+    }
 }
 
 /// Searches `candidates` for an agent that is still starting or stopping a service. This is needed if the previous VRRP

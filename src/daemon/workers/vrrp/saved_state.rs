@@ -3,6 +3,7 @@
 //! Everything is saved before the action that depends on it, so the saved state is valid whenever the process is killed.
 
 use tracing::warn;
+use vrrpd_model::config::NotifyScripts;
 use vrrpd_proto::bfd::SessionUpdate;
 use vrrpd_proto::engine::{Action, AdminOverride, Engine, Event, InstanceId, InstanceRef, Resume, Unmanaged};
 use vrrpd_proto::takeover::services::CallId;
@@ -46,7 +47,7 @@ impl SavedState {
     }
 
     /// Combines what the supervisor has `kept` with what the previous VRRP process saved, and lays out the state file.
-    /// `executor` receives the agents that are still running, and the cached addresses and cluster IDs of etcd.
+    /// `executor` receives the running agents and notify scripts, and the cached addresses and cluster IDs of etcd.
     pub(super) fn resume(&mut self, engine: &Engine, kept: Kept, executor: &mut Executor) -> Resume {
         let Kept { instances, admin_states, unmanaged, is_stopping } = kept;
         let (records, takeovers) = (self.states.records(), &engine.model().takeovers);
@@ -60,6 +61,7 @@ impl SavedState {
             let record = records.groups.get(&name_hash(name))?;
             (record.state != State::Init && !record.notify_pending).then(|| (name.clone(), record.state))
         });
+        orphans::adopt_scripts(self.states.scripts(), executor.notify_scripts());
         let file = &mut self.takeover_file;
         executor.etcd().cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
         Resume {
@@ -101,6 +103,7 @@ impl SavedState {
         let layout = Layout {
             instances: &engine.ids().zip(keys).collect::<Vec<_>>(),
             groups: &engine.groups().map(|(id, name, _)| (id, &**name)).collect::<Vec<_>>(),
+            scripts: &with_notify_scripts(engine),
             sessions: &sessions.map(|session| session.name.clone()).collect::<Vec<_>>(),
             services: &engine.services().map(|(name, _)| name).collect::<Vec<_>>(),
             leases: &engine.leased_takeovers().map(str::to_owned).collect::<Vec<_>>(),
@@ -150,6 +153,13 @@ impl SavedState {
         }
     }
 
+    /// Saves the PID of a running notify script, so that a replacement VRRP process waits for it.
+    pub(super) fn record_script(&self, id: InstanceId, pid: i32) {
+        if let Some(stat) = Stat::running(pid) {
+            self.states.record_script(id, stat.id);
+        }
+    }
+
     /// Saves the service states, agent calls and etcd leases for a replacement VRRP process. Must be called before an
     /// agent is started or a lease is used.
     pub(super) fn save_takeovers(&mut self, engine: &mut Engine, etcd: &mut EtcdClients) {
@@ -175,4 +185,12 @@ impl SavedState {
 
 fn left_running(engine: &Engine) -> Vec<(String, u64)> {
     engine.left_running().map(|(takeover, service)| (takeover.to_owned(), service)).collect()
+}
+
+/// Returns the instances and sync groups that have notify settings.
+fn with_notify_scripts(engine: &Engine) -> Vec<InstanceId> {
+    let (model, none) = (engine.model(), NotifyScripts::default());
+    let instances = engine.ids().zip(model.instances.iter().map(|instance| &*instance.notify));
+    let groups = engine.groups().zip(&model.sync_groups).map(|((id, ..), group)| (id, &*group.notify));
+    instances.chain(groups).filter(|(_, scripts)| **scripts != none).map(|(id, _)| id).collect()
 }

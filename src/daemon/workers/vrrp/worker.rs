@@ -13,7 +13,7 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
-use vrrpd_proto::engine::{Engine, Event};
+use vrrpd_proto::engine::{Engine, Event, InstanceId};
 use vrrpd_proto::takeover::services::CallId;
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
@@ -138,6 +138,7 @@ enum Wake {
     Unpacked(Option<Box<Unpacked>>),
     Signal(Signalled),
     AgentStarted(CallId, i32),
+    ScriptRunning(InstanceId, i32),
 }
 
 impl Worker {
@@ -278,6 +279,7 @@ impl Worker {
                 outcome = self.executor.next() => Ok(match outcome? {
                     Outcome::Event(event) => Wake::Event(event),
                     Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
+                    Outcome::ScriptRunning(id, pid) => Wake::ScriptRunning(id, pid),
                     Outcome::Handled => Wake::Turn,
                 }),
                 event = self.watches.next() => Ok(Wake::Event(event)),
@@ -337,6 +339,7 @@ impl Worker {
             Wake::Signal(Signalled::Interrupt) => self.stop_on_signal("SIGINT"),
             Wake::Signal(Signalled::Hangup) => self.reporter.queue(FromVrrp::ReloadRequested),
             Wake::Signal(Signalled::Dump(dump)) => self.dump(dump),
+            Wake::ScriptRunning(id, pid) => self.saved.record_script(id, pid),
             Wake::AgentStarted(id, pid) => {
                 self.saved.record_agent(id, pid);
                 self.save_takeovers();
