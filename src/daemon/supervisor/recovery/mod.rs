@@ -9,5 +9,6 @@ mod state;
 
 pub(super) use cleanup::KernelEntries;
 pub(super) use inventory::Inventory;
+pub(super) use older_release::UnrecordedScripts;
 pub(crate) use predecessor::Predecessor;
 pub(super) use state::Recovery;

@@ -12,7 +12,6 @@ use vrrpd_sys::kernel::{self, ChangedSetting, LocalIgmp};
 
 use super::cleanup::{KernelEntries, remove_interfaces};
 use super::inventory::Inventory;
-use super::older_release::infer_groups;
 use super::predecessor::{Predecessor, may_withhold, resume_state};
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::state_file::{Records, StateFile, build_hash};
@@ -105,9 +104,7 @@ impl Recovery {
             handover.instances.iter().map(|saved| (saved.instance.clone(), saved.memory.clone())).collect();
         self.settings.clone_from(&handover.settings);
         self.proven.clone_from(&handover.proven);
-        let mut records = records.clone();
-        infer_groups(&mut records, model);
-        if let Err(error) = self.states.fill(&records) {
+        if let Err(error) = self.states.fill(records) {
             warn!("cannot write the state file: {error}");
         }
         if is_changed {
