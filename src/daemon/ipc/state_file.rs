@@ -426,6 +426,11 @@ impl StateWriter {
         words.step_by(RECORD_WORDS).take(MAX_SCRIPTS)
     }
 
+    /// Whether the state file has a record for this instance or sync group.
+    pub(crate) fn has_record(&self, id: InstanceId) -> bool {
+        self.offset_of(id).is_some()
+    }
+
     /// Returns the offset of the record of an instance or sync group.
     fn offset_of(&self, id: InstanceId) -> Option<usize> {
         self.instances.get(&id).or_else(|| self.groups.get(&id)).copied()

@@ -346,6 +346,8 @@ pub(crate) enum FromVrrp {
     Proven(Vec<Test>),
     /// Events of VRRP instances for which the supervisor sends email alerts.
     Notices(Vec<(InstanceId, Notice)>),
+    /// Whether notify scripts of removed instances or sync groups have yet to start. Another process would not run them.
+    UnsavedScripts(bool),
     /// State changes of instances.
     Changes(Vec<InstanceTransition>),
     /// Rejected packets, for SNMP traps.

@@ -324,6 +324,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Settings(_)
                 | FromVrrp::Proven(_)
                 | FromVrrp::Notices(_)
+                | FromVrrp::UnsavedScripts(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
                 | FromVrrp::Instances { .. },

@@ -152,9 +152,19 @@ impl<H> Queue<H> {
             || self.instances.values().any(|queue| queue.is_stopping() && queue.has_waiting())
     }
 
+    /// Returns the instance of a script that has not exited.
+    pub(super) fn owner(&self, id: RunId) -> Option<InstanceId> {
+        self.running.get(&id).map(|running| running.instance)
+    }
+
     /// Whether notify scripts of this instance are queued.
     pub(super) fn has_queued(&self, instance: InstanceId) -> bool {
         self.instances.get(&instance).is_some_and(InstanceQueue::has_waiting)
+    }
+
+    /// Returns the instances with queued scripts that start at a known time at the latest.
+    pub(super) fn scheduled(&self) -> impl Iterator<Item = InstanceId> {
+        self.due.iter().map(|(_, instance)| *instance)
     }
 
     /// Whether scripts of this instance are queued or running.

@@ -210,6 +210,12 @@ impl NotifyRunner {
         !self.ready.is_empty() || !self.starting.is_empty()
     }
 
+    /// Returns the instances with scripts that are being spawned, or will be within a limited time.
+    pub fn upcoming(&self) -> impl Iterator<Item = InstanceId> {
+        let starting = self.starting.iter().filter_map(|id| self.queue.owner(*id));
+        self.queue.scheduled().chain(self.ready_of.keys().copied()).chain(starting)
+    }
+
     pub fn has_unstarted(&self, instance: InstanceId) -> bool {
         self.queue.has_queued(instance) || self.ready_of.contains_key(&instance)
     }

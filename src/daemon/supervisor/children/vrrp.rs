@@ -81,6 +81,8 @@ pub(crate) struct VrrpProcess {
     held_reload: Option<PackedConfig>,
     /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
     has_been_ready: bool,
+    /// The last [`FromVrrp::UnsavedScripts`] of the running process.
+    has_unsaved_scripts: bool,
 }
 
 /// What the supervisor must do after the VRRP process has exited or could not be started.
@@ -109,7 +111,14 @@ impl VrrpProcess {
         let mut process = Supervised::new(kind, pid_file);
         process.try_start()?;
         let privileges = Privileges::default();
-        Ok(Self { process, privileges, is_being_replaced: false, held_reload: None, has_been_ready: false })
+        Ok(Self {
+            process,
+            privileges,
+            is_being_replaced: false,
+            held_reload: None,
+            has_been_ready: false,
+            has_unsaved_scripts: false,
+        })
     }
 
     /// Starts a new VRRP process after the previous one has exited. On failure, returns the action that the
@@ -129,6 +138,7 @@ impl VrrpProcess {
     /// `--dont-respawn`.
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
+        self.has_unsaved_scripts = false;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }
@@ -215,9 +225,9 @@ impl VrrpProcess {
         self.process.is_running()
     }
 
-    /// Whether the first startup is complete and no restart is in progress.
+    /// Whether the first startup is complete, no restart is in progress, and an upgrade would lose no notify script.
     pub(super) fn is_settled(&self) -> bool {
-        self.has_been_ready && !self.is_being_replaced && self.is_running()
+        self.has_been_ready && !self.is_being_replaced && self.is_running() && !self.has_unsaved_scripts
     }
 
     pub(crate) fn condition(&self) -> Condition<'_> {
@@ -245,6 +255,9 @@ impl VrrpProcess {
     /// Waits for a message from the VRRP process, its exit, or the end of its restart delay. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
+        if let Event::Message(FromVrrp::UnsavedScripts(has_some)) = event {
+            self.has_unsaved_scripts = has_some;
+        }
         if matches!(event, Event::Message(FromVrrp::Ready)) {
             self.has_been_ready = true;
             if let Some(config) = self.held_reload.take_if(|_| !self.is_being_replaced) {

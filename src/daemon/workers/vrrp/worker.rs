@@ -115,6 +115,8 @@ struct Worker {
     is_orphaned: bool,
     /// The supervisor has sent [`ToVrrp::Retire`].
     is_retiring: bool,
+    /// The last [`FromVrrp::UnsavedScripts`].
+    has_unsaved_scripts: bool,
     /// When a termination signal takes effect, and its name.
     delayed_stop: Option<(Instant, &'static str)>,
     /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
@@ -190,6 +192,7 @@ impl Worker {
             rollback: None,
             is_orphaned: false,
             is_retiring: false,
+            has_unsaved_scripts: false,
             delayed_stop: None,
             has_log_backlog: true,
             log_thread,
@@ -455,6 +458,9 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
+        if self.has_unsaved_scripts || self.is_reload_complete() {
+            self.report_unsaved_scripts();
+        }
         // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
@@ -467,6 +473,7 @@ impl Worker {
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
         if self.is_retiring
+            && !self.has_unsaved_scripts
             && !self.has_log_backlog
             && !self.reporter.is_blocked()
             && self.executor.is_settled()
@@ -492,6 +499,14 @@ impl Worker {
             self.reporter.queue(report);
         }
         self.reporter.send();
+    }
+
+    fn report_unsaved_scripts(&mut self) {
+        let has_some =
+            self.executor.notify_scripts().upcoming().any(|id| !self.saved.states().has_record(id));
+        if std::mem::replace(&mut self.has_unsaved_scripts, has_some) != has_some {
+            self.reporter.queue(FromVrrp::UnsavedScripts(has_some));
+        }
     }
 
     fn check_clocks(&mut self) {
