@@ -8,6 +8,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 
 use crate::harness::cli::run_command;
+use crate::harness::downloads;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
@@ -156,4 +157,40 @@ fn the_state_directory_can_be_entered_despite_the_daemons_umask() {
             fs::metadata(&directory).is_ok_and(|metadata| metadata.mode() & 0o777 == 0o755)
         });
     });
+}
+
+#[test]
+fn maintenance_from_a_released_version_follows_a_recreated_instance() {
+    let (released, current) = (downloads::released("84e3157"), env!("CARGO_BIN_EXE_vrrpd").as_ref());
+    let lab = Lab::new(1);
+    let node = lab.host(1).start_copy_of(&released, &configuration("web", 200), &[]);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    run_ok(&node, &["maintenance", "on", "web", "--force", "--reason", "new kernel"]);
+    let edit = |name, lines| node.write_configuration(&configuration(name, 200).replace("id 51", lines));
+    let assert_kept = |step: &str| {
+        let output = run_ok(&node, &["status"]);
+        assert!(output.contains("new kernel") && !node.has_address(VIP), "{step}: {output}");
+    };
+    let restart = || {
+        let starts = node.count_log("Startup complete");
+        node.stop(LIMIT);
+        node.restart();
+        lab.wait(LIMIT, "another daemon runs", || node.count_log("Startup complete") > starts);
+    };
+    node.install_binary(current);
+    edit("one", "id 51\nuse_vmac");
+    restart();
+    assert_kept("a start with a file that has only the key");
+    edit("two", "id 52");
+    run_ok(&node, &["reload"]);
+    assert_kept("a reload");
+    for (binary, name, lines) in [(released.as_path(), "three", "id 53"), (current, "four", "id 54")] {
+        node.install_binary(binary);
+        edit(name, lines);
+        run_ok(&node, &["upgrade"]);
+        assert_kept(&format!("an upgrade to {}", binary.display()));
+    }
+    edit("five", "id 55");
+    restart();
+    assert_kept("a restart");
 }

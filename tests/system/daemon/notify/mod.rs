@@ -1,5 +1,6 @@
 //! Notify scripts, FIFOs and email alerts.
 
 pub(crate) mod fifos;
+mod order;
 mod scripts;
 pub(crate) mod smtp;
