@@ -21,3 +21,4 @@ pub use settings::{
     AuthSettings, GroupSettings, HmacSettings, InstanceSettings, LeaseSettings, Node, NodeSettings,
     ServerSettings,
 };
+pub use split_brain::incompatible_keyword;

@@ -174,7 +174,7 @@ impl NodeSettings {
 }
 
 impl InstanceSettings {
-    fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
+    pub(super) fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
         let addresses = |vips: &[VirtualAddress]| vips.iter().map(|vip| vip.prefix.address()).collect();
         Self {
             name: instance.name.clone(),
@@ -211,6 +211,11 @@ impl InstanceSettings {
     /// Iterates over all VIPs, including the excluded ones.
     pub fn vips(&self) -> impl Iterator<Item = IpAddr> {
         self.addresses.iter().chain(&self.excluded).copied()
+    }
+
+    /// Whether the instance takes over from a master with a lower priority.
+    pub fn preempts(&self) -> bool {
+        !self.nopreempt
     }
 
     pub(super) fn version(&self) -> Version {

@@ -6,7 +6,7 @@
 use std::net::IpAddr;
 
 use super::settings::{AuthSettings, HmacSettings, InstanceSettings};
-use crate::config::{Authentication, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers};
+use crate::config::{Authentication, HmacKey, HmacMode, OldChecksum, Transport, UnicastPeers, VrrpInstance};
 use crate::text::seconds;
 use crate::units::{Family, Version};
 
@@ -88,6 +88,28 @@ pub(super) fn compare(first: Side<'_>, second: Side<'_>) -> Vec<Mismatch> {
         found.extend(problems.into_iter().flatten().map(|problem| Mismatch { is_on_first, ..problem }));
     }
     found
+}
+
+/// Compares one node's instance before and after an edit. Returns a keyword whose change keeps the node from exchanging
+/// adverts with peers that have not been edited yet.
+pub fn incompatible_keyword(old: &VrrpInstance, new: &VrrpInstance) -> Option<&'static str> {
+    if old.vrid != new.vrid {
+        return Some("virtual_router_id");
+    }
+    let [old, new] = [old, new].map(|one| InstanceSettings {
+        secrets: one.authentication.clone(),
+        ..InstanceSettings::of(one, None)
+    });
+    if stays_in_fault(&old) || stays_in_fault(&new) {
+        return None;
+    }
+    let [first, second] = [&old, &new].map(|instance| Side { node: "", instance });
+    // Unicast peers differ from node to node, so one node's lists show nothing.
+    let transport = transport(first, second).filter(|_| old.is_multicast() || new.is_multicast());
+    match transport.or_else(|| version_or_interval(first, second)) {
+        Some(mismatch) => Some(mismatch.keyword),
+        None => Some(authentication(first, second).or_else(|| authentication(second, first))?.0),
+    }
 }
 
 fn transport(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {

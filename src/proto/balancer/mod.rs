@@ -37,6 +37,7 @@ pub use ipvs::{
     Change, DestinationId, DestinationSettings, Selector, ServiceId, ServiceSettings, TableEntry, Traffic,
     TrafficCounters,
 };
+pub(crate) use names::title;
 pub use names::titles;
 pub use notify_queue::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};

@@ -51,6 +51,11 @@ pub(super) fn title_of_member(key: &Key, address: IpAddr, port: u16) -> String {
     SocketAddr::new(address, port).to_string()
 }
 
+/// The display name of one virtual server, without its position among those that share a group.
+pub(crate) fn title(server: &VirtualServer) -> String {
+    title_of_virtual_server(&Groups::default().key(server))
+}
+
 /// The display name of each virtual server in `model`, with those of its real servers.
 pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
     let mut groups = Groups::default();

@@ -1,0 +1,95 @@
+//! Lists the objects that a reload adds, removes or changes, except virtual servers.
+
+use vrrpd_model::config::{Model, Route, Rule, VirtualAddress, VrrpInstance};
+
+use super::edit::Edit;
+use super::keywords::{self, whole};
+use super::pair::{Pair, match_remaining};
+use super::report::Change;
+
+pub(super) fn list(edit: &Edit<'_>) -> Vec<Change> {
+    let models = edit.models();
+    let mut changes = Vec::from_iter(models.change("global", "settings", None, keywords::global));
+    for pair in edit.edited_instances() {
+        changes.extend(pair.change("instance", &pair.latest().name, None, keywords::instance));
+        changes.extend(of_resources(pair));
+    }
+    changes.extend(of_statics(models));
+    changes.extend(named(
+        models,
+        "sync_group",
+        |all| &all.sync_groups,
+        |one| &one.name,
+        keywords::sync_group,
+    ));
+    changes.extend(named(models, "check", |all| &all.scripts, |one| &one.name, keywords::check));
+    changes.extend(named(models, "tracked_file", |all| &all.track_files, |one| &one.name, whole));
+    changes.extend(named(models, "tracked_process", |all| &all.track_processes, |one| &one.name, whole));
+    changes.extend(named(models, "bfd_session", |all| &all.bfd_instances, |one| &one.name, whole));
+    let takeovers = models.children(|all| &all.takeovers, |one| &one.name);
+    for pair in match_remaining(takeovers, |one| Some(&one.services().next()?.name)) {
+        let name = &pair.latest().name;
+        changes.extend(pair.change("takeover", name, None, keywords::takeover));
+        for service in pair.children(|one| one.services().map(|one| &**one), |one| &one.name) {
+            changes.extend(service.change("service", &service.latest().name, Some(name), keywords::service));
+        }
+    }
+    changes
+}
+
+fn named<'a, T>(
+    models: Pair<&'a Model>,
+    kind: &'static str,
+    list: fn(&'a Model) -> &'a Vec<T>,
+    name: fn(&'a T) -> &'a String,
+    settings: fn(&'a T, &'a T) -> Vec<String>,
+) -> impl Iterator<Item = Change> {
+    models
+        .children(list, name)
+        .into_iter()
+        .filter_map(move |pair| pair.change(kind, name(pair.latest()), None, settings))
+}
+
+/// Lists the changes to the VIPs, routes and rules of an instance.
+pub(super) fn of_resources(instance: Pair<&VrrpInstance>) -> Vec<Change> {
+    let parent = Some(&*instance.latest().name);
+    [
+        entries(instance, "vip", parent, VrrpInstance::all_addresses, address),
+        entries(instance, "route", parent, |one| &one.routes, route),
+        entries(instance, "rule", parent, |one| &one.rules, rule),
+    ]
+    .concat()
+}
+
+/// Lists the changes to static addresses, routes and rules.
+pub(super) fn of_statics(models: Pair<&Model>) -> Vec<Change> {
+    [
+        entries(models, "static_address", None, |one| &one.statics.addresses, address),
+        entries(models, "static_route", None, |one| &one.statics.routes, route),
+        entries(models, "static_rule", None, |one| &one.statics.rules, rule),
+    ]
+    .concat()
+}
+
+fn entries<P: Copy, T: Copy + PartialEq, I: IntoIterator<Item = T>>(
+    owner: Pair<P>,
+    kind: &'static str,
+    parent: Option<&str>,
+    list: impl Fn(P) -> I,
+    name: fn(T) -> String,
+) -> Vec<Change> {
+    let pairs = owner.children(list, name).into_iter();
+    pairs.filter_map(|pair| pair.change(kind, name(pair.latest()), parent, whole)).collect()
+}
+
+fn address(address: &VirtualAddress) -> String {
+    address.prefix.to_string()
+}
+
+fn route(route: &Route) -> String {
+    route.to_string().replacen("route ", "", 1)
+}
+
+fn rule(rule: &Rule) -> String {
+    rule.to_string().replacen("rule ", "", 1)
+}

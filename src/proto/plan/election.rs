@@ -1,0 +1,147 @@
+//! Predicts how a reload affects the elections: which VIPs may move, and which would be on no node.
+
+use std::collections::BTreeMap;
+
+use vrrpd_model::config::{Preemption, VrrpInstance};
+
+use super::edit::Edit;
+use super::facts::{Facts, Peers};
+use super::report::{ImpactKind, Plan, Rejection, RejectionCode};
+use super::tracks::Estimate;
+use crate::vrrp::State;
+
+/// An instance of the new configuration.
+struct Member<'a> {
+    old: Option<&'a VrrpInstance>,
+    new: &'a VrrpInstance,
+    estimate: Estimate,
+    peers: Option<&'a Peers>,
+    /// Whether the instance's sync group has other members than before.
+    is_regrouped: bool,
+}
+
+pub(super) fn add<'a>(edit: &Edit<'a>, facts: &'a Facts, plan: &mut Plan) {
+    let mut groups: BTreeMap<&str, Vec<Member<'_>>> = BTreeMap::new();
+    for (old, new) in edit.instances.iter().filter_map(|pair| Some((pair.before(), pair.after()?))) {
+        let (before, after) = (old.and_then(|old| edit.old.group_of(old)), edit.new.group_of(new));
+        let member = Member {
+            old,
+            new,
+            estimate: Estimate::of(edit, old, new, &facts.probes),
+            peers: old.and_then(|old| facts.cluster.peers.get(&old.name)),
+            is_regrouped: before.map(|group| &group.members) != after.map(|group| &group.members),
+        };
+        match after {
+            Some(group) => groups.entry(&group.name).or_default().push(member),
+            None => of_unit(&[member], facts, plan),
+        }
+    }
+    for members in groups.values() {
+        of_unit(members, facts, plan);
+    }
+}
+
+/// Examines a sync group, or an instance that is in none.
+fn of_unit(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
+    if let Some(check) = members.iter().find_map(|member| member.estimate.fault.as_ref()) {
+        return members.iter().for_each(|member| member.add_fault(check, facts, plan));
+    }
+    let loss = members.iter().find_map(|member| member.reason_to_lose(members.len() > 1, facts));
+    let gain = members.iter().find_map(|member| member.reason_to_gain(facts));
+    for member in members.iter().filter(|member| !facts.maintenance.contains(member.name())) {
+        let (direction, reason) =
+            if member.is(State::Master, facts) { ("another", &loss) } else { ("this", &gain) };
+        if let Some(reason) = reason {
+            let message =
+                format!("the VIPs of {} may move to {direction} node, because {reason}", member.name());
+            plan.add_impact(ImpactKind::VipMove, member.name(), message);
+        }
+    }
+}
+
+impl Member<'_> {
+    fn name(&self) -> &str {
+        &self.old.unwrap_or(self.new).name
+    }
+
+    fn is(&self, state: State, facts: &Facts) -> bool {
+        self.old.is_some_and(|old| facts.is(&old.name, state))
+    }
+
+    fn is_started_again(&self) -> bool {
+        self.old.is_none_or(|old| !std::ptr::eq(old, self.new) && old.key() != self.new.key())
+    }
+
+    fn add_fault(&self, check: &str, facts: &Facts, plan: &mut Plan) {
+        let name = self.name();
+        let cause = format!("{check} puts {name} into FAULT");
+        if self.is(State::Master, facts) {
+            let message = format!("{cause}, which interrupts traffic until its VIPs move to a standby");
+            plan.add_impact(ImpactKind::Interruption, name, message);
+        } else {
+            plan.add_impact(ImpactKind::ProbeFails, name, format!("{cause}, so this node cannot take over"));
+        }
+        // A node that cannot hold the VIPs now loses nothing, and its operator may be repairing it.
+        let is_eligible = !self.is(State::Fault, facts) && !facts.maintenance.contains(name);
+        if let Some(Peers { master_priority: None, standbys, obstacles, .. }) = self.peers
+            && standbys.is_empty()
+            && is_eligible
+            && !facts.is_forced
+        {
+            let message = format!(
+                "no node would be left to hold the VIPs: {cause}, and {}. Correct the probe, or run `vrrpd reload --force` \
+                 to apply it anyway",
+                obstacles.join(" and ")
+            );
+            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Outage, message });
+        }
+    }
+
+    /// Returns why this instance may make the masters of its unit step down.
+    fn reason_to_lose(&self, is_grouped: bool, facts: &Facts) -> Option<String> {
+        let Estimate { min, max, untried, .. } = &self.estimate;
+        if is_grouped && (self.is_started_again() || self.is_regrouped && !self.is(State::Master, facts)) {
+            return Some(format!("{} in the same sync group is not MASTER after the reload", self.new.name));
+        }
+        if let Some(object) = untried {
+            return Some(format!("{object} is new or changed, and has not been tried"));
+        }
+        let falls =
+            || format!("the priority of {} {}", self.name(), if *max < 0 { "falls" } else { "may fall" });
+        match self.peers {
+            _ if *min >= 0 => None,
+            None => Some(falls()),
+            Some(peers) => {
+                let rival =
+                    peers.standbys.iter().filter(|one| one.preempts).max_by_key(|one| one.priority)?;
+                (i32::from(rival.priority) >= i32::from(peers.own_priority) + min)
+                    .then(|| format!("{}, and {} has {}", falls(), rival.node, rival.priority))
+            }
+        }
+    }
+
+    /// Returns why this instance may make its unit take over.
+    fn reason_to_gain(&self, facts: &Facts) -> Option<String> {
+        let Estimate { min, max, may_recover, .. } = self.estimate;
+        let outranks = |peers: &Peers| {
+            peers
+                .master_priority
+                .is_none_or(|master| i32::from(peers.own_priority) + max >= i32::from(master))
+        };
+        let old = self
+            .old
+            .filter(|_| self.new.preemption != Preemption::Never && self.peers.is_none_or(outranks))?;
+        let reason = if may_recover && self.is(State::Fault, facts) {
+            "may leave FAULT"
+        } else if max > 0 {
+            if min > 0 { "gets a higher priority" } else { "may get a higher priority" }
+        } else if old.preemption != self.new.preemption {
+            "preempts a master with a lower priority"
+        } else if self.is_regrouped || self.is_started_again() {
+            "holds a new election"
+        } else {
+            return None;
+        };
+        Some(format!("{} {reason}", self.name()))
+    }
+}

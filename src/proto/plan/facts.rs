@@ -1,0 +1,62 @@
+//! What a plan needs to know besides the two configurations. Names are those of the running configuration.
+
+use std::collections::{BTreeMap, HashMap, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use crate::vrrp::State;
+
+/// The result of each check in [`changed_probes`](super::changed_probes) that could be tried. An error has no secret.
+pub type ProbeResults = BTreeMap<String, Result<(), String>>;
+
+/// The state of this node and its peers.
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    /// The state of each instance.
+    pub states: HashMap<String, State>,
+    /// The instances in maintenance.
+    pub maintenance: HashSet<String>,
+    /// The `vrrp_takeover` blocks with a service that is not known to be stopped.
+    pub active_takeovers: HashSet<String>,
+    pub probes: ProbeResults,
+    pub cluster: ClusterFacts,
+    /// Whether the reload is to be applied even if no node could hold a VIP afterwards.
+    pub is_forced: bool,
+}
+
+/// What the reports of the other nodes show. Empty without `nodes`.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ClusterFacts {
+    /// The peers of each instance that has any. Empty unless every node has answered.
+    pub peers: BTreeMap<String, Peers>,
+    /// How the new configuration differs from those of the other nodes, and which of them have not answered.
+    pub disagreements: Vec<String>,
+    /// The instances whose adverts every peer would accept, by their new names. Empty unless every node has answered.
+    pub compatible: HashSet<String>,
+}
+
+/// The other nodes of one virtual router.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Peers {
+    /// This node's effective priority.
+    pub own_priority: u8,
+    /// The effective priority of the master, if that is another node.
+    pub master_priority: Option<u8>,
+    pub standbys: Vec<Standby>,
+    /// Why the remaining nodes cannot hold the VIPs, such as `lb2 is in maintenance`.
+    pub obstacles: Vec<String>,
+}
+
+/// Another node that is BACKUP and could take over.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Standby {
+    pub node: String,
+    pub priority: u8,
+    pub preempts: bool,
+}
+
+impl Facts {
+    pub(super) fn is(&self, instance: &str, state: State) -> bool {
+        self.states.get(instance) == Some(&state)
+    }
+}

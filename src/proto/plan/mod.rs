@@ -1,0 +1,22 @@
+//! The plan of a reload: what it changes, what clients would notice, and whether it must be rejected.
+//!
+//! `vrrpd reload --dry-run` prints the plan, and a reload is applied only if the same plan has no rejection.
+
+mod changes;
+mod edit;
+mod election;
+mod facts;
+mod identity;
+mod interruptions;
+mod keywords;
+mod pair;
+mod planner;
+mod procedure;
+mod report;
+mod servers;
+mod text;
+mod tracks;
+
+pub use facts::{ClusterFacts, Facts, Peers, ProbeResults, Standby};
+pub use planner::{changed_probes, plan};
+pub use report::{Change, ChangeAction, Impact, ImpactKind, Plan, Rejection, RejectionCode};

@@ -1,0 +1,76 @@
+//! Assembles the plan of a reload.
+
+use std::collections::BTreeSet;
+
+use vrrpd_model::cluster::incompatible_keyword;
+use vrrpd_model::config::{Model, VrrpInstance, VrrpScript};
+
+use super::edit::Edit;
+use super::facts::Facts;
+use super::pair::Pair;
+use super::report::{ImpactKind, Plan};
+use super::{changes, election, identity, interruptions, keywords, procedure, servers, tracks};
+
+/// Returns the checks to try for [`Facts::probes`]: those with probes that are new, changed or tracked differently.
+pub fn changed_probes(old: &Model, new: &Model) -> Vec<VrrpScript> {
+    if new.scripts.iter().all(|script| script.probes().is_empty()) {
+        return Vec::new();
+    }
+    let edit = Edit::new(old, new);
+    let instances = edit.instances.iter().filter_map(|pair| Some((pair.before(), pair.after()?)));
+    let names: BTreeSet<&str> =
+        instances.flat_map(|(old, new)| tracks::changed_checks(&edit, old, new)).collect();
+    let scripts = names.into_iter().filter_map(|name| edit.new.script(name));
+    scripts.filter(|script| !script.probes().is_empty()).cloned().collect()
+}
+
+/// Plans the reload from `old` to `new`. Both may omit the virtual servers that are unchanged.
+pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
+    let edit = Edit::new(old, new);
+    let affected = identity::affected(&edit);
+    let mut plan = Plan {
+        changes: changes::list(&edit),
+        disagreements: facts.cluster.disagreements.clone(),
+        needs_restart: keywords::needing_restart(&old.global, &new.global),
+        rejection: identity::rejection(&edit, &affected, facts),
+        ..Plan::default()
+    };
+    for (name, result) in &facts.probes {
+        if let Err(reason) = result {
+            plan.add_impact(ImpactKind::ProbeFails, name, format!("check {name} fails: {reason}"));
+        }
+    }
+    servers::add(edit.models(), &mut plan);
+    interruptions::add(&edit, facts, &mut plan);
+    election::add(&edit, facts, &mut plan);
+
+    let mut isolated = add_split_brains(&edit, facts, &mut plan);
+    isolated.extend(affected.iter().map(|(pair, _)| *pair));
+    if !isolated.is_empty() {
+        plan.procedure = procedure::with_maintenance(&edit, &isolated, !affected.is_empty());
+    } else if !plan.disagreements.is_empty() && !plan.changes.is_empty() {
+        plan.procedure = procedure::rolling();
+    }
+    plan.impacts.sort();
+    plan.impacts.dedup();
+    plan
+}
+
+/// Reports and returns the instances that stop exchanging adverts with nodes that lack the edit.
+fn add_split_brains<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<Pair<&'a VrrpInstance>> {
+    let mut isolated = Vec::new();
+    for pair in edit.edited_instances() {
+        if let Pair::Kept(old @ VrrpInstance { name, .. }, new) = pair
+            && !facts.cluster.compatible.contains(&new.name)
+            && let Some(keyword) = incompatible_keyword(old, new)
+        {
+            let message = format!(
+                "split brain: {name} cannot exchange adverts with a node that has the old `{keyword}` setting, so one of \
+                 them must be in maintenance"
+            );
+            plan.add_impact(ImpactKind::SplitBrain, name, message);
+            isolated.push(pair);
+        }
+    }
+    isolated
+}

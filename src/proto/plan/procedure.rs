@@ -1,0 +1,54 @@
+//! The safe order in which to apply an edit to all nodes.
+
+use std::collections::BTreeSet;
+
+use vrrpd_model::config::VrrpInstance;
+
+use super::edit::Edit;
+use super::pair::Pair;
+use crate::doctor::quote;
+
+/// Above this number of names, a command uses `--all`.
+const MAX_NAMES: usize = 8;
+
+/// For an edit after which the nodes still hold a common election.
+pub(super) fn rolling() -> Vec<String> {
+    vec![
+        "Apply the edit and reload on every backup first.".to_owned(),
+        "Then do the same on the master.".to_owned(),
+    ]
+}
+
+/// For an edit that keeps `instances` from holding a common election until all nodes have it. With `stops_master`, the
+/// master must be in maintenance too.
+pub(super) fn with_maintenance<'a>(
+    edit: &Edit<'a>,
+    instances: &[Pair<&'a VrrpInstance>],
+    stops_master: bool,
+) -> Vec<String> {
+    let old = arguments(instances.iter().filter_map(|pair| Some(edit.old.unit_of(pair.before()?))).collect());
+    let new = arguments(instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect());
+    let mut steps = vec![
+        format!(
+            "On every backup, run `vrrpd maintenance on {old}`, apply the edit and reload. Stay in maintenance."
+        ),
+        if stops_master {
+            format!(
+                "On the master, run `vrrpd maintenance on --force {old}`, which stops the services and releases the VIPs. \
+                 Apply the edit and reload."
+            )
+        } else {
+            "On the master, apply the edit and reload.".to_owned()
+        },
+    ];
+    if !new.is_empty() {
+        let nodes = if stops_master { "the former master, and then on the backups" } else { "the backups" };
+        steps.push(format!("When all nodes have the edit, run `vrrpd maintenance off {new}` on {nodes}."));
+    }
+    steps
+}
+
+fn arguments(names: BTreeSet<&str>) -> String {
+    let quoted: Option<Vec<_>> = names.into_iter().map(quote).collect();
+    quoted.filter(|names| names.len() <= MAX_NAMES).map_or("--all".to_owned(), |names| names.join(" "))
+}

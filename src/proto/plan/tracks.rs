@@ -1,0 +1,165 @@
+//! Estimates how an edit of tracked objects changes the priority and the faults of an instance.
+
+use vrrpd_model::config::{BfdInstance, Test, TrackProcess, Transport, VrrpInstance};
+use vrrpd_model::units::Weight;
+
+use super::edit::{Edit, Indexed};
+use super::facts::ProbeResults;
+
+/// The effect of an edit on one instance. Only changed probes are tried, so the effect of other objects is a range.
+#[derive(Debug, Default)]
+pub(super) struct Estimate {
+    /// The lowest and the highest possible change of the effective priority.
+    pub(super) min: i32,
+    pub(super) max: i32,
+    /// A check whose probe result puts the instance into FAULT.
+    pub(super) fault: Option<String>,
+    /// An object that has not been tried, and could put the instance into FAULT.
+    pub(super) untried: Option<String>,
+    /// Whether an object that could have caused a FAULT is changed or no longer tracked.
+    pub(super) may_recover: bool,
+}
+
+/// A tracked object with its effect on one instance.
+#[derive(PartialEq)]
+struct Track<'a> {
+    name: &'a str,
+    object: Object<'a>,
+    /// 0 if the object causes a FAULT.
+    weight: i32,
+    reverse: bool,
+}
+
+/// The settings that decide the state of a tracked object.
+#[derive(PartialEq)]
+enum Object<'a> {
+    Interface,
+    Check(Option<&'a Test>),
+    File(Option<&'a str>),
+    Process(Option<&'a TrackProcess>),
+    Session(Option<&'a BfdInstance>),
+}
+
+impl Estimate {
+    pub(super) fn of<'a>(
+        edit: &Edit<'a>,
+        old: Option<&'a VrrpInstance>,
+        new: &'a VrrpInstance,
+        probes: &ProbeResults,
+    ) -> Self {
+        let (before, after) =
+            (old.map(|old| tracks(&edit.old, old)).unwrap_or_default(), tracks(&edit.new, new));
+        let base = old.map_or(0, |old| i32::from(new.priority.get()) - i32::from(old.priority.get()));
+        let mut estimate = Self { min: base, max: base, ..Self::default() };
+        for removed in before.iter().filter(|one| !after.contains(one)) {
+            let (min, max) = removed.adjustment(None);
+            estimate.min -= max;
+            estimate.max -= min;
+            estimate.may_recover |= removed.can_fault();
+        }
+        for added in after.iter().filter(|one| !before.contains(one)) {
+            let is_up = probes
+                .get(added.name)
+                .filter(|_| matches!(added.object, Object::Check(_)))
+                .map(Result::is_ok);
+            let (min, max) = added.adjustment(is_up);
+            estimate.min += min;
+            estimate.max += max;
+            match is_up {
+                Some(is_up) if added.can_fault() && is_up == added.reverse => {
+                    estimate.fault = Some(added.title())
+                }
+                None if added.can_fault() => estimate.untried = Some(added.title()),
+                _ => {}
+            }
+        }
+        if old.is_some_and(|old| advert_path(old) != advert_path(new)) {
+            estimate.untried = Some("the path of its adverts".to_owned());
+            estimate.may_recover = true;
+        }
+        estimate
+    }
+}
+
+/// Returns the names of the checks that an instance tracks differently after the edit, or whose test has changed.
+pub(super) fn changed_checks<'a>(
+    edit: &Edit<'a>,
+    old: Option<&'a VrrpInstance>,
+    new: &'a VrrpInstance,
+) -> Vec<&'a str> {
+    let before: Vec<_> = old.into_iter().flat_map(|old| checks(&edit.old, old)).collect();
+    checks(&edit.new, new).filter(|one| !before.contains(one)).map(|one| one.name).collect()
+}
+
+/// The settings without which an instance cannot send adverts, and is therefore in FAULT.
+fn advert_path(one: &VrrpInstance) -> impl PartialEq + use<> {
+    let lacks_peers = matches!(&one.transport, Transport::Unicast(unicast) if unicast.peers.is_empty());
+    (one.source, one.track_source, one.dont_track_primary, one.authentication_unusable, lacks_peers)
+}
+
+fn checks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> impl Iterator<Item = Track<'a>> {
+    instance.track_scripts.iter().map(|one| {
+        let test = config.script(&one.name).map(|script| &script.test);
+        Track::new(&one.name, Object::Check(test), one.weight, one.reverse)
+    })
+}
+
+fn tracks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> Vec<Track<'a>> {
+    let (model, mut all) = (config.model, Vec::from_iter(checks(config, instance)));
+    for one in &instance.track_interfaces {
+        all.push(Track::new(one.name.as_str(), Object::Interface, one.weight, one.reverse));
+    }
+    let devices = instance
+        .all_addresses()
+        .flat_map(|vip| &vip.dev)
+        .chain(instance.routes.iter().flat_map(|route| &route.dev));
+    for name in devices.filter(|name| Some(*name) != instance.interface.as_ref()) {
+        all.push(Track { name: name.as_str(), object: Object::Interface, weight: 0, reverse: false });
+    }
+    for one in &instance.track_files {
+        let path = model.track_files.iter().find(|file| file.name == one.name).map(|file| &*file.path);
+        all.push(Track::new(&one.name, Object::File(path), one.weight, one.reverse));
+    }
+    for one in &instance.track_processes {
+        let process = model.track_processes.iter().find(|process| process.name == one.name);
+        all.push(Track::new(&one.name, Object::Process(process), one.weight, one.reverse));
+    }
+    for one in &instance.track_bfds {
+        let session = model.bfd_instances.iter().find(|session| session.name == one.name);
+        all.push(Track::new(&one.name, Object::Session(session), one.weight, one.reverse));
+    }
+    all
+}
+
+impl<'a> Track<'a> {
+    fn new(name: &'a str, object: Object<'a>, weight: Weight, reverse: bool) -> Self {
+        Self { name, object, weight: weight.get().into(), reverse }
+    }
+
+    fn can_fault(&self) -> bool {
+        self.weight == 0 || matches!(self.object, Object::File(_))
+    }
+
+    /// Returns the lowest and the highest amount that the object adds to the priority.
+    fn adjustment(&self, is_up: Option<bool>) -> (i32, i32) {
+        let amount = if self.reverse { -self.weight } else { self.weight };
+        match is_up {
+            // The weight of a file is multiplied by its content.
+            _ if self.weight != 0 && matches!(self.object, Object::File(_)) => (-254, 254),
+            Some(is_up) if is_up == (self.weight > 0) => (amount, amount),
+            Some(_) => (0, 0),
+            None => (amount.min(0), amount.max(0)),
+        }
+    }
+
+    fn title(&self) -> String {
+        let kind = match self.object {
+            Object::Interface => "interface",
+            Object::Check(_) => "check",
+            Object::File(_) => "tracked file",
+            Object::Process(_) => "tracked process",
+            Object::Session(_) => "BFD session",
+        };
+        format!("{kind} {}", self.name)
+    }
+}
