@@ -1,8 +1,7 @@
 //! The errors of a configuration, as the supervisor keeps them: to report them as health problems, and to detect the new
 //! ones in a reload.
 
-use std::collections::HashMap;
-use std::hash::Hash;
+use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 use vrrpd_config::{Reading, digest};
@@ -30,7 +29,7 @@ pub(crate) struct ConfigErrors {
 pub(crate) struct ErrorBaseline {
     /// Hash of the text of all configuration files.
     text: u64,
-    /// Hash of each error's code and source line, which do not depend on the wording of its message.
+    /// Two hashes of each error: that of its message, and that of its code and source line, which survives a rewording.
     errors: Vec<u64>,
 }
 
@@ -67,6 +66,13 @@ impl Entry {
         }
     }
 
+    /// Hashes the message without the name of its block, so that a copy of the block has the same error.
+    fn message_digest(&self) -> u64 {
+        let without_name = |kind| Some(self.text.strip_prefix(kind)?.split_once("` ")?.1);
+        let of_block = ["vrrp_instance `", "vrrp_sync_group `"].into_iter().find_map(without_name);
+        digest([of_block.unwrap_or(&self.text)])
+    }
+
     /// Describes the error without any secret.
     fn describe(&self) -> String {
         let Self { file, line, public_text, .. } = self;
@@ -87,38 +93,32 @@ impl ConfigErrors {
     }
 
     /// Describes the errors that `running` does not have, like [`Self::summary`]. Positions are ignored, because any
-    /// edit moves the lines below it. A further occurrence of a known error is new.
+    /// edit moves the lines below it. Another occurrence of a known error is not new.
     pub(crate) fn added_to(&self, running: &Self) -> Option<String> {
-        self.surplus(running.entries.iter().map(|entry| entry.text.as_str()), |entry| entry.text.as_str())
+        self.unknown_to(&running.entries.iter().map(Entry::message_digest).collect())
     }
 
     /// Returns what an upgrade passes to the new binary for [`Self::added_by_edit`].
     pub(crate) fn baseline(&self) -> ErrorBaseline {
-        let errors = self.entries.iter().map(|entry| entry.source_digest).collect();
+        let errors =
+            self.entries.iter().flat_map(|entry| [entry.source_digest, entry.message_digest()]).collect();
         ErrorBaseline { text: self.text_digest, errors }
     }
 
     /// Like [`Self::added_to`], for a running configuration that another version has read. Unchanged text has no new
     /// errors, whatever this version finds in it.
     pub(crate) fn added_by_edit(&self, running: &ErrorBaseline) -> Option<String> {
-        if self.text_digest == running.text {
-            return None;
-        }
-        self.surplus(running.errors.iter().copied(), |entry| entry.source_digest)
+        self.unknown_to(&running.errors.iter().copied().collect()).filter(|_| self.is_edited_since(running))
     }
 
-    /// Describes the errors that are left when each of the `known` keys has canceled one error with that key.
-    fn surplus<'a, K: Eq + Hash>(
-        &'a self,
-        known: impl Iterator<Item = K>,
-        key: impl Fn(&'a Entry) -> K,
-    ) -> Option<String> {
-        let mut known = count(known);
-        let is_new = |entry: &&'a Entry| {
-            let left = known.entry(key(entry)).or_default();
-            let is_new = *left == 0;
-            *left = left.saturating_sub(1);
-            is_new
+    /// Whether the configuration's text differs from that which another version has read.
+    pub(crate) fn is_edited_since(&self, running: &ErrorBaseline) -> bool {
+        self.text_digest != running.text
+    }
+
+    fn unknown_to(&self, known: &HashSet<u64>) -> Option<String> {
+        let is_new = |entry: &&Entry| {
+            !known.contains(&entry.source_digest) && !known.contains(&entry.message_digest())
         };
         summarize(&self.entries.iter().filter(is_new).collect::<Vec<_>>())
     }
@@ -148,14 +148,6 @@ impl ConfigErrors {
         };
         files.into_iter().filter_map(problem).collect()
     }
-}
-
-fn count<T: Eq + Hash>(items: impl Iterator<Item = T>) -> HashMap<T, usize> {
-    let mut counts = HashMap::new();
-    for item in items {
-        *counts.entry(item).or_default() += 1;
-    }
-    counts
 }
 
 fn summarize(entries: &[&Entry]) -> Option<String> {
@@ -193,12 +185,11 @@ mod tests {
     }
 
     #[test]
-    fn an_error_is_new_unless_the_running_configuration_has_it_as_often() {
+    fn an_error_is_new_unless_the_running_configuration_has_it() {
         let running = errors("priorty 5");
         assert_eq!(errors(";;nopreempt;priorty 6").added_to(&running), None, "only the line has moved");
         assert_eq!(errors("").added_to(&running), None);
-        let again = errors("priorty 5;priorty 5").added_to(&running).unwrap();
-        assert!(again.contains(":5: ") && !again.contains(":4: "), "{again}");
+        assert_eq!(errors("priorty 5;priorty 5").added_to(&running), None);
         let other = errors("nopremt");
         assert!(other.added_to(&running).unwrap().contains("nopremt"));
     }
@@ -206,7 +197,7 @@ mod tests {
     #[test]
     fn an_upgrade_finds_new_errors_only_in_edited_text() {
         let running = errors("priorty 5").baseline();
-        assert_eq!(errors("nopreempt;priorty 5").added_by_edit(&running), None);
+        assert_eq!(errors("priorty 5;priorty 5;priorty 6").added_by_edit(&running), None);
         assert!(errors("authentification {;}").added_by_edit(&running).is_some(), "another unknown keyword");
         let found_no_error = ErrorBaseline { errors: Vec::new(), ..running };
         assert_eq!(errors("priorty 5").added_by_edit(&found_no_error), None);

@@ -143,3 +143,21 @@ fn the_unit_reloads_through_the_socket_if_there_is_one() {
         lab.wait(LIMIT, "SIGHUP has applied the error", || !node.has_address(VIP));
     });
 }
+
+#[test]
+fn another_block_from_the_same_template_has_no_new_error() {
+    let lab = Lab::new(1);
+    let block = |id: u8| {
+        format!(
+            "vrrp_instance web{id} {{\nstate SLAVE\ninterface eth0\nvirtual_router_id {id}\nversion 3\nadvert_int 0.1\n\
+             colour {id}\nvirtual_ipaddress {{\n10.0.0.{id}/24\n}}\n}}\n"
+        )
+    };
+    let node = start_master(&lab, &block(100));
+    for (last, command) in [(101, "reload"), (102, "upgrade")] {
+        node.write_configuration(&String::from_iter((100..=last).map(block)));
+        let (status, output) = run_command(&node, &[command]);
+        assert_eq!(status, Some(0), "{output}");
+        lab.wait(LIMIT, "the new instance is MASTER", || node.has_address(&format!("10.0.0.{last}/24")));
+    }
+}
