@@ -22,13 +22,21 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
         Some(message) => progress::show_while(&message, read_socket, instances_of(command), send),
         None => send(),
     };
+    let is_preview = matches!(command, ControlCommand::Reload { dry_run: true, .. });
     let outcome = match reply {
         Ok(reply) if json => {
             let status = if reply.value.done { Exit::Success } else { Exit::Failure };
             Outcome { status, ..Outcome::output(reply.json) }
         }
         Ok(reply) if reply.value.done => Outcome::output(visible_lines(&reply.value.message)),
+        Ok(reply) if is_preview => {
+            Outcome { status: Exit::Failure, ..Outcome::output(visible_lines(&reply.value.message)) }
+        }
         Ok(reply) => Outcome::failure(reply.value.message),
+        Err(ClientError::Rejected(400, _)) if is_preview => Outcome::error(
+            Exit::Usage,
+            "the running daemon is too old to support `--dry-run`; run `vrrpd upgrade` first",
+        ),
         Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
             Outcome::error(
                 Exit::Usage,

@@ -80,4 +80,4 @@ pub use self::read::{read, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
 pub use self::setting::Setting;
-pub use self::source::{Unreadable, decode_password, format, read_file};
+pub use self::source::{Sources, Unreadable, decode_password, format, read_file};

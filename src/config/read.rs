@@ -13,7 +13,7 @@ use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
 use crate::reading::Reading;
 use crate::request::{Level, Request};
-use crate::source::{Disk, Files};
+use crate::source::{Disk, Files, RecordingDisk};
 use crate::tree::Tree;
 use crate::{keyword, source, validate};
 
@@ -50,12 +50,15 @@ pub fn read_update(
     previous: &[Option<Fingerprint>],
     known_interfaces: &[IfName],
 ) -> Reading<ModelUpdate> {
-    match request.level {
-        Level::Offline => read_update_from(&Disk, request, &Offline, previous),
+    let disk = RecordingDisk::default();
+    let mut reading = match request.level {
+        Level::Offline => read_update_from(&disk, request, &Offline, previous),
         Level::Host => {
-            read_update_from(&Disk, request, &ThisHost::with_known_links(known_interfaces), previous)
+            read_update_from(&disk, request, &ThisHost::with_known_links(known_interfaces), previous)
         }
-    }
+    };
+    reading.sources = disk.into_sources();
+    reading
 }
 
 /// Reads and validates a configuration like [`read`], using the given file source and host.

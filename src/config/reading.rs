@@ -6,6 +6,7 @@ use super::consequence::{Class, Consequence};
 use super::incremental::Origin;
 use super::problem::Problem;
 use super::problem_kind::ProblemKind;
+use super::source::Sources;
 
 /// Exit status when a mandatory argument is missing or the configuration cannot run.
 const EXIT_CONFIG: u8 = 2;
@@ -36,6 +37,7 @@ pub struct Reading<M = Model> {
     pub(super) harmful: Vec<bool>,
     /// See [`Self::text_digest`].
     pub(super) text_digest: u64,
+    pub(super) sources: Sources,
 }
 
 /// Why a configuration prevents the daemon from starting.
@@ -76,6 +78,7 @@ impl<M> Reading<M> {
             origins: Vec::new(),
             harmful: Vec::new(),
             text_digest: 0,
+            sources: Sources::default(),
         }
     }
 
@@ -98,6 +101,7 @@ impl<M> Reading<M> {
             namespace_unavailable,
             harmful,
             text_digest,
+            sources,
         } = self;
         Reading {
             model: model.map(convert),
@@ -108,6 +112,7 @@ impl<M> Reading<M> {
             namespace_unavailable,
             harmful,
             text_digest,
+            sources,
         }
     }
 
@@ -129,6 +134,11 @@ impl<M> Reading<M> {
     /// Returns the [`digest`](crate::digest()) of all files that were read, or 0 if the text is incomplete.
     pub fn text_digest(&self) -> u64 {
         self.text_digest
+    }
+
+    /// Returns the files that [`read_update`](crate::read_update) has read.
+    pub fn sources(&self) -> &Sources {
+        &self.sources
     }
 
     /// Exit status of `-t` and `--check-config`. It is keepalived's, except that it is never 0 if the daemon

@@ -71,10 +71,14 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Reload the configuration and report the result
     ///
-    /// Prints the problems in the configuration, and waits until it has been applied (exit status 0) or rejected (1). A
-    /// configuration with errors that the running one does not have is rejected, and nothing changes.
+    /// Prints the problems in the configuration and a summary of the changes, and waits until it has been applied (exit
+    /// status 0) or rejected (1). A rejected reload changes nothing. The causes are new errors, a changed probe that would
+    /// leave a VIP on no node, and edits that need maintenance mode because of services or a lease.
     Reload {
-        /// Apply the configuration even if it has new errors, ignoring the invalid lines as SIGHUP does
+        /// Change nothing, and list what the reload would change, interrupt or reject
+        #[arg(long, conflicts_with = "main_pid")]
+        dry_run: bool,
+        /// Apply the configuration despite new errors or failing probes, ignoring the invalid lines as SIGHUP does
         #[arg(long)]
         force: bool,
         /// For service managers: reload the daemon with this PID, by SIGHUP if its control socket is disabled
@@ -207,7 +211,7 @@ impl CommandArgs {
     /// A usage error that clap cannot detect, because it depends on the value of an argument.
     pub(in crate::cli) fn into_command(self) -> Result<(ControlCommand, bool), Outcome> {
         let (command, json) = match self {
-            Self::Reload { force, json, .. } => (ControlCommand::Reload { force }, json),
+            Self::Reload { force, dry_run, json, .. } => (ControlCommand::Reload { force, dry_run }, json),
             Self::Upgrade { json } => (ControlCommand::Upgrade {}, json),
             Self::Announce { instances: Instances { names, all }, json } => {
                 (ControlCommand::Announce { names, all }, json)

@@ -21,6 +21,7 @@ mod pattern;
 mod plain;
 mod reader;
 mod sequence;
+mod sources;
 mod virtual_server;
 
 pub use self::encoding::decode_password;
@@ -30,3 +31,5 @@ pub use self::format::format;
 pub(super) use self::include::Strictness;
 pub(super) use self::limits::KEEPALIVED_MAX_LINE;
 pub(super) use self::reader::read;
+pub(super) use self::sources::RecordingDisk;
+pub use self::sources::Sources;

@@ -14,11 +14,14 @@ use vrrpd_proto::engine::ServiceAction;
 pub enum ControlCommand {
     /// Reload the configuration. The reply is sent when it has been applied or rejected.
     Reload {
-        /// Apply the configuration even if it has new errors.
+        /// Apply the configuration even if it has new errors or failing probes.
         ///
         /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
+        /// Only report what the reload would do.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        dry_run: bool,
     },
     /// Switch to the installed binary. The reply is sent when the new binary is running or has failed.
     Upgrade {},
@@ -177,6 +180,7 @@ impl ControlCommand {
     /// Returns a line that says what the command waits for, or `None` if the daemon replies at once.
     pub fn progress(&self) -> Option<String> {
         let what = match self {
+            Self::Reload { dry_run: true, .. } => "vrrpd to read and compare the configuration".to_owned(),
             Self::Reload { .. } => "vrrpd to read and apply the configuration".to_owned(),
             Self::Upgrade { .. } => {
                 "the installed binary to check the configuration and take over".to_owned()

@@ -5,6 +5,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::text::visible;
+use vrrpd_proto::plan::Plan;
 
 /// Version of the JSON schema.
 pub(crate) const SCHEMA: u8 = 1;
@@ -74,6 +75,8 @@ pub enum Outcome {
     Done(String),
     /// The command was attempted and failed. The message describes the resulting state.
     Failed(String),
+    /// A reload or its preview has ended.
+    Planned { done: bool, message: String, plan: Box<Plan> },
     /// The command was rejected, and nothing was changed.
     Refused {
         why: RefusalReason,

@@ -35,6 +35,9 @@ pub struct Node {
     pub error: Option<ApiError>,
     /// The result of the last reload, or `None` if there has been none.
     pub reload: Option<Reload>,
+    /// Whether the configuration files have been edited since they were loaded.
+    #[serde(default)]
+    pub config_edited: bool,
     /// The VRRP instances in configuration order.
     #[serde(default)]
     pub instances: Vec<Instance>,

@@ -97,8 +97,10 @@ pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, Cl
     let (path, body) = command.to_request();
     match post(socket, &path, &body)?.parse() {
         // A daemon that does not know the field applies every reload as if it were forced.
-        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Reload { force: true }) => {
-            send(socket, &ControlCommand::Reload { force: false })
+        Err(ClientError::Rejected(400, _))
+            if matches!(command, ControlCommand::Reload { force: true, dry_run: false }) =>
+        {
+            send(socket, &ControlCommand::Reload { force: false, dry_run: false })
         }
         result => result,
     }

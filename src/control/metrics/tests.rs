@@ -41,6 +41,7 @@ fn cache() -> StateCache {
         ("own".into(), status(State::Fault), Vec::new()),
     ]);
     cache.set_daemon_status(DaemonStatus {
+        is_config_edited: false,
         worker_starts: 2,
         configured: at(50),
         reload: Some((at(60), false)),

@@ -9,6 +9,7 @@ mod finding;
 mod handover;
 mod overview;
 mod overview_cache;
+mod reload;
 mod report;
 mod router;
 #[cfg(test)]
@@ -19,6 +20,7 @@ pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
 pub use handover::{HandoverAnswer, HandoverQuery, Progress};
 pub(crate) use overview_cache::OverviewCache;
+pub use reload::ReloadQuery;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub use view::{Contact, NodeView};

@@ -7,3 +7,4 @@ mod tests;
 
 pub(crate) use audience::{Audience, Client, OutputPolicy};
 pub(crate) use redact::Redact;
+pub use redact::redacted;

@@ -31,6 +31,12 @@ impl Redact for String {
     }
 }
 
+/// Removes script output and URL queries from a description.
+pub fn redacted(mut text: String) -> String {
+    text.redact();
+    text
+}
+
 fn ends_a_run(text: &str) -> bool {
     let without_unit = text.strip_suffix(" s").unwrap_or(text);
     let phrase = without_unit.trim_end_matches(|c| matches!(c, '0'..='9' | '.' | '-' | ' '));

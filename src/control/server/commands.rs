@@ -1,9 +1,11 @@
 //! Reads operator commands from the command socket and sends their outcomes. Each connection carries one command, whose size
 //! and duration are limited.
 
+use serde::Serialize;
 use tokio::io::AsyncReadExt;
 use tokio::net::UnixStream;
 use tokio::time::timeout;
+use vrrpd_proto::plan::Plan;
 
 use super::http::{self, MALFORMED, MAX_HEADERS, REQUEST_TIMEOUT, Response, TIMED_OUT};
 use crate::api::{ControlCommand, ErrorBody, Outcome, RefusalReason, Report, SCHEMA};
@@ -68,11 +70,21 @@ pub async fn write_outcome(stream: &mut UnixStream, outcome: Outcome) {
     drop(http::write(stream, &response_for(outcome)).await);
 }
 
+#[derive(Serialize)]
+struct ReloadReport {
+    #[serde(flatten)]
+    report: Report,
+    plan: Box<Plan>,
+}
+
 fn response_for(outcome: Outcome) -> Response {
     let report = |done, message| http::json(200, &Report { schema: SCHEMA, done, message });
     match outcome {
         Outcome::Done(message) => report(true, message),
         Outcome::Failed(message) => report(false, message),
+        Outcome::Planned { done, message, plan } => {
+            http::json(200, &ReloadReport { report: Report { schema: SCHEMA, done, message }, plan })
+        }
         Outcome::Refused { why, message, did_you_mean } => {
             let (status, code) = match why {
                 RefusalReason::Malformed => (400, "bad_request"),

@@ -1,17 +1,27 @@
-//! Checks `switchover` and `maintenance` against the other nodes' reports.
+//! Checks `switchover`, `maintenance` and `reload` against the other nodes' reports.
 
 use tokio::time::Instant;
 use vrrpd_proto::engine::{Failback, OperatorReply, TargetOutcome};
+use vrrpd_proto::plan::ClusterFacts;
 
 use super::outcome::{is_done, message, outcome_of, undo_hint};
 use super::service::ControlService;
 use crate::api::Outcome;
-use crate::nodes::{HandoverAnswer, HandoverQuery, Progress};
+use crate::nodes::{HandoverAnswer, HandoverQuery, NodeView, Progress, ReloadQuery};
 
 /// Polls all nodes, and answers `query` from their reports.
 pub async fn answer_handover_query(service: &ControlService, query: &HandoverQuery) -> HandoverAnswer {
+    fresh_views(service).await.map_or(HandoverAnswer::Unverified, |views| query.answer(&views))
+}
+
+/// Polls all nodes, and answers `query` from their reports.
+pub async fn answer_reload_query(service: &ControlService, query: &ReloadQuery) -> ClusterFacts {
+    fresh_views(service).await.map_or_else(ClusterFacts::unavailable, |views| query.answer(&views))
+}
+
+async fn fresh_views(service: &ControlService) -> Option<Vec<NodeView>> {
     let ((), is_fresh) = tokio::join!(service.refresh_nodes(), service.refresh(Instant::now()));
-    if is_fresh { query.answer(&service.cache().node_views()) } else { HandoverAnswer::Unverified }
+    is_fresh.then(|| service.cache().node_views())
 }
 
 /// Returns the instances and sync groups that a command has moved to another node.
@@ -100,7 +110,7 @@ mod tests {
             let text = match confirmed_outcome_of(&reply, &[progress]) {
                 Outcome::Done(text) => format!("Done: {}", text.lines().last().unwrap()),
                 Outcome::Failed(text) => format!("Failed: {}", text.lines().last().unwrap()),
-                Outcome::Refused { message, .. } => message,
+                Outcome::Refused { message, .. } | Outcome::Planned { message, .. } => message,
             };
             assert!(text.starts_with(expected), "{text}");
         }

@@ -11,7 +11,7 @@ mod routes;
 mod service;
 
 pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
-pub use handover::{answer_handover_query, confirmed_outcome_of, handed_over};
+pub use handover::{answer_handover_query, answer_reload_query, confirmed_outcome_of, handed_over};
 pub(crate) use http::percent_encode;
 pub use listener::{serve, serve_connection, serve_privileged, serve_remote};
 pub use outcome::outcome_of;

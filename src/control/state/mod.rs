@@ -17,6 +17,7 @@ mod updates;
 
 pub(crate) use cache::{STATES, StateCache, family_name, state_number};
 pub use description::Description;
+pub(crate) use description::as_json;
 pub(crate) use description::{BusSettings, InstanceDescription};
 pub use history::History;
 pub use identity::Identity;

@@ -53,6 +53,7 @@ impl StateCache {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             health: Some(health),
             error: None,
+            config_edited: self.daemon().is_config_edited,
             reload: self.daemon().reload.map(|(at, applied)| Reload { at: self.clock().at(at), applied }),
             instances,
             monitors,

@@ -70,6 +70,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         health: None,
         error: None,
         reload: None,
+        config_edited: false,
         monitors: Monitors::default(),
         connections_reset: 0,
         instances: Vec::new(),

@@ -60,6 +60,8 @@ impl InstanceTransition {
 /// The supervisor's part of the node status: VRRP process restarts and configuration reloads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DaemonStatus {
+    /// Whether the configuration files have been edited since they were loaded.
+    pub is_config_edited: bool,
     /// Number of times the VRRP process has been started.
     pub worker_starts: u64,
     /// When the current configuration was loaded.
@@ -70,7 +72,7 @@ pub struct DaemonStatus {
 
 impl Default for DaemonStatus {
     fn default() -> Self {
-        Self { worker_starts: 1, configured: Instant::ZERO, reload: None }
+        Self { is_config_edited: false, worker_starts: 1, configured: Instant::ZERO, reload: None }
     }
 }
 

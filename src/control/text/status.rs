@@ -8,6 +8,8 @@ use super::{instances, legacy, monitors, problems, services, virtual_servers};
 use crate::api::Node;
 
 const TOO_OLD: &str = "The running daemon is too old to report all problems; `vrrpd upgrade` replaces it with the installed binary";
+const EDITED: &str =
+    "The configuration has been edited and not loaded; `vrrpd reload --dry-run` shows what would change";
 
 /// Formats the verdict and the problems, followed by a table for each type of object that the node has.
 pub fn table(node: &Node, now: DateTime<Utc>, style: Style) -> String {
@@ -37,5 +39,6 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
         None if health.problems.is_empty() => style.sentence(&format!("{}: {TOO_OLD}", node.node)),
         None => verdict + &style.sentence(TOO_OLD),
     };
-    paragraphs([verdict, problems::list(&health, now, style), unavailable])
+    let edited = if node.config_edited { style.sentence(EDITED) } else { String::new() };
+    paragraphs([verdict, problems::list(&health, now, style), unavailable, edited])
 }

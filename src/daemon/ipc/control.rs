@@ -3,7 +3,7 @@
 use std::io;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery};
 use vrrpd_control::{
     BusCommand, DaemonStatus, Description, History, InstanceTransition, PollRound, RaisedAlert,
     ServerHistory, StatusBatch,
@@ -12,6 +12,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
+use vrrpd_proto::plan::ClusterFacts;
 use vrrpd_proto::vrrp::Rejection;
 
 use crate::daemon::process::packed::Packed;
@@ -85,6 +86,8 @@ pub(crate) enum ToControl {
     ServersRemoved(StatusPage),
     /// Requests a poll of the other nodes for the operator command with this ID.
     HandoverQuery(u32, HandoverQuery),
+    /// Asks for a poll of the other nodes, for the plan of a reload. The number identifies the response.
+    ReloadQuery(u32, ReloadQuery),
     /// An operator command has completed, so the control process's cached status is out of date.
     Invalidate,
     /// The daemon is shutting down. This is the last message.
@@ -109,4 +112,6 @@ pub(crate) enum FromControl {
     NodesPolled(PollRound),
     /// The response to [`ToControl::HandoverQuery`].
     HandoverAnswer(u32, HandoverAnswer),
+    /// The response to [`ToControl::ReloadQuery`].
+    ReloadAnswer(u32, ClusterFacts),
 }

@@ -1,6 +1,9 @@
 //! Removes secrets from the message of a configuration problem, which every local user and the status page can read.
 
-use vrrpd_config::Problem;
+use std::collections::HashSet;
+use std::sync::LazyLock;
+
+use vrrpd_config::{Problem, keywords};
 use vrrpd_model::text::may_contain_arguments;
 
 /// A configuration line that contains one of these may contain a secret. `$` may expand to one.
@@ -27,6 +30,25 @@ pub(super) fn public_message(problem: &Problem) -> Option<String> {
         },
     };
     (!SECRET_MESSAGES.iter().any(|word| text.contains(word))).then_some(text)
+}
+
+/// Formats `problem` for the output of `vrrpd reload`, which deployment tools record. If its line may contain a secret,
+/// only keywords and paths are quoted.
+pub(crate) fn reply_line(problem: &Problem) -> String {
+    static KEYWORDS: LazyLock<HashSet<&str>> =
+        LazyLock::new(|| keywords().iter().map(|one| one.name).collect());
+    if public_message(problem).is_some_and(|text| text.starts_with(&problem.text)) {
+        return problem.to_string();
+    }
+    let line = problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line);
+    let may_be_secret = |word: &str| {
+        let is_path = word.starts_with('/') && !may_contain_arguments(word);
+        (line.contains(word) || line.contains('$')) && !is_path && !KEYWORDS.contains(word)
+    };
+    let parts = problem.text.split('`').enumerate();
+    let parts: Vec<_> =
+        parts.map(|(index, part)| if index % 2 == 1 && may_be_secret(part) { "..." } else { part }).collect();
+    Problem { text: parts.join("`"), ..problem.clone() }.to_string()
 }
 
 /// Reduces the message of a disabled script to its program and the reason. The first two arguments of an unquoted

@@ -30,8 +30,13 @@ impl SplitModel {
 
     /// Returns the configuration with its VRRP instances deserialized.
     pub(crate) fn unpack(&self) -> BaseModel {
+        self.unpack_after(&FxHashMap::default())
+    }
+
+    /// Like [`Self::unpack`], but reuses the instances whose hashes are in `running`.
+    pub(super) fn unpack_after(&self, running: &FxHashMap<u64, Arc<VrrpInstance>>) -> BaseModel {
         let mut model = self.base.clone();
-        model.without_servers_mut().instances = self.instances.unpack();
+        model.without_servers_mut().instances = self.instances.unpack_after(running).0;
         model
     }
 

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
-use vrrpd_config::{BaseModel, Fingerprint};
+use vrrpd_config::{BaseModel, Fingerprint, Sources};
 use vrrpd_control::{Description, Identity, InstanceTransition, StatusBatch};
 use vrrpd_model::cluster::ServerSettings;
 use vrrpd_model::config::virtual_server::Service;
@@ -147,7 +147,7 @@ impl WorkerConfig {
             return None;
         }
         let pairs = self.virtual_servers.iter().zip(&before.virtual_servers).enumerate();
-        let changed = pairs.filter(|(_, (new, old))| !new.server.has_same_bytes(&old.server));
+        let changed = pairs.filter(|(_, (new, old))| new.server.bytes() != old.server.bytes());
         let changed = changed.map(|(index, (new, old))| (index, new.server.unpack(), old.server.unpack()));
         changed.map(|(index, new, old)| new.is_same_service(&old).then_some((index, new))).collect()
     }
@@ -173,6 +173,7 @@ pub(crate) struct StoredConfig {
     /// The part of the configuration that the VRRP process needs.
     pub(crate) config: PackedConfig,
     pub(crate) errors: ConfigErrors,
+    pub(crate) sources: Arc<Sources>,
     pub(crate) confinement: Confinement,
     servers: PackedServers,
 }
@@ -228,6 +229,7 @@ impl StoredConfig {
         servers: PackedServers,
         permissions: ScriptPermissions,
         errors: ConfigErrors,
+        sources: Arc<Sources>,
         confinement: Confinement,
         fifos: &mut FifoFiles,
     ) -> Self {
@@ -242,7 +244,27 @@ impl StoredConfig {
         let longest_stop = takeovers.iter().map(|one| one.longest_stop() + one.longest_farewell()).sum();
         let virtual_servers = servers.iter().map(|server| server.service.clone()).collect();
         let rest = Packed::of(&WorkerConfig { model, virtual_servers, permissions, fifos, confinement });
-        Self { global, longest_stop, config: PackedConfig { rest, instances }, errors, confinement, servers }
+        Self {
+            global,
+            longest_stop,
+            config: PackedConfig { rest, instances },
+            errors,
+            sources,
+            confinement,
+            servers,
+        }
+    }
+
+    /// Deserializes this configuration and the one that is to replace it. They share their unchanged instances, and omit
+    /// their unchanged virtual servers.
+    pub(crate) fn unpack_with(&self, next: &SplitModel, next_servers: &[PackedServer]) -> [Model; 2] {
+        let (running, fingerprints) = self.config.unpack_after(&FxHashMap::default());
+        let shared = fingerprints.into_iter().zip(running.model.without_servers().instances.iter().cloned());
+        let next = next.unpack_after(&shared.collect());
+        [
+            running.model.with_servers(unpack_except(&self.servers, next_servers)),
+            next.with_servers(unpack_except(next_servers, &self.servers)),
+        ]
     }
 
     /// Returns the serialized virtual servers of the running configuration.
@@ -255,6 +277,12 @@ impl StoredConfig {
         let WorkerConfig { model, permissions, fifos, confinement, .. } = self.config.unpack();
         WorkerConfig { model, virtual_servers: self.servers.clone(), permissions, fifos, confinement }
     }
+}
+
+/// Deserializes the virtual servers that are not among `others`.
+fn unpack_except(servers: &[PackedServer], others: &[PackedServer]) -> Vec<VirtualServer> {
+    let others: FxHashSet<_> = others.iter().map(|one| one.server.bytes()).collect();
+    servers.iter().filter(|one| !others.contains(one.server.bytes())).map(|one| one.server.unpack()).collect()
 }
 
 /// The initial state of a VRRP process.

@@ -19,9 +19,8 @@ impl<T: Serialize + DeserializeOwned> Packed<T> {
         Self { bytes: pack(value).into(), kind: PhantomData }
     }
 
-    /// Whether both values have identical bytes.
-    pub(crate) fn has_same_bytes(&self, other: &Self) -> bool {
-        self.bytes == other.bytes
+    pub(crate) fn bytes(&self) -> &[u8] {
+        &self.bytes
     }
 
     pub(crate) fn unpack(&self) -> T {

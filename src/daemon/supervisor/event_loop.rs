@@ -26,7 +26,7 @@ use super::health::Collector;
 use super::history::{HistoryStore, history_path};
 use super::node_alerts::NodeAlerts;
 use super::recovery::Recovery;
-use super::reload::{OnNewErrors, Reload, ReloadEvent};
+use super::reload::{OnNewErrors, Previews, Recipient, Reload, ReloadEvent, Running};
 use super::service_status::ServiceStatus;
 use super::upgrade::{
     Handover, IgnoredChecks, InheritedState, NewBinary, OpenFifo, PreparedConfig, Step, Upgrade, UpgradeError,
@@ -79,6 +79,7 @@ pub(crate) struct Supervisor<'a> {
     config: StoredConfig,
     children: Children,
     reload: Reload,
+    previews: Previews,
     upgrade: Upgrade,
     ignored_checks: IgnoredChecks,
     commands: Commands,
@@ -108,9 +109,9 @@ impl<'a> Supervisor<'a> {
         let inherit = |previous: &InheritedState| IgnoredChecks::inherit(previous.handover(), &config);
         let ignored_checks = inherited.as_ref().map(inherit).unwrap_or_default();
         ignored_checks.apply(&mut config);
-        let LoadedConfig { model, servers, permissions, envelope, errors, account } = config;
+        let LoadedConfig { model, servers, permissions, envelope, errors, sources, account } = config;
         let confinement = Confinement::new(account, model.global());
-        let stored = StoredConfig::new(model, servers, permissions, errors, confinement, &mut fifos);
+        let stored = StoredConfig::new(model, servers, permissions, errors, sources, confinement, &mut fifos);
         let mut config = stored.unpack();
         let changes = inherited.as_mut().map(InheritedState::take_changes).unwrap_or_default();
         let previous = inherited.as_ref();
@@ -171,6 +172,7 @@ impl<'a> Supervisor<'a> {
             service: ServiceStatus::new()?,
             children: Children::new(vrrp, checker, bfd, control, node_alerts, seccomp, is_table_filled),
             reload: Reload::new(model, handover),
+            previews: Previews::default(),
             mailer: Mailer::start(envelope),
             alerts: Alerts::new(model.global.mail.faults),
             config: stored,
@@ -232,15 +234,19 @@ impl<'a> Supervisor<'a> {
                     Signalled::Dump(dump) => self.dump(dump),
                 },
                 event = self.reload.next(&mut self.fifos) => self.advance_reload(event),
+                () = self.previews.ready() => self.advance_preview(),
                 result = self.upgrade.preflight_finished() => if let Err(error) = result {
                     self.fail_upgrade(&error);
                 },
                 is_status_due = self.service.due() => self.notify_systemd(is_status_due),
-                () = self.health.timeout() => {}
+                () = self.health.wait() => {}
             }
             self.report_health();
             if let Err(error) = self.advance_upgrade().await {
                 self.fail_upgrade(&error);
+            }
+            if self.reload.is_idle() && self.children.vrrp().has_been_ready() {
+                self.previews.start_next(|| self.reload.preview_request(self.options, &self.config));
             }
         }
         self.stop().await;
@@ -350,13 +356,14 @@ impl<'a> Supervisor<'a> {
                     self.commands.reply(id, outcome);
                 }
             }
-            Request::Reload { id, .. } if self.upgrade.has_begun() => {
+            Request::Reload { id, .. } | Request::Preview { id, .. } if self.upgrade.has_begun() => {
                 let message = "an upgrade is in progress; run `vrrpd reload` again when it has finished";
                 self.commands.reply(id, Outcome::refused(RefusalReason::Busy, message));
             }
+            Request::Preview { id, force } => self.previews.request(Recipient::Command { id, force }),
             Request::Reload { id, by, force } => {
                 info!("Reload requested by {by}");
-                let policy = if force { OnNewErrors::Apply } else { OnNewErrors::Reject };
+                let policy = OnNewErrors::of(force);
                 self.reload.add_client(id, policy);
                 self.request_reload(policy);
             }
@@ -577,30 +584,60 @@ impl<'a> Supervisor<'a> {
         // Even a reload that is then rejected recreates the sockets whose files have been removed.
         self.children.control_mut().open_sockets(&self.config.global);
         self.commands.configure(&self.config.global);
+        self.previews.interrupt();
         self.reload.start(self.options, &self.config, policy);
     }
 
+    /// Borrows the reload and the previews together with what they consult.
+    fn reviewers(&mut self) -> (&mut Reload, &mut Previews, Running<'_>) {
+        let Self { reload, previews, config, ignored_checks, recovery, commands, children, .. } = self;
+        let (admin, control) = (commands.admin_state(), children.control_mut());
+        (reload, previews, Running { config, ignored_checks, recovery, admin, control })
+    }
+
     fn advance_reload(&mut self, event: ReloadEvent) {
+        let (reload, _, running) = self.reviewers();
         match event {
             ReloadEvent::Due(policy) => self.request_reload(policy),
-            ReloadEvent::Read(result) => match self.reload.validate(*result, &self.config) {
+            ReloadEvent::Read(result) => {
+                if let Err(error) = reload.validate(*result, running) {
+                    self.reject_reload(error.reason());
+                }
+            }
+            ReloadEvent::Reviewed(reviewed) => match reload.decide(*reviewed, &running) {
                 Ok(()) => self.fifos.end_readers(),
-                Err(error) => self.reject_reload(error.reason()),
+                Err(rejection) => self.reject_reload(Some(rejection.message)),
             },
             ReloadEvent::Ready(config) => self.send_reload(*config),
         }
     }
 
+    fn advance_preview(&mut self) {
+        let (_, previews, running) = self.reviewers();
+        match previews.advance(running) {
+            Some((Recipient::Command { id, .. }, plan)) => {
+                self.commands.reply(id, self.previews.outcome(plan))
+            }
+            Some((Recipient::Upgrade, plan)) => {
+                if let Err(error) = self.upgrade.accept_plan(plan) {
+                    self.fail_upgrade(&error);
+                }
+            }
+            None => return,
+        }
+        os::trim_heap();
+    }
+
     /// Sends a reloaded configuration to the VRRP process, after updating mail settings, FIFOs and crash cleanup
     /// records.
-    fn send_reload(&mut self, mut loaded: LoadedConfig) {
-        self.ignored_checks.apply(&mut loaded);
-        let LoadedConfig { mut model, servers, permissions, envelope, errors, account } = loaded;
+    fn send_reload(&mut self, loaded: LoadedConfig) {
+        let LoadedConfig { mut model, servers, permissions, envelope, errors, sources, account } = loaded;
         let confinement = self.config.confinement.reloaded(account, model.global());
         self.recovery.apply_proven_checks(&mut model);
         self.mailer.reload(envelope);
         self.alerts.set_faults(model.global().mail.faults);
-        let config = StoredConfig::new(model, servers, permissions, errors, confinement, &mut self.fifos);
+        let config =
+            StoredConfig::new(model, servers, permissions, errors, sources, confinement, &mut self.fifos);
         self.recovery.extend_inventory(&self.config.config, &config.config);
         systemd::extend_timeout(heartbeat::START_TIMEOUT);
         let sent = self.children.vrrp_mut().reload(config.config.clone());
@@ -677,6 +714,7 @@ impl<'a> Supervisor<'a> {
         match self.upgrade.next_step() {
             None => {}
             Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
+            Some(Step::Preview) => self.previews.request(Recipient::Upgrade),
             // The preflight check has accepted the configuration.
             Some(Step::Reload) => self.start_reload(OnNewErrors::Apply),
             Some(Step::Execute(binary)) => {
@@ -739,10 +777,17 @@ impl<'a> Supervisor<'a> {
         open.command_socket = self.commands.socket().map(|socket| descriptors.add(socket)).transpose()?;
         self.children.hand_over(open, &mut descriptors)?;
         let WorkerConfig { model, virtual_servers: servers, permissions, .. } = self.config.unpack();
-        let errors = self.config.errors.clone();
+        let (errors, sources) = (self.config.errors.clone(), self.config.sources.clone());
         let account = self.config.confinement.named_account();
-        let config =
-            LoadedConfig { model: SplitModel::new(model), servers, permissions, envelope, errors, account };
+        let config = LoadedConfig {
+            model: SplitModel::new(model),
+            servers,
+            permissions,
+            envelope,
+            errors,
+            sources,
+            account,
+        };
         let running = PreparedConfig { config, warnings: Vec::new() };
         self.upgrade.execute(binary, handover, descriptors, &running, !self.options.dont_fork)
     }
@@ -783,6 +828,7 @@ impl<'a> Supervisor<'a> {
         info!("Stopping");
         systemd::stopping();
         self.reload.cancel();
+        self.previews.interrupt();
         self.fifos.stop();
         let has_takeovers =
             !self.config.longest_stop.is_zero() || self.recovery.states().records().has_takeovers();

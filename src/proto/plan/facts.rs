@@ -55,6 +55,16 @@ pub struct Standby {
     pub preempts: bool,
 }
 
+impl ClusterFacts {
+    /// The facts of a node with `nodes` that could not poll the others.
+    pub fn unavailable() -> Self {
+        Self {
+            disagreements: vec!["the nodes could not be compared; see `vrrpd nodes`".to_owned()],
+            ..Self::default()
+        }
+    }
+}
+
 impl Facts {
     pub(super) fn is(&self, instance: &str, state: State) -> bool {
         self.states.get(instance) == Some(&state)

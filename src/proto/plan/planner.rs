@@ -61,7 +61,8 @@ fn add_split_brains<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<
     let mut isolated = Vec::new();
     for pair in edit.edited_instances() {
         if let Pair::Kept(old @ VrrpInstance { name, .. }, new) = pair
-            && !facts.cluster.compatible.contains(&new.name)
+            // The reports of the peers contain no passwords.
+            && (!facts.cluster.compatible.contains(&new.name) || old.authentication != new.authentication)
             && let Some(keyword) = incompatible_keyword(old, new)
         {
             let message = format!(

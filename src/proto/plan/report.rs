@@ -62,7 +62,8 @@ pub enum ImpactKind {
 }
 
 /// Why a reload is rejected.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, thiserror::Error)]
+#[error("{message}")]
 pub struct Rejection {
     pub code: RejectionCode,
     pub message: String,

@@ -1,7 +1,7 @@
 //! Tests of the load balancer's logic without a kernel: one test per behaviour of keepalived, and a random
 //! simulation that is checked against an independent model.
 
-mod harness;
+pub(crate) mod harness;
 mod kernel;
 
 mod checks;

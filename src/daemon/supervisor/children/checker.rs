@@ -361,7 +361,7 @@ impl CheckerProcess {
             probes: self.probes.to_vec(),
         }));
         let Some(config) = &self.config else { return self.process.send(&ToChecker::RemoveAll) };
-        if applied.is_some_and(|applied| !config.has_same_bytes(&applied)) {
+        if applied.is_some_and(|applied| config.bytes() != applied.bytes()) {
             self.process.send(&ToChecker::Reload(config.clone()));
         }
     }

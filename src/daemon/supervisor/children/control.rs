@@ -12,8 +12,9 @@ use std::path::PathBuf;
 use std::process::Stdio;
 use std::time::Duration;
 
+use tokio::sync::oneshot;
 use tokio::time::timeout;
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery};
 use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition, PollRound};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
@@ -21,6 +22,7 @@ use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
+use vrrpd_proto::plan::ClusterFacts;
 use vrrpd_sys::log::LogSettings;
 use vrrpd_sys::{kernel, os};
 
@@ -81,6 +83,8 @@ pub(crate) struct ControlProcess {
     bus_commands: BusCommands,
     history: HistoryStore,
     daemon: DaemonStatus,
+    /// The unanswered queries for plans of reloads, each with its number.
+    reload_queries: Vec<(u32, oneshot::Sender<ClusterFacts>)>,
     bfd_sessions: Vec<SessionStatus>,
 }
 
@@ -122,6 +126,7 @@ impl ControlProcess {
             history,
             daemon: DaemonStatus { configured: kernel::now(), ..DaemonStatus::default() },
             bfd_sessions: Vec::new(),
+            reload_queries: Vec::new(),
         }
     }
 
@@ -236,12 +241,30 @@ impl ControlProcess {
         self.process.is_running()
     }
 
+    /// Asks the control process to poll the other nodes for the plan of a reload. The answer may never come.
+    pub(crate) fn query_reload(&mut self, query: ReloadQuery) -> oneshot::Receiver<ClusterFacts> {
+        let (sender, receiver) = oneshot::channel();
+        let number = self.reload_queries.last().map_or(0, |(last, _)| last.wrapping_add(1));
+        self.reload_queries.retain(|(_, sender)| !sender.is_closed());
+        self.reload_queries.push((number, sender));
+        self.process.send(&ToControl::ReloadQuery(number, query));
+        receiver
+    }
+
+    /// Records whether the configuration files have been edited since they were loaded.
+    pub(crate) fn set_config_edited(&mut self, is_edited: bool) {
+        if std::mem::replace(&mut self.daemon.is_config_edited, is_edited) != is_edited {
+            self.send(&ToControl::Daemon(self.daemon));
+        }
+    }
+
     /// Records the end of a reload, and whether the new configuration was applied.
     pub(crate) fn record_reload(&mut self, is_applied: bool) {
         let now = kernel::now();
         self.daemon.reload = Some((now, is_applied));
         if is_applied {
             self.daemon.configured = now;
+            self.daemon.is_config_edited = false;
         }
         self.send(&ToControl::Daemon(self.daemon));
     }
@@ -272,7 +295,8 @@ impl ControlProcess {
                     FromControl::BusCommand(_)
                     | FromControl::Connect(_)
                     | FromControl::NodesPolled(_)
-                    | FromControl::HandoverAnswer(..),
+                    | FromControl::HandoverAnswer(..)
+                    | FromControl::ReloadAnswer(..),
                 ) => {}
                 None => self.embedded = None,
             }
@@ -302,6 +326,11 @@ impl ControlProcess {
                 Event::Message(FromControl::NodesPolled(round)) => return ControlEvent::NodesPolled(round),
                 Event::Message(FromControl::HandoverAnswer(id, answer)) => {
                     return ControlEvent::HandoverAnswer(id, answer);
+                }
+                Event::Message(FromControl::ReloadAnswer(number, facts)) => {
+                    if let Some(index) = self.reload_queries.iter().position(|(one, _)| *one == number) {
+                        drop(self.reload_queries.remove(index).1.send(facts));
+                    }
                 }
                 Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),

@@ -33,6 +33,8 @@ pub(crate) enum Request {
     Upgrade { id: CommandId, by: Requester, connection: Option<OwnedFd> },
     /// `vrrpd reload`, which is answered when the reload has ended.
     Reload { id: CommandId, by: Requester, force: bool },
+    /// `vrrpd reload --dry-run`.
+    Preview { id: CommandId, force: bool },
     /// A `vrrpd server` command, which the supervisor forwards to the checker process.
     Server { id: CommandId, by: Requester, command: RealServerCommand },
     /// An operator command for the VRRP process.
@@ -106,7 +108,8 @@ impl Commands {
     ) -> Option<Request> {
         let (names, task, remark) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
-            ControlCommand::Reload { force } => return Some(Request::Reload { id, by, force }),
+            ControlCommand::Reload { force, dry_run: true } => return Some(Request::Preview { id, force }),
+            ControlCommand::Reload { force, .. } => return Some(Request::Reload { id, by, force }),
             ControlCommand::Server(command) => return Some(Request::Server { id, by, command }),
             ControlCommand::Service { name, action, lasts } => {
                 info!("{action} of service {} requested by {by}", name.escape_debug());

@@ -7,6 +7,7 @@ use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::health::{Problem, merge};
 use vrrpd_sys::kernel;
 
+use super::edits::EditCheck;
 use super::poll::Poll;
 use super::processes::Process;
 use crate::daemon::ipc::vrrp::{StoredConfig, ToVrrp};
@@ -27,6 +28,7 @@ pub(crate) struct Readers {
 pub(crate) struct Collector {
     vrrp: Poll<usize>,
     checker: Poll<StatusCursor>,
+    edits: EditCheck,
     current: Option<Readers>,
     next: Readers,
 }
@@ -50,17 +52,23 @@ impl Collector {
         self.checker.record(problems, next);
     }
 
-    /// Waits until a worker's query times out. Await this after the workers' messages, so that an answer which has
-    /// arrived while the supervisor was busy still counts. Cancel-safe.
-    pub(crate) async fn timeout(&mut self) {
-        sleep_until(self.deadline()).await;
+    /// Waits until a query times out or the configuration files have been checked. Await this after the workers'
+    /// messages, so that an answer which has arrived while the supervisor was busy still counts. Cancel-safe.
+    pub(crate) async fn wait(&mut self) {
+        let deadline = self.deadline();
+        tokio::select! {
+            biased;
+            () = self.edits.finished() => return,
+            () = sleep_until(deadline) => {}
+        }
         let now = kernel::now();
         self.vrrp.expire(now);
         self.checker.expire(now);
+        self.edits.expire(now);
     }
 
     fn deadline(&self) -> Option<Instant> {
-        self.vrrp.deadline().into_iter().chain(self.checker.deadline()).min()
+        Instant::earliest(&[self.vrrp.deadline(), self.checker.deadline(), self.edits.deadline()])
     }
 
     /// Sends the queries that are due, and returns the problems when a collection is complete. Call it after every
@@ -74,6 +82,9 @@ impl Collector {
         if self.current.is_none() {
             if self.next == Readers::default() {
                 return None;
+            }
+            if self.next.control.is_some() {
+                self.edits.begin(config.sources.clone(), kernel::now());
             }
             self.current = Some(std::mem::take(&mut self.next));
             self.vrrp.begin();
@@ -89,6 +100,7 @@ impl Collector {
         if self.deadline().is_some() {
             return None;
         }
+        children.control_mut().set_config_edited(self.edits.is_edited());
         let mut problems = self.process_problems(children, reload.applying().is_some(), now);
         problems.extend(self.vrrp.problems().iter().chain(self.checker.problems()).cloned());
         problems.extend(children.control().problems(now));

@@ -111,6 +111,7 @@ mod tests {
                 permissions,
                 Default::default(),
                 Default::default(),
+                Default::default(),
                 &mut FifoFiles::new(None),
             )
             .config

@@ -1,6 +1,7 @@
 //! The `vrrpd reload` commands that wait for the result of a reload, and how each request treats new errors.
 
 use vrrpd_control::Outcome;
+use vrrpd_proto::plan::{Plan, Rejection, RejectionCode};
 
 /// What a reload does with a configuration that has errors which the running one does not have. If one reload serves
 /// several requests, the greatest value applies.
@@ -10,6 +11,13 @@ pub(crate) enum OnNewErrors {
     Reject,
     /// Ignore the invalid lines, as keepalived does. This applies to `--force`, and to requests that get no reply.
     Apply,
+}
+
+impl OnNewErrors {
+    /// Returns the policy of `vrrpd reload`, with or without `--force`.
+    pub(crate) fn of(force: bool) -> Self {
+        if force { Self::Apply } else { Self::Reject }
+    }
 }
 
 /// A command's ID, and what the command has requested.
@@ -23,9 +31,10 @@ pub(super) struct Clients {
     /// The commands that arrived too late for the reload in progress.
     next: Vec<Client>,
     /// The warnings and errors that the reload in progress has found, one per line.
-    messages: Vec<String>,
+    messages: String,
     /// Whether some of those errors are new.
     has_new_errors: bool,
+    plan: Plan,
 }
 
 impl Clients {
@@ -37,28 +46,43 @@ impl Clients {
     /// Assigns all waiting commands to the reload that starts now, including those of an aborted one.
     pub(super) fn start(&mut self) {
         self.current.append(&mut self.next);
-        self.set_messages(Vec::new(), false);
+        self.set_messages(String::new(), false);
+        self.plan = Plan::default();
     }
 
-    pub(super) fn set_messages(&mut self, messages: Vec<String>, has_new_errors: bool) {
+    pub(super) fn set_messages(&mut self, messages: String, has_new_errors: bool) {
         self.messages = messages;
         self.has_new_errors = has_new_errors;
     }
 
+    pub(super) fn set_plan(&mut self, plan: Plan) {
+        self.plan = plan;
+    }
+
+    /// Whether a command waits for the reload in progress.
+    pub(super) fn are_waiting(&self) -> bool {
+        !self.current.is_empty()
+    }
+
     /// Returns the replies to the commands of the reload that has ended. `rejection` is the message if it was rejected.
     pub(super) fn finish(&mut self, rejection: Option<&str>) -> Vec<(u32, Outcome)> {
-        let messages: String =
-            std::mem::take(&mut self.messages).into_iter().map(|line| line + "\n").collect();
-        let outcome = |policy| match (rejection, policy) {
-            (Some(rejection), _) => Outcome::Failed(format!("{messages}{rejection}")),
-            _ if !self.has_new_errors => Outcome::Done(format!("{messages}Configuration reloaded")),
-            (None, OnNewErrors::Apply) => {
-                Outcome::Done(format!("{messages}Configuration reloaded despite new errors"))
-            }
-            (None, OnNewErrors::Reject) => Outcome::Failed(format!(
-                "{messages}The configuration has new errors, but a simultaneous SIGHUP or forced reload has applied \
-                 it. Correct the errors and reload again"
-            )),
+        let mut plan = std::mem::take(&mut self.plan);
+        let messages = std::mem::take(&mut self.messages) + &plan.summary();
+        if let Some(message) = rejection.map(str::to_owned) {
+            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Configuration, message });
+        }
+        let outcome = |policy| {
+            let (done, result) = match (rejection, policy) {
+                (Some(rejection), _) => (false, rejection),
+                _ if !self.has_new_errors => (true, "Configuration reloaded"),
+                (None, OnNewErrors::Apply) => (true, "Configuration reloaded despite new errors"),
+                (None, OnNewErrors::Reject) => (
+                    false,
+                    "The configuration has new errors, but a simultaneous SIGHUP or forced reload has applied it. \
+                     Correct the errors and reload again",
+                ),
+            };
+            Outcome::Planned { done, message: format!("{messages}{result}"), plan: Box::new(plan.clone()) }
         };
         self.current.drain(..).map(|(id, policy)| (id, outcome(policy))).collect()
     }
@@ -75,9 +99,12 @@ mod tests {
         clients.start();
         clients.add(2, OnNewErrors::Apply, true);
         clients.add(3, OnNewErrors::Reject, false);
-        clients.set_messages(vec!["an error".to_owned()], true);
-        assert!(matches!(clients.finish(None)[..], [(1, Outcome::Failed(_)), (2, Outcome::Done(_))]));
+        clients.set_messages("an error\n".to_owned(), true);
+        assert!(matches!(
+            clients.finish(None)[..],
+            [(1, Outcome::Planned { done: false, .. }), (2, Outcome::Planned { done: true, .. })]
+        ));
         clients.start();
-        assert!(matches!(clients.finish(None)[..], [(3, Outcome::Done(_))]));
+        assert!(matches!(clients.finish(None)[..], [(3, Outcome::Planned { done: true, .. })]));
     }
 }

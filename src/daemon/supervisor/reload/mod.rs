@@ -3,10 +3,14 @@
 mod clients;
 mod known_interfaces;
 mod marker;
+mod preview;
 mod reader;
+mod review;
 mod schedule;
 mod state;
 
 pub(super) use clients::OnNewErrors;
+pub(super) use preview::{Previews, Recipient};
 pub(crate) use reader::Reader;
+pub(super) use review::Running;
 pub(super) use state::{Reload, ReloadEvent};

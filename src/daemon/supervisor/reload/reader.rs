@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::process::Child;
 use tokio::time::{Instant, timeout, timeout_at};
 use vrrpd_host::resources::shortage;
+use vrrpd_proto::plan::{Plan, RejectionCode};
 
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::process::role::Role;
@@ -37,6 +38,14 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
+    pub(super) fn to_plan(&self) -> Plan {
+        let needs_restart = matches!(self, Self::Rejected(Rejection::NeedsRestart));
+        Plan::rejected(
+            if needs_restart { RejectionCode::NeedsRestart } else { RejectionCode::Configuration },
+            self.to_string(),
+        )
+    }
+
     /// Returns why the configuration was rejected or could not be read, or `None` if that has been logged already.
     pub(crate) fn reason(&self) -> Option<String> {
         (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())

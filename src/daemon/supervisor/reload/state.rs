@@ -4,12 +4,13 @@ use std::future::pending;
 use std::path::Path;
 use std::time::Duration;
 
-use tracing::error;
+use tracing::{error, warn};
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
+use vrrpd_proto::plan;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::FifoFiles;
 
@@ -17,6 +18,7 @@ use super::clients::{Clients, OnNewErrors};
 use super::known_interfaces::KnownInterfaces;
 use super::marker::ReloadMarker;
 use super::reader::{ReadError, Reader};
+use super::review::{self, Review, Running};
 use super::schedule::ScheduledReload;
 use crate::cli::Options;
 use crate::daemon::ipc::vrrp::StoredConfig;
@@ -62,7 +64,9 @@ enum Stage {
     Reading(Box<Reader>),
     /// The configuration has been read, or reading it has failed.
     Read(Box<Result<ReadResult, ReadError>>),
-    /// The new configuration is valid, and the reload is waiting for the notify FIFO scripts to exit.
+    /// The new configuration is valid, and the reload is waiting for its probes and for the other nodes.
+    Reviewing(Box<(Review, LoadedConfig)>),
+    /// The new configuration is accepted, and the reload is waiting for the notify FIFO scripts to exit.
     StoppingFifoScripts(Box<LoadedConfig>),
     /// The configuration has been sent to the VRRP process, which has not confirmed it yet.
     Applying(Box<StoredConfig>),
@@ -74,6 +78,8 @@ pub(crate) enum ReloadEvent {
     Due(OnNewErrors),
     /// The configuration has been read: call [`Reload::validate`].
     Read(Box<Result<ReadResult, ReadError>>),
+    /// The plan can be made: call [`Reload::decide`].
+    Reviewed(Box<(Review, LoadedConfig)>),
     /// The configuration can be sent to the VRRP process: call [`Reload::set_applying`].
     Ready(Box<LoadedConfig>),
 }
@@ -170,11 +176,11 @@ impl Reload {
         }
     }
 
-    /// Decides whether a configuration that has been read may replace `current`. If not, the reload ends.
+    /// Decides whether a configuration that has been read is valid. If not, the reload ends.
     pub(crate) fn validate(
         &mut self,
         result: Result<ReadResult, ReadError>,
-        current: &StoredConfig,
+        mut running: Running<'_>,
     ) -> Result<(), ReadError> {
         self.was_superseded = matches!(result, Err(ReadError::Superseded(_)));
         if self.was_superseded {
@@ -188,20 +194,47 @@ impl Reload {
         self.retry_at = hit_shortage.then(|| kernel::now() + RETRY_INTERVAL);
         let marker = self.marker.take();
         let read = result?;
-        let new_errors = read.errors().added_to(&current.errors);
-        self.clients.set_messages(read.lines(), new_errors.is_some());
-        let summary = new_errors.clone().or_else(|| read.errors().summary());
-        let running = || current.config.vrrp_model().instances;
-        let config = read.for_reload(&current.global.place, current.servers(), running);
+        read.log();
+        let new_errors = read.errors().added_to(&running.config.errors);
+        self.clients.set_messages(read.reply_text(), new_errors.is_some());
+        let summary = new_errors.or_else(|| read.errors().summary());
+        let config = review::validate(read, &running, self.policy);
         self.error_summary = summary.filter(|_| matches!(config, Err(Rejection::Invalid)));
-        let mut config = config?;
-        if let (Some(errors), OnNewErrors::Reject) = (new_errors, self.policy) {
-            return Err(Rejection::NewErrors(errors).into());
-        }
-        config.errors.keep_times(&current.errors);
-        self.stage = Stage::StoppingFifoScripts(Box::new(config));
+        let config =
+            config.map_err(ReadError::from).inspect_err(|error| self.clients.set_plan(error.to_plan()))?;
+        let review = if self.clients.are_waiting() || self.policy == OnNewErrors::Reject {
+            Review::observing(&mut running, &config)
+        } else {
+            Review::of_takeovers(running.config, &config)
+        };
+        self.stage = Stage::Reviewing(Box::new((review, config)));
         self.marker = marker;
         Ok(())
+    }
+
+    /// Makes the plan. If it rejects the configuration, the reload ends.
+    pub(crate) fn decide(
+        &mut self,
+        (review, config): (Review, LoadedConfig),
+        running: &Running<'_>,
+    ) -> Result<(), plan::Rejection> {
+        let plan = review.into_plan(running, self.policy == OnNewErrors::Apply);
+        let result = plan.rejection.clone().map_or(Ok(()), Err);
+        if result.is_ok() {
+            self.stage = Stage::StoppingFifoScripts(Box::new(config));
+        } else {
+            self.marker = None;
+            for (number, step) in (1..).zip(&plan.procedure) {
+                warn!("Safe order for this edit, step {number}: {step}");
+            }
+        }
+        self.clients.set_plan(plan);
+        result
+    }
+
+    /// Returns the request to read the configuration for a preview.
+    pub(crate) fn preview_request(&self, options: &Options, current: &StoredConfig) -> ReadRequest {
+        ReadRequest::for_preview(options, current, self.interfaces.names())
     }
 
     /// Schedules another attempt at a reload that has failed because of a resource shortage.
@@ -287,10 +320,12 @@ impl Stage {
             Self::Idle | Self::Applying(_) => return pending().await,
             Self::Read(_) => {}
             Self::Reading(reader) => *self = Self::Read(Box::new(reader.result().await)),
+            Self::Reviewing(reviewed) => reviewed.0.observed().await,
             Self::StoppingFifoScripts(_) => fifos.wait_for_readers().await,
         }
         match std::mem::take(self) {
             Self::Read(result) => ReloadEvent::Read(result),
+            Self::Reviewing(reviewed) => ReloadEvent::Reviewed(reviewed),
             Self::StoppingFifoScripts(config) => ReloadEvent::Ready(config),
             Self::Idle | Self::Applying(_) | Self::Reading(_) => pending().await,
         }

@@ -77,6 +77,9 @@ pub(crate) struct Handover {
     /// Hashes of the running configuration and its errors; `None` from a version that does not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error_baseline: Option<ErrorBaseline>,
+    /// Whether the writer rejects an upgrade that would apply an unsafe edit of a `vrrp_takeover` block.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) previews_edits: bool,
     /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) node_alerts: Vec<Value>,
@@ -231,6 +234,7 @@ impl Handover {
             place: model.global.place.clone(),
             pid_files: pid_files.clone(),
             model: stored,
+            previews_edits: true,
             carries_maintenance: true,
             ..Self::default()
         }

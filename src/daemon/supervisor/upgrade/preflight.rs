@@ -22,7 +22,9 @@ use tokio::time::timeout;
 use super::dropped::{self, EndsMaintenance};
 use super::handover::{Handover, HandoverError, VERSION};
 use crate::cli::{self, Action, ProgramName};
+use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
+use crate::daemon::process::run_files::RunFile;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
 use crate::exit::Exit;
 
@@ -219,6 +221,11 @@ enum Refusal {
          first"
     )]
     NewErrors(String),
+    #[error(
+        "the configuration has been edited, and the running version cannot check whether that is safe for its \
+         vrrp_takeover blocks. Undo the edit, upgrade, and then apply it with `vrrpd reload`"
+    )]
+    UncheckedEdit,
 }
 
 /// Runs the new binary's side of the preflight check and returns the exit status. `args` is the daemon's command line.
@@ -277,6 +284,13 @@ fn prepare(
     // unchanged configuration do not prevent it.
     if let Some(errors) = handover.error_baseline.as_ref().and_then(|old| config.errors.added_by_edit(old)) {
         return Err(Refusal::NewErrors(errors));
+    }
+    let is_edited =
+        handover.error_baseline.as_ref().map_or(drops_instances, |old| config.errors.is_edited_since(old));
+    let running = || Records::read_leftover(RunFile::beside(&handover.pid_files.worker, "state").as_ref());
+    let has_takeovers = || !model.without_servers().takeovers.is_empty() || running().has_takeovers();
+    if is_edited && !handover.previews_edits && has_takeovers() {
+        return Err(Refusal::UncheckedEdit);
     }
     Ok((PreparedConfig { config, warnings }, drops_instances))
 }

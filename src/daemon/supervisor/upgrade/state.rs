@@ -10,6 +10,7 @@ use std::path::PathBuf;
 use tokio::task::{JoinError, JoinHandle};
 use tracing::error;
 use vrrpd_control::Outcome;
+use vrrpd_proto::plan::{Plan, Rejection, RejectionCode};
 
 use super::handover::{Handover, VERSION};
 use super::inherited::InheritedState;
@@ -37,6 +38,9 @@ enum Stage {
     /// The installed binary is checking whether it can take over.
     Preflight(JoinHandle<Result<NewBinary, PreflightError>>),
     /// The new vrrpd binary has confirmed in a trial run that it can take over from the running one.
+    Checked(NewBinary),
+    /// This binary is previewing the edits that the new one would apply.
+    Previewing(NewBinary),
     Ready(NewBinary),
 }
 
@@ -44,6 +48,8 @@ enum Stage {
 pub(crate) enum Step {
     /// Check that the new binary can take over, by calling [`Upgrade::start_preflight`].
     Preflight,
+    /// Preview a reload, and pass its plan to [`Upgrade::accept_plan`].
+    Preview,
     /// Reload before upgrading, because the configuration file no longer has some of the running instances. Only the
     /// old binary can stop those cleanly.
     Reload,
@@ -60,6 +66,8 @@ pub(crate) enum UpgradeError {
     Preflight(#[from] PreflightError),
     #[error(transparent)]
     PreflightTask(#[from] JoinError),
+    #[error("the configuration has been edited, and {0}")]
+    Edited(Rejection),
     #[error("cannot execute {version}: {source}")]
     Execute { version: String, source: io::Error },
 }
@@ -77,7 +85,7 @@ impl Upgrade {
     /// Whether the new binary of an upgrade has begun to read the configuration, and may therefore miss an
     /// edit made now.
     pub(crate) fn has_begun(&self) -> bool {
-        matches!(self.stage, Stage::Preflight(_) | Stage::Ready(_))
+        !matches!(self.stage, Stage::Idle | Stage::Requested)
     }
 
     /// Accepts the `vrrpd upgrade` command with this id. No upgrade may be in progress.
@@ -89,19 +97,30 @@ impl Upgrade {
     /// Returns the next step of a requested upgrade, if one is due. Call this only while nothing is in
     /// progress that an upgrade would interrupt.
     pub(crate) fn next_step(&mut self) -> Option<Step> {
-        match &mut self.stage {
-            _ if self.inherited.is_some() => None,
-            Stage::Idle | Stage::Preflight(_) => None,
-            Stage::Requested => Some(Step::Preflight),
+        let (stage, step) = match std::mem::take(&mut self.stage) {
+            stage if self.inherited.is_some() => (stage, None),
+            stage @ (Stage::Idle | Stage::Preflight(_) | Stage::Previewing(_)) => (stage, None),
+            Stage::Requested => (Stage::Requested, Some(Step::Preflight)),
+            Stage::Checked(binary) => (Stage::Previewing(binary), Some(Step::Preview)),
             Stage::Ready(binary) if binary.drops_instances => {
-                binary.drops_instances = false;
-                Some(Step::Reload)
+                (Stage::Ready(NewBinary { drops_instances: false, ..binary }), Some(Step::Reload))
             }
-            Stage::Ready(_) => {
-                let Stage::Ready(binary) = std::mem::take(&mut self.stage) else { return None };
-                Some(Step::Execute(binary))
-            }
+            Stage::Ready(binary) => (Stage::Idle, Some(Step::Execute(binary))),
+        };
+        self.stage = stage;
+        step
+    }
+
+    /// Continues the upgrade, unless it would apply an edit that is unsafe now. The new binary has judged the errors. After
+    /// an error, the caller must end the upgrade with [`Self::fail`].
+    pub(crate) fn accept_plan(&mut self, plan: Plan) -> Result<(), UpgradeError> {
+        if let Some(rejection) = plan.rejection.filter(|one| one.code != RejectionCode::Configuration) {
+            return Err(UpgradeError::Edited(rejection));
         }
+        if let Stage::Previewing(binary) = std::mem::take(&mut self.stage) {
+            self.stage = Stage::Ready(binary);
+        }
+        Ok(())
     }
 
     /// Runs the installed binary as a child process, to check that it could take over the state in `handover`.
@@ -115,7 +134,7 @@ impl Upgrade {
     /// error, the caller must end the upgrade with [`Self::fail`]. Cancel-safe.
     pub(crate) async fn preflight_finished(&mut self) -> Result<(), UpgradeError> {
         let Stage::Preflight(check) = &mut self.stage else { return pending().await };
-        self.stage = Stage::Ready(check.await??);
+        self.stage = Stage::Checked(check.await??);
         Ok(())
     }
 

@@ -18,5 +18,5 @@ mod table_watch;
 mod tasks;
 mod worker;
 
-pub(crate) use client::run as run_client;
+pub(crate) use client::{ProcessSettings, run as run_client, try_probes};
 pub(crate) use worker::run;

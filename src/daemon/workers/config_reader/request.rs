@@ -21,7 +21,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
-use super::result::{ReadResult, Refusal, Rejection};
+use super::result::{Message, ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, render_problems};
 use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::vrrp::StoredConfig;
@@ -56,6 +56,8 @@ pub(crate) struct ReadRequest {
     interfaces: Vec<IfName>,
     /// What the reader process keeps. It asks for more if the configuration turns out to need them.
     privileges: Privileges,
+    /// Whether to write neither the copy nor the report.
+    is_preview: bool,
 }
 
 /// The parsed configuration, and the resource shortage that may have falsified it.
@@ -70,6 +72,7 @@ impl ReadRequest {
             fingerprints: Vec::new(),
             interfaces: Vec::new(),
             privileges: needs(&CommandLine::global_defs(options), Access::default()),
+            is_preview: false,
         }
     }
 
@@ -97,7 +100,13 @@ impl ReadRequest {
             fingerprints,
             interfaces,
             privileges,
+            is_preview: false,
         }
+    }
+
+    /// Creates the request for a preview of a reload, which writes no file.
+    pub(crate) fn for_preview(options: &Options, current: &StoredConfig, interfaces: Vec<IfName>) -> Self {
+        Self { is_preview: true, ..Self::for_reload(options, Some(current), 0, interfaces) }
     }
 
     /// Adds the privileges that [`Self::read_restricted`] has asked for.
@@ -164,7 +173,8 @@ impl ReadRequest {
 
     fn evaluate(self, (reading, shortage): Parsed, before_lookups: impl FnOnce()) -> ReadResult {
         let global = reading.model.as_ref().map(|update| update.base.global().clone()).unwrap_or_default();
-        let mut messages = reading.problems.iter().map(|problem| (problem.to_string(), false)).collect();
+        let mut messages = reading.problems.iter().map(Message::of).collect();
+        let sources = reading.sources().clone();
         let errors = ConfigErrors::of(&reading, kernel::now());
         let mut result = self.validate(reading, &mut messages);
         if let Some(cause) = shortage {
@@ -177,8 +187,8 @@ impl ReadRequest {
             Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
         let mut model = self.command_line.apply_overrides(model);
-        messages.extend(resolve_control_group(&mut model.global).map(|warning| (warning, false)));
-        ReadResult::new(model, servers, refusal, messages, errors)
+        messages.extend(resolve_control_group(&mut model.global).map(Message::warning));
+        ReadResult::new(model, servers, refusal, messages, errors, sources)
     }
 
     /// Decides whether a parsed configuration is usable, and writes the `config_save_dir` copy and the
@@ -186,12 +196,14 @@ impl ReadRequest {
     fn validate(
         &self,
         reading: Reading<ModelUpdate>,
-        messages: &mut Vec<(String, bool)>,
+        messages: &mut Vec<Message>,
     ) -> Result<ModelUpdate, Refusal> {
         let (report, number) = (self.report.as_ref().map(Path::new), self.reload.unwrap_or(0));
-        let warnings =
-            [save_copy(&reading, number), report.and_then(|report| write_report(&reading, report))];
-        messages.extend(warnings.into_iter().flatten().map(|warning| (warning, false)));
+        if !self.is_preview {
+            let warnings =
+                [save_copy(&reading, number), report.and_then(|report| write_report(&reading, report))];
+            messages.extend(warnings.into_iter().flatten().map(Message::warning));
+        }
         if let Some(report) = report.filter(|_| reading.exit_status() != 0) {
             return Err((Rejection::ValidationFailed(report.display().to_string()), 0));
         }
@@ -238,10 +250,10 @@ fn resolve_control_group(global: &mut GlobalDefs) -> Option<String> {
 
 /// Sets the flag of each entry in `messages` whose problem caused the configuration to be rejected. `messages` has one
 /// entry for each of `problems`, and `reasons` is a subsequence of `problems`.
-fn mark_reasons(messages: &mut [(String, bool)], problems: &[Problem], reasons: &[Problem]) {
+fn mark_reasons(messages: &mut [Message], problems: &[Problem], reasons: &[Problem]) {
     let mut reasons = reasons.iter().peekable();
-    for ((_, is_reason), problem) in messages.iter_mut().zip(problems) {
-        *is_reason = reasons.next_if_eq(&problem).is_some();
+    for (message, problem) in messages.iter_mut().zip(problems) {
+        message.is_reason = reasons.next_if_eq(&problem).is_some();
     }
 }
 

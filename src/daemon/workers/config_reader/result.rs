@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
-use vrrpd_config::BaseModel;
-use vrrpd_config::ServerUpdate;
+use vrrpd_config::{BaseModel, Problem, ServerUpdate, Sources};
 use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::ipc::config_errors::ConfigErrors;
+use crate::daemon::ipc::public_message::reply_line;
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
 use crate::daemon::process::account::Account;
@@ -25,6 +25,7 @@ pub(crate) struct LoadedConfig {
     pub(crate) permissions: ScriptPermissions,
     pub(crate) envelope: Envelope,
     pub(crate) errors: ConfigErrors,
+    pub(crate) sources: Arc<Sources>,
     /// The user for the unprivileged processes, if it exists.
     pub(crate) account: Option<Account>,
 }
@@ -39,8 +40,27 @@ pub(crate) struct ReadResult {
     /// Names and keys of the instances whose authentication is unusable.
     unusable_authentication: Vec<(String, InstanceKey)>,
     refusal: Option<Refusal>,
-    /// The warnings and errors in file order, each with whether it caused the configuration to be rejected.
-    messages: Vec<(String, bool)>,
+    /// The warnings and errors in file order.
+    messages: Vec<Message>,
+}
+
+/// A warning or error, as it is logged and as it is sent to `vrrpd reload`.
+#[derive(Debug, Serialize, Deserialize)]
+pub(super) struct Message {
+    logged: String,
+    reply: String,
+    /// Whether it caused the configuration to be rejected.
+    pub(super) is_reason: bool,
+}
+
+impl Message {
+    pub(super) fn of(problem: &Problem) -> Self {
+        Self { logged: problem.to_string(), reply: reply_line(problem), is_reason: false }
+    }
+
+    pub(super) fn warning(text: String) -> Self {
+        Self { logged: text.clone(), reply: text, is_reason: false }
+    }
 }
 
 /// A virtual server as the configuration reader returns it: newly parsed, or unchanged.
@@ -88,8 +108,9 @@ impl ReadResult {
         model: Model,
         servers: Vec<ServerUpdate>,
         refusal: Option<Refusal>,
-        messages: Vec<(String, bool)>,
+        messages: Vec<Message>,
         errors: ConfigErrors,
+        sources: Sources,
     ) -> Self {
         // A virtual server with a script is never skipped.
         let permissions =
@@ -106,8 +127,15 @@ impl ReadResult {
         let model = SplitModel::new(BaseModel::new(model));
         // Last, because a lookup that has timed out may hold a lock that other lookups need.
         let account = Account::look_up();
-        let config =
-            LoadedConfig { model, servers: PackedServers::new(), permissions, envelope, errors, account };
+        let config = LoadedConfig {
+            model,
+            servers: PackedServers::new(),
+            permissions,
+            envelope,
+            errors,
+            sources: sources.into(),
+            account,
+        };
         Self { config, servers, unusable_authentication, refusal, messages }
     }
 
@@ -132,7 +160,12 @@ impl ReadResult {
 
     /// Returns the configuration's warnings and errors, one per line.
     pub(crate) fn lines(&self) -> Vec<String> {
-        self.messages.iter().map(|(line, _)| line.clone()).collect()
+        self.messages.iter().map(|message| message.logged.clone()).collect()
+    }
+
+    /// Returns the warnings and errors without secrets, each with a line end.
+    pub(crate) fn reply_text(&self) -> String {
+        self.messages.iter().flat_map(|message| [&message.reply, "\n"]).collect()
     }
 
     /// Logs the problems and accepts the configuration for a start if keepalived would. An error is the exit status.
@@ -147,8 +180,8 @@ impl ReadResult {
         Ok(self.complete(&[]))
     }
 
-    /// Logs the problems of a newly read configuration, and accepts it for a reload or an upgrade. The arguments
-    /// describe the running configuration; unchanged virtual servers are taken from `servers`.
+    /// Accepts a newly read configuration for a reload or an upgrade. The arguments describe the running configuration;
+    /// unchanged virtual servers are taken from `servers`.
     ///
     /// # Errors
     /// The configuration is unusable, changes a setting in `place` (which needs a restart), or has invalid
@@ -160,7 +193,6 @@ impl ReadResult {
         servers: &[PackedServer],
         instances: impl FnOnce() -> Vec<Arc<VrrpInstance>>,
     ) -> Result<LoadedConfig, Rejection> {
-        self.log();
         if let Some((rejection, _)) = self.refusal {
             return Err(rejection);
         }
@@ -190,9 +222,9 @@ impl ReadResult {
         LoadedConfig { servers: self.servers.into_iter().map(resolve).collect(), ..self.config }
     }
 
-    fn log(&self) {
-        for (line, is_reason) in &self.messages {
-            if *is_reason { error!("{line}") } else { warn!("{line}") }
+    pub(crate) fn log(&self) {
+        for Message { logged, is_reason, .. } in &self.messages {
+            if *is_reason { error!("{logged}") } else { warn!("{logged}") }
         }
     }
 }

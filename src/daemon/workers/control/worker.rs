@@ -109,7 +109,7 @@ pub(super) async fn serve(
     let mut server_query = ServerQuery::default();
     let mut problem_query = ProblemQuery::default();
     let mut bus = Bus::serve(service);
-    let mut handover_answers = JoinSet::new();
+    let mut peer_queries = JoinSet::new();
     let mut requests = Vec::new();
     let mut idle_timeout = IDLE_TIMEOUT;
     loop {
@@ -138,7 +138,7 @@ pub(super) async fn serve(
                 requests.push(FromControl::NodesPolled(round));
                 continue;
             }
-            Some(Ok(answer)) = handover_answers.join_next() => {
+            Some(Ok(answer)) = peer_queries.join_next() => {
                 requests.push(answer);
                 continue;
             }
@@ -195,8 +195,14 @@ pub(super) async fn serve(
             ToControl::ServersRemoved(last_status) => service.servers_removed(last_status),
             ToControl::HandoverQuery(id, query) => {
                 let service = service.clone();
-                handover_answers.spawn_local(async move {
+                peer_queries.spawn_local(async move {
                     FromControl::HandoverAnswer(id, control::answer_handover_query(&service, &query).await)
+                });
+            }
+            ToControl::ReloadQuery(id, query) => {
+                let service = service.clone();
+                peer_queries.spawn_local(async move {
+                    FromControl::ReloadAnswer(id, control::answer_reload_query(&service, &query).await)
                 });
             }
             ToControl::Invalidate => service.invalidate(),

@@ -119,7 +119,7 @@ impl Cluster {
                 return match outcome_of(&answer) {
                     Outcome::Done(text) => Reply { succeeded: true, text, took },
                     Outcome::Failed(text) => Reply { succeeded: false, text, took },
-                    refused @ Outcome::Refused { .. } => panic!("{refused:?}"),
+                    other => panic!("{other:?}"),
                 };
             }
             self.lan.run_for(ms(10));

@@ -62,8 +62,7 @@ fn a_backup_with_wrong_etcd_endpoints_reports_it_before_a_failover() {
         status == Some(1) && output.contains("etcd_unavailable") && output.contains("10.0.0."),
         "{output}"
     );
-    node.write_configuration(&right);
-    node.signal(Signal::SIGHUP);
+    reload_in_maintenance(node, &right);
     cluster.lab.wait(LIMIT, "etcd answers", || node.count_log("etcd is available again") > 0);
     cluster.lab.wait(LIMIT, "all is well", || command(&["status", "--check"]).0 == Some(0));
     assert_eq!(reported(), 1);
@@ -126,16 +125,22 @@ fn a_master_that_keeps_the_vip_moves_to_a_rebuilt_etcd_without_an_outage() {
     assert_eq!(cluster.nodes[1].count_log("Entering MASTER STATE"), 0);
 }
 
+fn reload_in_maintenance(node: &Node, configuration: &str) {
+    node.write_configuration(configuration);
+    for line in ["maintenance on web", "reload", "maintenance off web"] {
+        let (status, output) = run_command(node, &Vec::from_iter(line.split(' ')));
+        assert_eq!(status, Some(0), "{line}: {output}");
+    }
+}
+
 #[test]
-fn a_reload_that_adds_a_lease_to_a_master_keeps_its_worker() {
+fn a_reload_that_adds_a_lease_keeps_the_worker() {
     let cluster = Cluster::new();
     let node = &cluster.nodes[0];
     let (with, worker) = (configuration(150, "release"), node.worker());
     let (without, _) = with.split_once("vrrp_takeover").unwrap();
-    for (nth, text) in [without, &with].into_iter().enumerate() {
-        node.write_configuration(text);
-        node.signal(Signal::SIGHUP);
-        cluster.lab.wait(LIMIT, "the reload completes", || node.count_log("Reload complete") == nth + 1);
+    for text in [without, &with] {
+        reload_in_maintenance(node, text);
         cluster.lab.wait(LIMIT, "one node is active", || cluster.vip_holders() != [false, false]);
     }
     assert_eq!(node.worker(), worker);

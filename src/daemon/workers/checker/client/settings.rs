@@ -1,6 +1,6 @@
 //! The part of the configuration that a check client depends on.
 
-use vrrpd_model::config::{Scheduling, TlsClient, VrrpScript};
+use vrrpd_model::config::{ProcessOptions, Scheduling, TlsClient, VrrpScript};
 use vrrpd_sys::checker::{CheckNeeds, Vips};
 
 use crate::daemon::ipc::check_client::{Setup, ToCheckClient};
@@ -17,10 +17,13 @@ pub(crate) struct ProcessSettings {
 
 impl ProcessSettings {
     pub(crate) fn of(config: &WorkerConfig) -> Self {
-        let process = &config.model.global().process;
+        Self::new(&config.model.global().process, config.confinement)
+    }
+
+    pub(crate) fn new(process: &ProcessOptions, confinement: Confinement) -> Self {
         // `checker_process_name` keeps identifying one process.
         let scheduling = Scheduling { name: process.name.clone(), ..process.of_checkers() };
-        Self { confinement: config.confinement, scheduling }
+        Self { confinement, scheduling }
     }
 
     fn setup(self, needs: CheckNeeds) -> Setup {
@@ -50,14 +53,16 @@ impl ClientSettings {
 
     /// Returns the settings of the client for the probes of `scripts`, or `None` if none of them reads a reply.
     pub(crate) fn for_probes(process: ProcessSettings, scripts: &[VrrpScript]) -> Option<Self> {
-        let probes = scripts.iter().flat_map(VrrpScript::probes);
-        let needs = Some(CheckNeeds::of_probes(probes)).filter(|needs| needs.reads_replies())?;
-        Some(Self {
-            setup: process.setup(needs),
+        Some(Self::for_any_probes(process, scripts)).filter(|settings| settings.setup.needs.reads_replies())
+    }
+
+    pub(super) fn for_any_probes(process: ProcessSettings, scripts: &[VrrpScript]) -> Self {
+        Self {
+            setup: process.setup(CheckNeeds::of_probes(scripts.iter().flat_map(VrrpScript::probes))),
             ssl_block: TlsClient::default(),
             ca_files: ca_files(scripts),
             vips: Vips::default(),
-        })
+        }
     }
 
     pub(super) fn setup(&self) -> &Setup {

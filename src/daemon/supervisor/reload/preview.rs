@@ -1,0 +1,110 @@
+//! Previews of a reload, for `vrrpd reload --dry-run` and before an upgrade. They run one at a time, log nothing, and
+//! never delay a reload.
+
+use std::collections::VecDeque;
+use std::future::pending;
+
+use vrrpd_control::Outcome;
+use vrrpd_proto::plan::Plan;
+
+use super::clients::OnNewErrors;
+use super::reader::{ReadError, Reader};
+use super::review::{self, Review, Running};
+use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
+
+/// Who waits for a preview.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Recipient {
+    Command {
+        id: u32,
+        force: bool,
+    },
+    /// The new binary judges the errors, because it may know more keywords.
+    Upgrade,
+}
+
+/// The requested previews. The first may be in progress.
+#[derive(Default)]
+pub(crate) struct Previews {
+    queue: VecDeque<Recipient>,
+    stage: Stage,
+    /// The warnings and errors that the preview in progress has found.
+    messages: String,
+}
+
+#[derive(Default)]
+enum Stage {
+    #[default]
+    Idle,
+    Reading(Box<Reader>),
+    Read(Box<Result<ReadResult, ReadError>>),
+    Reviewing(Box<Review>),
+}
+
+impl Previews {
+    pub(crate) fn request(&mut self, recipient: Recipient) {
+        self.queue.push_back(recipient);
+    }
+
+    /// Starts the next preview, if one is waiting and none is in progress.
+    pub(crate) fn start_next(&mut self, request: impl FnOnce() -> ReadRequest) {
+        if matches!(self.stage, Stage::Idle) && !self.queue.is_empty() {
+            self.messages.clear();
+            self.stage = match Reader::start(&request()) {
+                Ok(reader) => Stage::Reading(Box::new(reader)),
+                Err(error) => Stage::Read(Box::new(Err(error))),
+            };
+        }
+    }
+
+    /// Puts the preview in progress back into the queue, because it refers to a configuration that is being replaced.
+    pub(crate) fn interrupt(&mut self) {
+        self.stage = Stage::Idle;
+    }
+
+    /// Waits until [`Self::advance`] must be called. Cancel-safe.
+    pub(crate) async fn ready(&mut self) {
+        match &mut self.stage {
+            Stage::Idle => pending().await,
+            Stage::Reading(reader) => self.stage = Stage::Read(Box::new(reader.result().await)),
+            Stage::Read(_) => {}
+            Stage::Reviewing(review) => review.observed().await,
+        }
+    }
+
+    /// Takes the next step, and returns the plan if the preview is complete.
+    pub(crate) fn advance(&mut self, mut running: Running<'_>) -> Option<(Recipient, Plan)> {
+        let (policy, is_forced) = match *self.queue.front()? {
+            Recipient::Command { force, .. } => (OnNewErrors::of(force), force),
+            Recipient::Upgrade => (OnNewErrors::Apply, false),
+        };
+        let plan = match std::mem::take(&mut self.stage) {
+            Stage::Idle | Stage::Reading(_) => return None,
+            Stage::Read(result) => {
+                let result = result.inspect(|read| self.messages = read.reply_text());
+                match result.and_then(|read| Ok(review::validate(read, &running, policy)?)) {
+                    Ok(config) => {
+                        self.stage = Stage::Reviewing(Box::new(Review::observing(&mut running, &config)));
+                        return None;
+                    }
+                    Err(error) => error.to_plan(),
+                }
+            }
+            Stage::Reviewing(review) => review.into_plan(&running, is_forced),
+        };
+        Some((self.queue.pop_front()?, plan))
+    }
+
+    /// Formats the plan that [`Self::advance`] has just returned as the reply to a command.
+    pub(crate) fn outcome(&mut self, plan: Plan) -> Outcome {
+        let verdict = match &plan.rejection {
+            Some(rejection) => format!("The reload would be rejected: {}", rejection.message),
+            None if plan.changes.is_empty() => {
+                "No changes: the running configuration has the same settings".to_owned()
+            }
+            None => "Nothing was changed. The reload would be applied".to_owned(),
+        };
+        let message = std::mem::take(&mut self.messages) + &plan.full_text() + &verdict;
+        Outcome::Planned { done: plan.rejection.is_none(), message, plan: Box::new(plan) }
+    }
+}

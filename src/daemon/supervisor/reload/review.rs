@@ -1,0 +1,127 @@
+//! The steps between reading a configuration and applying it, which a reload and its preview share: validation, a trial
+//! of the changed probes, a poll of the other nodes, and the plan.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use futures_util::FutureExt;
+use futures_util::future::{LocalBoxFuture, MaybeDone, maybe_done};
+use tokio::time::timeout;
+use vrrpd_control::nodes::ReloadQuery;
+use vrrpd_model::cluster::{NodeSettings, ServerSettings};
+use vrrpd_model::config::{Model, VrrpTakeover};
+use vrrpd_proto::plan::{self, ClusterFacts, Facts, Plan, ProbeResults};
+use vrrpd_proto::takeover::services::Condition;
+
+use super::clients::OnNewErrors;
+use crate::daemon::ipc::state_records::{Records, name_hash};
+use crate::daemon::ipc::vrrp::StoredConfig;
+use crate::daemon::supervisor::children::ControlProcess;
+use crate::daemon::supervisor::commands::AdminStore;
+use crate::daemon::supervisor::recovery::Recovery;
+use crate::daemon::supervisor::upgrade::IgnoredChecks;
+use crate::daemon::workers::checker::{ProcessSettings, try_probes};
+use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, Rejection};
+
+/// Timeout for the control process to poll the other nodes.
+const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The parts of the running daemon that a review consults.
+pub(crate) struct Running<'a> {
+    pub(crate) config: &'a StoredConfig,
+    pub(crate) ignored_checks: &'a IgnoredChecks,
+    pub(crate) recovery: &'a Recovery,
+    pub(crate) admin: &'a AdminStore,
+    pub(crate) control: &'a mut ControlProcess,
+}
+
+/// Decides whether a configuration that has been read is valid enough to replace the running one.
+pub(super) fn validate(
+    read: ReadResult,
+    running: &Running<'_>,
+    policy: OnNewErrors,
+) -> Result<LoadedConfig, Rejection> {
+    let current = running.config;
+    let instances = || current.config.vrrp_model().instances;
+    let mut config = read.for_reload(&current.global.place, current.servers(), instances)?;
+    if let (Some(errors), OnNewErrors::Reject) = (config.errors.added_to(&current.errors), policy) {
+        return Err(Rejection::NewErrors(errors));
+    }
+    config.errors.keep_times(&current.errors);
+    running.ignored_checks.apply(&mut config);
+    Ok(config)
+}
+
+/// A comparison of a valid configuration with the running one.
+pub(crate) struct Review {
+    old: Model,
+    new: Model,
+    observations: MaybeDone<LocalBoxFuture<'static, (ProbeResults, ClusterFacts)>>,
+}
+
+impl Review {
+    /// Creates the review for a request that gets no reply, such as SIGHUP. Only a `vrrp_takeover` block can make the plan
+    /// reject it, so without one nothing is compared.
+    pub(super) fn of_takeovers(current: &StoredConfig, next: &LoadedConfig) -> Self {
+        let running = current.config.without_instances().model;
+        let has_none = running.without_servers().takeovers.is_empty()
+            && next.model.without_instances().takeovers.is_empty();
+        let [old, new] =
+            if has_none { Default::default() } else { current.unpack_with(&next.model, &next.servers) };
+        Self { old, new, observations: MaybeDone::Done(Default::default()) }
+    }
+
+    /// Creates a review that tries the changed probes and polls the other nodes.
+    pub(super) fn observing(running: &mut Running<'_>, next: &LoadedConfig) -> Self {
+        let [old, new] = running.config.unpack_with(&next.model, &next.servers);
+        let checks = plan::changed_probes(&old, &new);
+        let answer = (!old.global.nodes.is_empty() && old != new).then(|| {
+            let servers = next.servers.iter().map(|one| ServerSettings::of(&one.server.unpack()));
+            let settings =
+                NodeSettings { virtual_servers: Some(servers.collect()), ..NodeSettings::of(&new) };
+            running
+                .control
+                .query_reload(ReloadQuery::new(settings, checks.iter().map(|one| one.name.clone()).collect()))
+        });
+        let cluster = async {
+            let Some(answer) = answer else { return ClusterFacts::default() };
+            timeout(POLL_TIMEOUT, answer)
+                .await
+                .ok()
+                .and_then(Result::ok)
+                .unwrap_or_else(ClusterFacts::unavailable)
+        };
+        let confinement = running.config.confinement.reloaded(next.account, &new.global);
+        let probes = try_probes(checks, ProcessSettings::new(&old.global.process, confinement));
+        Self { old, new, observations: maybe_done(async { tokio::join!(probes, cluster) }.boxed_local()) }
+    }
+
+    /// Waits until [`Self::into_plan`] can be called. Cancel-safe.
+    pub(super) async fn observed(&mut self) {
+        (&mut self.observations).await;
+    }
+
+    /// Makes the plan for the node's current state.
+    pub(super) fn into_plan(self, running: &Running<'_>, is_forced: bool) -> Plan {
+        let records = running.recovery.states().records();
+        let Self { old, new, observations } = self;
+        let (probes, cluster) = std::pin::pin!(observations).take_output().unwrap_or_default();
+        let mut facts = Facts { probes, cluster, is_forced, ..Facts::default() };
+        let maintenance: HashSet<_> = running.admin.maintenance_keys().collect();
+        for instance in &old.instances {
+            let key = instance.key();
+            facts.states.extend(records.instance(&key).map(|record| (instance.name.clone(), record.state)));
+            facts.maintenance.extend(maintenance.contains(&key).then(|| instance.name.clone()));
+        }
+        let active = old.takeovers.iter().filter(|takeover| may_run_services(takeover, &records));
+        facts.active_takeovers = active.map(|takeover| takeover.name.clone()).collect();
+        plan::plan(&old, &new, &facts)
+    }
+}
+
+fn may_run_services(takeover: &VrrpTakeover, records: &Records) -> bool {
+    takeover
+        .services()
+        .any(|service| records.services.get(&name_hash(&service.name)) != Some(&Condition::Stopped))
+        || records.left_running.iter().any(|(owner, _)| *owner == name_hash(&takeover.name))
+}

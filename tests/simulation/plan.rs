@@ -1,0 +1,98 @@
+//! The plans for edits that the simulations with random edits do not make.
+
+use vrrpd_proto::plan::{Facts, Plan, changed_probes, plan};
+use vrrpd_proto::vrrp::State;
+
+use crate::balance::harness;
+
+const PLAIN: &str = "vrrp_script check {;probe tcp 127.0.0.1:80;interval 1;};\
+    vrrp_instance web {;interface eth0;virtual_router_id 51;priority 150;track_script {;check;};\
+    virtual_ipaddress {;10.0.0.100/24;};virtual_routes {;10.9.0.0/16 via 10.0.0.9;};};\
+    vrrp_instance mail {;interface eth0;virtual_router_id 52;priority 90;virtual_ipaddress {;10.0.0.101/24;};};\
+    virtual_server 10.0.0.100 80 {;lb_algo rr;lb_kind NAT;protocol TCP;real_server 10.1.0.1 80 {;weight 1;};};";
+const TAKEOVERS: &str = "vrrp_service db {;agent /bin/true;params {;key hunter1;};};vrrp_service mta {;agent /bin/true;};\
+    vrrp_takeover web {;services {;db;address;};lease {;etcd http://10.0.0.3:2379;on_store_loss release;};};\
+    vrrp_takeover mail {;services {;address;mta;};};";
+
+fn models(text: &str, from: &str, to: &str) -> [vrrpd_model::config::Model; 2] {
+    assert!(text.contains(from), "{from}");
+    [text.to_owned(), text.replace(from, to)].map(|text| harness::model(&text.replace(';', "\n")))
+}
+
+/// Plans an edit on a node on which `web` is MASTER and `mail` is BACKUP.
+fn plan_of(text: &str, from: &str, to: &str, facts: Facts) -> Plan {
+    let [old, new] = models(text, from, to);
+    plan(
+        &old,
+        &new,
+        &Facts { states: [("web".into(), State::Master), ("mail".into(), State::Backup)].into(), ..facts },
+    )
+}
+
+#[test]
+fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
+    let group = "vrrp_sync_group both {;group {;web;mail;};};virtual_server";
+    for (from, to, change, impacts) in [
+        ("instance web", "instance www", "instance www: name web -> www", ""),
+        ("priority 150", "priority 160", "priority 150 -> 160", ""),
+        ("priority 150", "priority 140", "priority 150 -> 140", "VipMove web"),
+        ("priority 90", "priority 200", "priority 90 -> 200", "VipMove mail"),
+        ("priority 90", "priority 200;nopreempt", "nopreempt", ""),
+        ("100/24;", "100/24;10.0.0.102/24;", "+ add VIP 10.0.0.102/24 of web", ""),
+        ("100/24;", "100/24 label eth0:1;", "~ change VIP", "Interruption web"),
+        ("101/24", "103/24", "- remove VIP 10.0.0.101/24 of mail", ""),
+        ("via 10.0.0.9", "via 10.0.0.8", "+ add route 10.9.0.0/16 via 10.0.0.8", "Interruption web"),
+        ("priority 150", "priority 150;no_accept", "accept", "Interruption web"),
+        ("priority 150", "priority 150;use_vmac", "use_vmac", "Interruption web, InstanceRestart web"),
+        ("priority 150", "priority 150;advert_int 2", "advert_int 1 -> 2", "SplitBrain web"),
+        ("priority 150", "priority 150;track_interface {;eth1;}", "track_interface", "VipMove web"),
+        ("interval 1", "interval 2", "~ change check check: interval", ""),
+        ("virtual_server", group, "+ add sync group both", "VipMove mail, VipMove web"),
+        ("weight 1", "weight 2", "real server 10.1.0.1:80 of 10.0.0.100:80/tcp: weight 1 -> 2", ""),
+        ("10.1.0.1", "10.1.0.2", "- remove real server 10.1.0.1:80", "Interruption 10.0.0.100:80/tcp"),
+    ] {
+        let plan = plan_of(PLAIN, from, to, Facts::default());
+        let found: Vec<_> = plan.impacts.iter().map(|one| format!("{:?} {}", one.kind, one.name)).collect();
+        let text = plan.full_text();
+        assert!(
+            text.contains(change) && found.join(", ") == impacts && plan.rejection.is_none(),
+            "{to}: {text}"
+        );
+    }
+}
+
+#[test]
+fn a_probe_is_tried_only_if_its_result_could_have_a_new_effect() {
+    for (from, to, count) in
+        [(":80;", ":81;", 1), ("interval 1", "interval 2", 0), ("90;", "90;track_script {;check;};", 1)]
+    {
+        let [old, new] = models(PLAIN, from, to);
+        assert_eq!(changed_probes(&old, &new).len(), count, "{to}");
+    }
+}
+
+#[test]
+fn an_identity_changes_only_in_maintenance_with_stopped_services() {
+    let text = PLAIN.replace("priority", "nopreempt;priority") + TAKEOVERS;
+    let swapped = TAKEOVERS.replace(";db;", ";mta;").replace("address;mta", "address;db");
+    let both = || ["web".to_owned(), "mail".to_owned()].into();
+    for (from, to, needs_maintenance) in [
+        (TAKEOVERS, "", true),
+        (TAKEOVERS, &swapped, true),
+        ("10.0.0.3", "10.0.0.4", true),
+        (":2379", ":2379 http://10.0.0.4:2379", false),
+        ("priority 90", "priority 90;authentication {;auth_type PASS;auth_pass hunter2;}", true),
+        ("priority 150", "priority 150;authentication {;auth_type PASS;auth_pass hunter2;}", false),
+        ("hunter1", "hunter2", false),
+    ] {
+        for (facts, is_ready) in [
+            (Facts { is_forced: true, ..Facts::default() }, false),
+            (Facts { maintenance: both(), active_takeovers: both(), ..Facts::default() }, false),
+            (Facts { maintenance: both(), ..Facts::default() }, true),
+        ] {
+            let plan = plan_of(&text, from, to, facts);
+            assert_eq!(plan.rejection.is_some(), needs_maintenance && !is_ready, "{to}: {plan:?}");
+            assert!(!format!("{plan:?}").contains("hunter"), "{plan:?}");
+        }
+    }
+}
