@@ -1,7 +1,6 @@
 //! An upgrade from 0.1.0, or a rollback to it, does not change which failing health checks are ignored.
 
 use std::os::unix::fs::symlink;
-use std::path::Path;
 use std::time::Duration;
 
 use tempfile::TempDir;

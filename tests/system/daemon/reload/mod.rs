@@ -1,10 +1,13 @@
 //! Changing the configuration or the binary of a running daemon.
 
 mod changes;
+mod edited_pair;
 mod errors;
 mod ignored_checks;
 mod many_reloads;
 mod options;
+mod preview;
+mod random_edits;
 mod released;
 mod sighup;
 mod slow_dns;

@@ -110,6 +110,22 @@ fn upgrade_and_roll_back(commit: &str) {
 }
 
 #[test]
+fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
+    let (lab, released) = (Lab::new(1), downloads::released("84e3157"));
+    let text = cluster::configuration(150, "release");
+    let node = lab.host(1).start_copy_of(&released, &text, &[]);
+    node.wait_for_log("Startup complete");
+    for binary in [env!("CARGO_BIN_EXE_vrrpd").into(), released] {
+        node.install_binary(&binary);
+        node.write_configuration(text.split("vrrp_takeover").next().unwrap());
+        let (status, output) = run_command(&node, &["upgrade"]);
+        assert!(status == Some(1) && output.contains("has been edited"), "{output}");
+        node.write_configuration(&text);
+        assert_eq!(run_command(&node, &["upgrade"]).0, Some(0));
+    }
+}
+
+#[test]
 fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
     let binaries = [downloads::released("788821e"), env!("CARGO_BIN_EXE_vrrpd").into()];
     let lab = Lab::new(3);
