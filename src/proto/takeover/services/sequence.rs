@@ -455,6 +455,9 @@ impl Takeover {
                     if let Some(service) = self.all_mut().nth(index) {
                         service.begin(now, task, next_id, out);
                     }
+                    if task == Task::Stop && self.is_busy() {
+                        self.probe_other_versions(index);
+                    }
                     break;
                 }
                 Step::PermitVips(is_permitted) => self.permit_vips(is_permitted, out),
@@ -583,9 +586,24 @@ impl Takeover {
         }
     }
 
+    /// The old and new versions of a changed or renamed service may be one process, which the stop of the service at
+    /// `stopping` in [`Self::all`] ends. The others are then probed, because some agents fail a second stop.
+    fn probe_other_versions(&mut self, stopping: usize) {
+        let Some(stopped) = self.all().nth(stopping).cloned() else { return };
+        let formers = self.former.len();
+        for (index, other) in self.all_mut().enumerate() {
+            let may_be_same = if index < stopping {
+                index < formers && (stopped.is_found_running() || stopped.name() == other.name())
+            } else {
+                index > stopping && stopping < formers && other.is_found_running()
+            };
+            if may_be_same {
+                other.probe_again();
+            }
+        }
+    }
+
     fn drop_former(&mut self) {
-        // The probe of a changed or renamed service may have found the process of its old version.
-        self.services.iter_mut().for_each(Service::probe_again);
         let unclean = self.former.pop().filter(|former| former.service.is_unclean());
         self.left_running.extend(unclean.map(|former| former.service.settings().number()));
     }

@@ -258,9 +258,14 @@ impl Service {
         }
     }
 
-    /// Marks the service's state as unknown if only a probe has found it running, so that it is probed again.
+    /// Whether only a probe has found the service running, which may have seen the process of an older version.
+    pub(super) fn is_found_running(&self) -> bool {
+        self.is_found_running
+    }
+
+    /// Marks the state of a service that was running as unknown, so that it is probed again.
     pub(super) fn probe_again(&mut self) {
-        if self.is_found_running && self.is_running() {
+        if matches!(self.condition, Condition::Running | Condition::Broken) {
             self.set_condition(Condition::Unknown);
         }
     }
