@@ -6,13 +6,12 @@
 use std::time::Duration;
 
 use tracing::{info, warn};
-use vrrpd_model::config::Transport;
+use vrrpd_model::config::{OnFail, Transport};
 use vrrpd_model::units::Instant;
 
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
-use crate::takeover::coordinator::needs_readiness_announcement;
 use crate::vrrp::AdminState;
 
 /// The progress of a switchover or maintenance command that moves services to another node.
@@ -230,7 +229,10 @@ impl ServiceMove {
 /// services that the switchover moves.
 fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
     unit.takeovers().with_services().all(|takeover| {
-        let vip_is_last = !needs_readiness_announcement(takeover.services().settings());
+        let settings = takeover.services().settings();
+        // Releases up to 84e3157 send no readiness announcement in this case.
+        let vip_is_last =
+            settings.below.is_empty() && settings.services().all(|service| service.on_fail != OnFail::Retry);
         takeover.members().iter().any(|slot| watch.is_confirmed(unit.id(*slot), vip_is_last))
     })
 }

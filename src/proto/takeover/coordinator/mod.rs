@@ -22,7 +22,6 @@ pub use effect::EtcdQuery;
 pub(crate) use effect::{MemberCommand, TakeoverEffect};
 pub(crate) use entry::{TIE_BREAK_DELAY, TakeoverEntry, TakeoverStep};
 pub(crate) use problems::lease_problems;
-pub(crate) use readiness::needs_readiness_announcement;
 pub use saved::SavedTakeover;
 pub(crate) use selection::Selection;
 pub use selection::{FailedService, FailurePenalty};

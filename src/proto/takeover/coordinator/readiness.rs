@@ -1,13 +1,12 @@
 //! Readiness announcements: how a new master reports on the link that its last service has started.
 //!
 //! Adverts cannot report this, because a node advertises before it starts its services. The usual gratuitous ARP or
-//! unsolicited neighbour advertisement shows only that the services listed before `address` have started. If others may
-//! still be down then, the master announces again once they all run. The engine's `peer_watch` receives the
-//! announcement.
+//! unsolicited neighbour advertisement shows only that the services listed before `address` have started. The master
+//! announces again once they all run, even if it has no others: the node that waits in the engine's `peer_watch`
+//! may have a different list of services.
 
 use std::time::Duration;
 
-use vrrpd_model::config::{OnFail, VrrpTakeover};
 use vrrpd_model::units::Instant;
 
 use super::effect::TakeoverEffect;
@@ -20,12 +19,6 @@ use crate::vrrp::InstanceId;
 const REPEAT: u32 = 4;
 /// Time between two gratuitous ARPs or neighbor advertisements that announce that all services have started.
 const INTERVAL: Duration = Duration::from_millis(500);
-
-/// Whether a master must announce separately that its services have started. It must if it can hold the VIP while a
-/// service is down: one that starts after the VIP is added, or one with `on_fail retry`.
-pub(crate) fn needs_readiness_announcement(settings: &VrrpTakeover) -> bool {
-    !settings.below.is_empty() || settings.services().any(|service| service.on_fail == OnFail::Retry)
-}
 
 /// Schedules the announcements that all services of a `vrrp_takeover` block have started.
 #[derive(Debug, Default)]
@@ -53,7 +46,7 @@ impl Readiness {
         let Context { now, view, .. } = *cx;
         let before = std::mem::take(&mut self.schedules);
         for takeover in takeovers {
-            if !needs_readiness_announcement(takeover.services().settings()) || !takeover.is_fully_up(view) {
+            if !takeover.is_fully_up(view) {
                 continue;
             }
             let Some(member) = takeover.members().first().map(|slot| view.id(*slot)) else { continue };

@@ -11,7 +11,7 @@ use vrrpd_proto::takeover::services::Task::{Start, Stop};
 use vrrpd_simulate::lan::{AgentBehavior, Lan, Observer, Step, wire};
 
 use crate::vrrp::harness::conf::{ms, secs};
-use crate::vrrp::harness::models::{SERVICES, address, fenced, instance, model, preempting};
+use crate::vrrp::harness::models::{SERVICES, address, fenced, instance, leased, model, preempting};
 
 const SWITCHOVER: OperatorAction = OperatorAction::SwitchOver { release: false };
 const MAINTENANCE: OperatorAction = OperatorAction::EnterMaintenance { release: false, force: false };
@@ -160,6 +160,17 @@ fn a_healthy_move_returns_when_the_last_service_has_started_on_the_peer() {
             assert!((secs(3)..ms(3_500)).contains(&reply.took), "{case}: {reply:?}");
             assert_eq!(cluster.active(), Some(1), "{case}");
         }
+    }
+}
+
+#[test]
+fn a_peer_with_no_service_after_the_vip_confirms_at_once() {
+    let reordered: Layout = |node, priority| [plain, vip_last][node](node, priority);
+    let lease_only: Layout =
+        |node, priority| if node == 0 { with_lease(node, priority) } else { leased(priority, "") };
+    for layout in [reordered, lease_only] {
+        let reply = Cluster::new(2, layout).run(0, SWITCHOVER);
+        assert!(reply.succeeded && reply.took < secs(2), "{reply:?}");
     }
 }
 
