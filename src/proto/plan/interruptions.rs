@@ -67,11 +67,13 @@ fn of_services(old: &VrrpTakeover, new: &VrrpTakeover, plan: &mut Plan) {
     let is_kept = |service: &VrrpService| new.services().any(|one| one.is_same(service));
     let Some(first) = old.services().position(|service| !is_kept(service)) else { return };
     let restarted = |one: &VrrpService| old.services().skip(first).any(|other| other.is_same(one));
-    // The same edit may move a restarted service ahead of others.
+    let is_new = |one: &VrrpService| !old.services().any(|other| other.is_same(one));
+    let removes_vips = first < old.above.len() || new.above.iter().any(|one| restarted(one));
+    // The same edit may put a restarted service ahead of others. Without the VIPs, a new one has that effect too.
     let followers = new
         .services()
-        .skip_while(|one| !restarted(one))
-        .filter(|one| old.services().any(|old| old.is_same(one)));
+        .skip_while(|one| !(restarted(one) || (removes_vips && is_new(one))))
+        .filter(|one| !is_new(one));
     for service in old.services().skip(first).chain(followers) {
         let name = &service.name;
         if new.services().any(|one| one.name == *name) {
@@ -80,7 +82,7 @@ fn of_services(old: &VrrpTakeover, new: &VrrpTakeover, plan: &mut Plan) {
             plan.add_impact(ServiceStop, name, format!("service {name} stops"));
         }
     }
-    if first < old.above.len() || new.above.iter().any(|one| restarted(one)) {
+    if removes_vips {
         for name in &old.members {
             let message =
                 format!("traffic to the VIPs of {name} is interrupted while its services stop and start");
