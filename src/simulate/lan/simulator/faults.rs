@@ -74,6 +74,23 @@ impl<W: Observer> Lan<W> {
         self.respawn_worker(host)
     }
 
+    /// Simulates `vrrpd upgrade` with an edited configuration. As in the daemon, the old process reloads first only if
+    /// it has instances to stop.
+    pub fn upgrade_to(&mut self, host: usize, model: Model) -> Done {
+        self.require_state(host, &[HostState::Running])?;
+        let running = &mut self.hosts[host].model;
+        if running.instances.iter().all(|old| model.instances.iter().any(|new| new.key() == old.key())) {
+            *running = model;
+            self.match_sessions();
+        } else {
+            self.reload(host, model)?;
+            while self.hosts[host].engine().is_some_and(Engine::is_reloading) {
+                self.dispatch(host, Cause::Due, Event::Due);
+            }
+        }
+        self.upgrade(host)
+    }
+
     /// Cuts the host's power. It sends no final advert and loses its kernel state.
     pub fn crash(&mut self, host: usize) -> Done {
         let mut before = std::mem::take(self.host_mut(host)?);

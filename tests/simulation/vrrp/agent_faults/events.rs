@@ -1,4 +1,4 @@
-//! Generates the random faults and operator commands of a simulation run.
+//! Generates the random faults, edits and operator commands of a simulation run.
 
 use std::time::Duration;
 
@@ -7,9 +7,11 @@ use vrrpd_proto::takeover::services::Task;
 use vrrpd_simulate::lan::{AgentBehavior, Random};
 
 use super::Schedule;
-use super::cluster::{AGENT_TIMEOUT, Layout, Revision, TASKS};
+use super::layout::{AGENT_TIMEOUT, Layout};
+use super::settings::{Edit, Revision};
 use crate::vrrp::harness::conf::{ms, pick, secs};
 
+pub(super) const TASKS: [Task; 4] = [Task::Probe, Task::Start, Task::Stop, Task::Monitor];
 const EVENTS_PER_RUN: usize = 30;
 /// Number of kinds of random fault and command; it must equal the number of match arms in [`Change::random`].
 const KINDS: usize = 21;
@@ -42,18 +44,41 @@ pub(super) enum Change {
         passes: bool,
     },
     Command(Command),
-    Reload(Revision),
+    Edit(Edit, Loader, Approach),
     Upgrade,
     /// Kills the simulated VRRP process, which the supervisor restarts after the given delay.
     KillWorker(Duration),
     KillSupervisor,
+    /// Kills all processes of the daemon, which leaves the services running.
+    KillDaemon,
     KillStoreProcess,
     Shutdown,
     PowerLoss,
     Start,
 }
 
+/// The command that reads an edited configuration.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Loader {
+    Reload,
+    Upgrade,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Approach {
+    /// Load the edit without preparation, and discard it if the plan rejects it.
+    Blind,
+    /// Preview the edit, and apply it to all nodes as the plan describes.
+    Procedure,
+    /// Load the edit even if the plan rejects it, which the daemon never does.
+    IgnoreRejection,
+}
+
 impl Change {
+    pub(super) fn reload(revision: Revision) -> Self {
+        Self::Edit(Edit::Services(revision), Loader::Reload, Approach::Blind)
+    }
+
     fn random(kind: usize, random: &mut Random, layout: &Layout) -> Self {
         let service = pick(random, layout.services());
         let task = pick(random, &TASKS);
@@ -85,11 +110,11 @@ impl Change {
             8 => Self::Command(Command::SwitchOver { release: random.chance(200) }),
             9 => Self::Command(Command::EnterMaintenance { release: passes, force: random.chance(200) }),
             10 => Self::Command(Command::Return),
-            11 => Self::Reload(pick(
+            11 => Self::reload(pick(
                 random,
                 &[Revision::Original, Revision::Timeouts, Revision::Params(service)],
             )),
-            12 => Self::Reload(pick(random, &[Revision::Original, Revision::Without(service)])),
+            12 => Self::reload(pick(random, &[Revision::Original, Revision::Without(service)])),
             13 => Self::Upgrade,
             14 => Self::KillWorker(random.up_to(ms(300))),
             15 => Self::KillSupervisor,
@@ -107,15 +132,36 @@ impl Change {
             Self::TrackScript { passes: false } => Some(Self::TrackScript { passes: true }),
             Self::TrackFile { passes: false } => Some(Self::TrackFile { passes: true }),
             Self::Command(Command::EnterMaintenance { .. }) => Some(Self::Command(Command::LeaveMaintenance)),
-            Self::Shutdown | Self::PowerLoss => Some(Self::Start),
+            Self::Shutdown | Self::PowerLoss | Self::KillDaemon => Some(Self::Start),
             _ => None,
         }
     }
 }
 
-/// Generates a simulation's random events. It draws from only a few kinds, so that rare combinations recur in one run.
-pub(super) fn schedule(random: &mut Random, layout: &Layout) -> Schedule {
+/// Generates faults and commands. It draws from only a few kinds, so that rare combinations recur in one run.
+pub(super) fn faults(random: &mut Random, layout: &Layout) -> Schedule {
     let kinds: Vec<usize> = (0..3 + random.below(10)).map(|_| random.below(KINDS)).collect();
+    schedule(random, layout, |random| Change::random(pick(random, &kinds), random, layout))
+}
+
+/// Generates edits among upgrades, crashes and handovers. All agents work, so no failure excuses a violation.
+pub(super) fn edits(random: &mut Random, layout: &Layout) -> Schedule {
+    schedule(random, layout, |random| match random.below(16) {
+        0 => Change::Upgrade,
+        1 | 2 => Change::KillWorker(random.up_to(ms(300))),
+        3 => pick(random, &[Change::KillSupervisor, Change::KillStoreProcess]),
+        4 => Change::KillDaemon,
+        5 => Change::Command(Command::ForceSwitchOver { release: false }),
+        6 => Change::Command(Command::EnterMaintenance { release: false, force: random.chance(500) }),
+        _ => Change::Edit(
+            Edit::random(random, layout.services()),
+            pick(random, &[Loader::Reload, Loader::Reload, Loader::Upgrade]),
+            pick(random, &[Approach::Blind, Approach::Blind, Approach::Procedure]),
+        ),
+    })
+}
+
+fn schedule(random: &mut Random, layout: &Layout, draw: impl Fn(&mut Random) -> Change) -> Schedule {
     let mut reversals: Vec<Change> = Vec::new();
     let mut schedule = Schedule::new();
     for _ in 0..EVENTS_PER_RUN {
@@ -129,7 +175,7 @@ pub(super) fn schedule(random: &mut Random, layout: &Layout) -> Schedule {
             }
             continue;
         }
-        let change = Change::random(pick(random, &kinds), random, layout);
+        let change = draw(random);
         let target =
             if random.chance(500) { Target::Master } else { Target::Node(random.below(layout.nodes())) };
         reversals.extend(change.reversal());

@@ -1,23 +1,34 @@
 //! Checks the invariants after every event, against what really runs on the hosts, and records the trace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_control::{Outcome, outcome_of};
+use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::engine::{Action, OperatorAction as Command, OperatorReply, TargetOutcome};
+use vrrpd_proto::engine::{Action, Engine, OperatorAction as Command, OperatorReply, TargetOutcome};
+use vrrpd_proto::plan::Plan;
+use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
 use vrrpd_proto::takeover::services::{ServiceCommand, Task};
 use vrrpd_proto::vrrp::{self, NoticeKind, State, TakeoverAlert};
 use vrrpd_simulate::lan::{AgentBehavior, Cause, Host, HostState, Observer, Step};
 
-use super::cluster::{AGENT_TIMEOUT, Layout};
 use super::events::Change;
+use super::layout::{AGENT_TIMEOUT, Layout};
 use super::log;
-use crate::vrrp::harness::conf::secs;
+use super::notifications::Notifications;
+use super::preview::Predicted;
+use super::settings::SECOND;
+use crate::vrrp::harness::conf::{ms, secs};
+use crate::vrrp::harness::models::address;
 
 /// Time limit for the alert about a failed service stop, which is due after 3 s.
 const ALERT_LIMIT: Duration = secs(5);
+/// Time by which a fault or command has begun to take effect, if it has any.
+const REACTION_LIMIT: Duration = secs(2);
+/// Longest time that a packet takes.
+const TRANSIT_LIMIT: Duration = ms(2);
 /// More engine steps than this at one simulated instant count as a busy loop.
 const MAX_BURST: u32 = 1_000;
 /// How many lines of the trace are printed.
@@ -26,7 +37,8 @@ const TRACE_LINES: usize = 150;
 /// The invariants that a simulated cluster with services must keep.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rule {
-    /// Invariant: a service runs on at most one node, except after a failed stop without fencing.
+    /// Invariant: a service runs on at most one node, except after a failed stop without fencing, or one that
+    /// [`StopFault::is_forgotten`].
     RunsOnce,
     /// Invariant: if a failed stop leaves a service running on two nodes, an alert is raised.
     FailedStopIsReported,
@@ -39,7 +51,7 @@ pub(super) enum Rule {
     SuccessMeansStopped,
     /// Invariant: every operator command gets a response, unless the VRRP process exits first.
     CommandsAreAnswered,
-    /// Invariant: a node is fenced only if the run includes a power loss or a faulty agent.
+    /// Invariant: a node is fenced only after it has lost power or all its processes, or if an agent is faulty.
     NoNeedlessFencing,
     /// Invariant: the VRRP engine does not busy-loop on a deadline that has passed.
     NoBusyLoop,
@@ -48,6 +60,12 @@ pub(super) enum Rule {
     NoNeedlessFailure,
     /// Invariant: after the injected faults have ended, exactly one node has the VIPs and all services.
     Recovers,
+    /// Invariant: the last notification of every instance and sync group matches its state.
+    LastNotificationMatches,
+    /// Invariant: an edit of a settled cluster interrupts only the VIPs and services that its plan names.
+    PlanNamesInterruptions,
+    /// Invariant: the procedure in a plan gets the edit accepted on every node.
+    ProcedureCompletes,
 }
 
 #[derive(Debug)]
@@ -63,6 +81,8 @@ struct StopFault {
     count: u32,
     /// A stop has failed, and the service has been neither stopped nor put back into service since.
     has_failed: bool,
+    /// The daemon has restarted without the service in its configuration, so the operator must stop it.
+    is_forgotten: bool,
     /// Deadline by which the current VRRP process must raise an alert about the failed stop.
     alert_due: Option<Instant>,
 }
@@ -71,13 +91,13 @@ struct OpenCommand {
     number: u32,
     node: usize,
     task: Command,
+    /// Until when the node may report a peer as the holder of the VIPs, although that peer has lost them again.
+    peer_credible_until: Instant,
 }
 
 #[derive(Default)]
 pub(super) struct Invariants {
     services: &'static [&'static str],
-    vips: Vec<IpAddr>,
-    has_fence: bool,
     last_master: usize,
     stop_faults: BTreeMap<(usize, &'static str), StopFault>,
     /// Whether each node has an active alert about a failed stop.
@@ -87,6 +107,13 @@ pub(super) struct Invariants {
     /// Whether a service has exited or a resource agent has been made to fail during this run.
     has_service_faults: bool,
     is_fencing_justified: bool,
+    /// The nodes that have lost power or all their processes, and have not started a service since.
+    crashed: BTreeSet<usize>,
+    notifications: Vec<Notifications>,
+    /// The time of the last fault or command that may interrupt a VIP or service.
+    disturbed_at: Option<Instant>,
+    /// What the edits since the cluster was last settled may interrupt. `None` if there may be another cause.
+    predicted: Option<Predicted>,
     commands: Vec<OpenCommand>,
     last_command: u32,
     /// The trace, which is recorded only when a failed run is repeated.
@@ -101,8 +128,7 @@ impl Invariants {
     pub(super) fn new(layout: &Layout, is_traced: bool) -> Self {
         Self {
             services: layout.services(),
-            vips: layout.vips(),
-            has_fence: layout.has_fence(),
+            notifications: vec![Notifications::default(); layout.nodes()],
             has_strict_stop: layout.has_strict_stop(),
             alerts: vec![false; layout.nodes()],
             trace: is_traced.then(Vec::new),
@@ -129,26 +155,74 @@ impl Invariants {
                 }
             }
             Change::ServiceExits(_) => self.has_service_faults = true,
-            Change::PowerLoss => self.is_fencing_justified = true,
+            Change::PowerLoss | Change::KillDaemon => {
+                self.crashed.insert(node);
+            }
+            // These must not interrupt anything by themselves.
+            Change::Edit(..) | Change::Upgrade | Change::KillWorker(_) | Change::KillStoreProcess => return,
             _ => {}
         }
+        self.record_disturbance(at);
         // Recovery begins with a stop, as in Pacemaker, which then fails.
         self.is_fencing_justified |= self.has_service_faults && self.has_strict_stop;
     }
 
-    /// Records an operator command that awaits a response, and returns its sequence number.
-    pub(super) fn record_command(&mut self, node: usize, task: Command) -> u32 {
-        self.last_command += 1;
-        self.commands.push(OpenCommand { number: self.last_command, node, task });
-        self.last_command
+    fn record_disturbance(&mut self, at: Instant) {
+        self.disturbed_at = Some(at);
+        self.predicted = None;
     }
 
-    /// Returns the node that has the VIPs and all services, if no other node has any of them.
-    pub(super) fn sole_active_node(&self, hosts: &[Host]) -> Option<usize> {
-        let has_any = |host: &Host| host.services().next().is_some() || host.addresses().next().is_some();
-        let has_all =
-            |host: &Host| self.has_vips(host) && self.services.iter().all(|name| host.is_running(name));
-        hosts.iter().position(has_all).filter(|_| hosts.iter().filter(|host| has_any(host)).count() == 1)
+    /// Records the plan of an edit that is about to replace the configuration `running`.
+    pub(super) fn record_plan(&mut self, node: usize, plan: &Plan, running: &Model, is_settled: bool) {
+        if is_settled {
+            self.predicted = Some(Predicted::default());
+        } else if node == self.last_master {
+            // A plan does not know how far the restarts for an earlier edit have got.
+            self.predicted = None;
+        }
+        if let Some(predicted) = &mut self.predicted {
+            predicted.add(plan, running);
+        }
+    }
+
+    /// Whether one node runs everything, and no earlier event is still taking effect.
+    pub(super) fn is_settled(&self, now: Instant, hosts: &[Host]) -> bool {
+        let is_quiet = |host: &Host| {
+            host.state() != HostState::WorkerDead
+                && !host.engine().is_some_and(Engine::is_reloading)
+                && host.agent_actions().all(|(_, task)| task == Task::Monitor)
+        };
+        !self.has_service_faults
+            && self.commands.is_empty()
+            && self.disturbed_at.is_none_or(|at| now.since(at) > REACTION_LIMIT)
+            && hosts.iter().all(is_quiet)
+            && sole_active_node(hosts).is_some()
+    }
+
+    pub(super) fn check_notifications(&self, hosts: &[Host]) {
+        for (node, host) in hosts.iter().enumerate() {
+            if let Some(engine) =
+                host.engine().filter(|engine| !engine.is_finished() && !engine.is_reloading())
+                && let Some(mismatch) = self.notifications[node].mismatch(engine)
+            {
+                self.fail(Rule::LastNotificationMatches, format!("node {node}: {mismatch}"));
+            }
+        }
+    }
+
+    /// Records an operator command that awaits a response, and returns its sequence number.
+    pub(super) fn record_command(&mut self, at: Instant, node: usize, task: Command, is_master: bool) -> u32 {
+        if is_master {
+            self.record_disturbance(at);
+        }
+        self.last_command += 1;
+        self.commands.push(OpenCommand {
+            number: self.last_command,
+            node,
+            task,
+            peer_credible_until: Instant::ZERO,
+        });
+        self.last_command
     }
 
     /// Aborts the simulation by unwinding with a [`Violation`]. Unwinding also ends a busy loop in the engine.
@@ -160,21 +234,14 @@ impl Invariants {
         std::panic::resume_unwind(Box::new(Violation { rule, detail, trace }))
     }
 
-    /// Checks the invariants that apply at the end of a run. `fencings` is how often nodes were fenced.
-    pub(super) fn finish(&self, fencings: u32) {
+    /// Checks the invariants that apply at the end of a run.
+    pub(super) fn finish(&self) {
         if let Some(OpenCommand { node, task, .. }) = self.commands.first() {
             self.fail(Rule::CommandsAreAnswered, format!("node {node} has not answered {task:?}"));
         }
-        if fencings > 0 && !self.is_fencing_justified {
-            self.fail(Rule::NoNeedlessFencing, format!("healthy nodes were fenced {fencings} times"));
-        }
     }
 
-    fn has_vips(&self, host: &Host) -> bool {
-        self.vips.iter().all(|vip| host.holds_since(*vip).is_some())
-    }
-
-    fn note(&mut self, at: Instant, node: usize, line: impl FnOnce() -> String) {
+    pub(super) fn note(&mut self, at: Instant, node: usize, line: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
             trace.push(format!("{at} node {node}: {}", line()));
         }
@@ -197,7 +264,7 @@ impl Invariants {
         }
         let describe = |host: &Host| {
             let state = state(host).map_or_else(|| format!("{:?}", host.state()), |state| state.to_string());
-            let vip = if self.has_vips(host) { " VIP" } else { "" };
+            let vip = if has_vips(host) { " VIP" } else { "" };
             format!("{state}{vip} [{}]", host.services().collect::<Vec<_>>().join(" "))
         };
         let summary = step.hosts.iter().map(describe).collect::<Vec<_>>().join(" | ");
@@ -234,6 +301,13 @@ impl Invariants {
             if self.alerts[node] || !fault.has_failed || is_replaced || host.state() != HostState::Running {
                 fault.alert_due = None;
             }
+            // The master is the node on which the service may run.
+            if let Some(due) = fault.alert_due.as_mut().filter(|_| state(host) == Some(State::Master)) {
+                *due = step.at + ALERT_LIMIT;
+            }
+            let is_configured = || host.model().takeovers[0].services().any(|one| one.name == service);
+            fault.is_forgotten |= step.host == node && matches!(step.cause, Cause::Start) && !is_configured();
+            fault.is_forgotten &= fault.has_failed;
             if fault.alert_due.take_if(|due| *due < step.at).is_some() && is_shared {
                 unreported = Some((node, service));
             }
@@ -252,8 +326,8 @@ impl Invariants {
         }
         for &service in self.services {
             let is_excused = |node: usize| {
-                !self.has_fence
-                    && self.stop_faults.get(&(node, service)).is_some_and(|fault| fault.has_failed)
+                let fault = self.stop_faults.get(&(node, service)).filter(|fault| fault.has_failed);
+                fault.is_some_and(|fault| fault.is_forgotten || !has_fence(&step.hosts[node]))
             };
             let nodes = (0..step.hosts.len()).filter(|node| is_active(&step.hosts[*node], service));
             if nodes.filter(|node| !is_excused(*node)).count() > 1 {
@@ -267,9 +341,33 @@ impl Invariants {
         }
     }
 
+    fn check_fencing(&mut self, step: &Step<'_>) {
+        if calls(step).any(|(_, task)| task == Task::Start) {
+            self.crashed.remove(&step.host);
+        }
+        for action in step.actions {
+            if let Action::Fence(FenceCommand::Call(_, target, task)) = action
+                && *task != AgentAction::Status
+                && !self.is_fencing_justified
+                && !self.crashed.iter().any(|node| target.name == format!("node{node}"))
+            {
+                self.fail(
+                    Rule::NoNeedlessFencing,
+                    format!("{} is healthy, but is being fenced", target.name),
+                );
+            }
+        }
+    }
+
     fn check_commands(&mut self, step: &Step<'_>) {
-        for command in std::mem::take(&mut self.commands) {
+        for mut command in std::mem::take(&mut self.commands) {
             let host = &step.hosts[command.node];
+            if !has_vips(host) && step.hosts.iter().any(has_vips) {
+                // A node in FAULT ignores adverts, and responds only after it has recovered.
+                let until =
+                    if state(host) == Some(State::Fault) { Instant::MAX } else { step.at + TRANSIT_LIMIT };
+                command.peer_credible_until = command.peer_credible_until.max(until);
+            }
             let is_replaced = step.host == command.node && matches!(step.cause, Cause::Start | Cause::Resume);
             match host.replies().iter().find(|(number, _)| *number == command.number) {
                 Some((_, answer)) => self.check_answer(step, &command, answer),
@@ -289,15 +387,22 @@ impl Invariants {
             return;
         }
         let is_forced = matches!(task, Command::ForceSwitchOver { .. });
-        let is_moved = endings.iter().any(|(_, ending)| moves_vip(ending));
-        let is_here = endings.iter().any(|(_, ending)| *ending == TargetOutcome::IsMaster);
-        if is_moved && !is_forced && !self.has_fence && step.hosts[node].services().next().is_some() {
+        let endings = || endings.iter().filter(|(name, _)| &**name != SECOND).map(|(_, ending)| ending);
+        let is_moved = endings().any(moves_vip);
+        let is_here = endings().any(|ending| *ending == TargetOutcome::IsMaster);
+        if is_moved
+            && !is_forced
+            && !has_fence(&step.hosts[node])
+            && step.hosts[node].services().next().is_some()
+        {
             self.fail(
                 Rule::SuccessMeansStopped,
                 format!("node {node} still runs a service, but reports: {text}"),
             );
         }
-        if (is_moved || is_here) && !step.hosts.iter().any(|host| self.has_vips(host)) {
+        if ((is_moved && step.at > command.peer_credible_until) || is_here)
+            && !step.hosts.iter().any(has_vips)
+        {
             self.fail(Rule::SuccessMeansVip, format!("no node has the VIP, but node {node} reports: {text}"));
         }
     }
@@ -320,8 +425,37 @@ impl Observer for Invariants {
         }
         self.follow_failed_stops(step);
         self.check_services(step);
+        self.check_fencing(step);
         self.check_commands(step);
+        self.notifications[step.host].record(step);
+        if let Some(object) = self.predicted.as_ref().and_then(|predicted| predicted.omission(step)) {
+            self.fail(Rule::PlanNamesInterruptions, format!("node {} interrupts {object}", step.host));
+        }
     }
+}
+
+/// Returns the node that has the VIPs and all its services, if no other node has any of them.
+pub(super) fn sole_active_node(hosts: &[Host]) -> Option<usize> {
+    let has_any = |host: &&Host| {
+        host.services().next().is_some() || vips(host).any(|vip| host.holds_since(vip).is_some())
+    };
+    let has_all = |host: &Host| {
+        has_vips(host) && host.model().takeovers[0].services().all(|one| host.is_running(&one.name))
+    };
+    hosts.iter().position(has_all).filter(|_| hosts.iter().filter(has_any).count() == 1)
+}
+
+/// Returns the VIPs that belong to the services.
+fn vips(host: &Host) -> impl Iterator<Item = IpAddr> {
+    [51, 52].into_iter().take(host.model().takeovers[0].members.len()).map(address)
+}
+
+fn has_vips(host: &Host) -> bool {
+    vips(host).all(|vip| host.holds_since(vip).is_some())
+}
+
+fn has_fence(host: &Host) -> bool {
+    host.model().takeovers[0].fence.is_some()
 }
 
 /// Whether a successful command with this outcome has moved the VIP to another node.
@@ -333,7 +467,7 @@ fn moves_vip(ending: &TargetOutcome) -> bool {
 }
 
 /// Returns the resource agent calls of a simulation step, as service name and action.
-fn calls<'a>(step: &Step<'a>) -> impl Iterator<Item = (&'a str, Task)> {
+pub(super) fn calls<'a>(step: &Step<'a>) -> impl Iterator<Item = (&'a str, Task)> {
     step.actions.iter().filter_map(|action| match action {
         Action::Service(ServiceCommand::Call(_, service, task)) => Some((service.name.as_str(), *task)),
         _ => None,
