@@ -9,7 +9,7 @@ use vrrpd_model::units::{IfIndex, Instant};
 use vrrpd_proto::engine::{Action, EtcdQuery, InstanceId};
 use vrrpd_proto::packet::{Claim, ClaimKind, ReceivedClaim};
 use vrrpd_proto::takeover::fence::{AgentAction, FenceCommand};
-use vrrpd_proto::takeover::lease::{QueryReply, Response};
+use vrrpd_proto::takeover::lease::{Query, QueryReply, Response};
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, ServiceCommand, Task};
 use vrrpd_proto::track::{Outcome, ScriptAction};
 use vrrpd_proto::vrrp::{self, Announcement, InterfaceAddress, Notice, NoticeKind, Transmission};
@@ -273,10 +273,15 @@ impl<W: Observer> Lan<W> {
     }
 
     fn send_etcd_request(&mut self, host: usize, query: &EtcdQuery) {
-        let Host { worker, clock_lag, etcd_client_since, .. } = self.hosts[host];
+        let Host { worker, clock_lag, etcd_client_since, is_stopping, .. } = self.hosts[host];
         let sent = self.now - clock_lag;
         let failure = |error: &str| etcd_response(worker, query, sent, Response::Failed(error.to_owned()));
-        if etcd_client_since.is_some_and(|since| sent < since) {
+        if let Some(restart) = etcd_client_since.filter(|since| sent < *since) {
+            // Before it exits, the daemon repeats a revocation that deletes its fencing record.
+            if is_stopping && matches!(query.query, Query::Release(_)) && query.fencing_name.is_some() {
+                let request = Scheduled::EtcdRequest(Box::new(query.clone()), worker, sent);
+                self.queue.push(restart + clock_lag, host, request);
+            }
             return self.queue.push(self.now, host, failure("the etcd client process exited"));
         }
         let is_delayed = self.random.chance(self.etcd.loss);
