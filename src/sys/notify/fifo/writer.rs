@@ -43,6 +43,18 @@ impl FifoWriters {
         }
     }
 
+    /// Like [`Self::write`], for the FIFO at `path` only.
+    pub fn write_to(&mut self, path: &str, line: &str) {
+        if let Some(writer) = self.writers.iter_mut().find(|writer| writer.path == path) {
+            writer.write(line);
+        }
+    }
+
+    /// Returns the path of each open FIFO and the number of its queued lines.
+    pub fn backlogs(&self) -> impl Iterator<Item = (&str, usize)> {
+        self.writers.iter().map(|writer| (&*writer.path, writer.pending.len()))
+    }
+
     /// Writes as many queued lines to each notify FIFO as it accepts without blocking.
     pub fn flush(&mut self) {
         self.writers.iter_mut().for_each(Writer::flush);
