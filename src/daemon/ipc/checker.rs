@@ -9,6 +9,7 @@ use vrrpd_sys::checker::TlsFiles;
 use vrrpd_sys::kernel::Timeouts;
 use vrrpd_sys::notify::Alert;
 
+use crate::daemon::ipc::checker_resume::{Resume, ResumeUpdate};
 use crate::daemon::ipc::vrrp::WorkerConfig;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::packed::Packed;
@@ -23,9 +24,8 @@ pub(crate) struct Start {
     /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
     /// IPVS table instead.
     pub(crate) is_first: bool,
-    /// Whether this checker process must report the initial quorum state of every virtual server, because no earlier
-    /// one has done so ([`FromChecker::QuorumReported`]).
-    pub(crate) quorum_pending: bool,
+    /// The notifications of earlier checker processes; `None` if they belonged to a version that does not record them.
+    pub(crate) resume: Option<Box<Resume>>,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying
     /// the IPVS table.
     pub(crate) orphan: Option<i32>,
@@ -97,8 +97,7 @@ pub(crate) enum ToChecker {
     RemoveAll,
     /// Tells the checker process to exit and leave the IPVS table in place (`-I`).
     Leave,
-    /// Tells the checker process to start its queued notify scripts and exit, leaving them and the IPVS table to a
-    /// replacement with more privileges.
+    /// Tells the checker process to exit, and to leave the IPVS table and its unfinished notifications to a replacement.
     Retire,
     /// The response to [`FromChecker::ReadTlsFiles`].
     TlsFiles(TlsClient, Box<TlsFiles>),
@@ -130,8 +129,8 @@ pub(crate) enum FromChecker {
     /// Lists `MISC_CHECK` commands that keepalived would have disabled, but that have just succeeded for the first
     /// time. vrrpd ignored their failures until now.
     Proven(Vec<Command>),
-    /// The initial quorum of every virtual server has been reported.
-    QuorumReported,
+    /// Changes to the [`Start::resume`] of the next checker process.
+    Resume(Vec<ResumeUpdate>),
     /// The probes in the last message have been scheduled.
     Probing,
     /// IPVS cannot be opened, and the checker process lacks the capability to load its kernel module.

@@ -5,6 +5,7 @@ pub(super) mod bfd_listener;
 pub(super) mod channel;
 pub(super) mod check_client;
 pub(super) mod checker;
+pub(crate) mod checker_resume;
 pub(super) mod config_errors;
 pub(super) mod control;
 pub(super) mod etcd;

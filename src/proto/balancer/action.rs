@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Change, CheckId, NotifyScript, Probe, ServerTransition};
+use super::{Change, CheckId, NotifiedUpdate, NotifyScript, Probe, ServerTransition};
 
 /// Work that the balancer requests from the checker process. Results come back as an [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
@@ -19,6 +19,8 @@ pub enum Action {
     AwaitDownScripts,
     /// Write a newline-terminated line to `lvs_notify_fifo` and `notify_fifo`.
     FifoLine(String),
+    /// Update the [`super::Notified`] from which the next checker process resumes.
+    Record(NotifiedUpdate),
     /// Publish a state change of a real server or a quorum to event subscribers.
     Transition(ServerTransition),
     Mail {

@@ -21,8 +21,8 @@ use super::scheduler::{Location, Scheduler, check_at};
 use super::start::Start;
 use super::table::{Outage, Table};
 use super::{
-    Action, BalancerSnapshot, Change, CheckId, DestinationId, Event, RealServerOverride, ServiceId,
-    StatusCursor, StatusPage, TableEntry, TrafficCounters,
+    Action, BalancerSnapshot, Change, CheckId, DestinationId, Event, Notified, NotifyScript,
+    RealServerOverride, ServiceId, StatusCursor, StatusPage, TableEntry, TrafficCounters,
 };
 use crate::bfd;
 use crate::health::Problem;
@@ -42,9 +42,8 @@ pub struct Balancer {
     factory: CheckFactory,
     overrides: Overrides,
     mails: MailLimiter,
-    /// Whether this is the first checker process since the daemon started. If so, no notify script has run yet for
-    /// servers that are already in the IPVS table.
-    is_daemon_start: bool,
+    /// What earlier checker processes have notified, if that is known. The start consumes it.
+    notified: Option<Notified>,
     /// What happens to the IPVS table at shutdown.
     at_stop: TableAtStop,
     /// The load balancer's startup notifications. They are sent with the next event, so that the IPVS table
@@ -95,7 +94,7 @@ impl Balancer {
             factory: CheckFactory::default(),
             overrides: Overrides::default(),
             mails: MailLimiter::default(),
-            is_daemon_start: false,
+            notified: None,
             at_stop: model.global.balancing.at_stop,
             unreported_start: None,
             reloads: 0,
@@ -105,16 +104,16 @@ impl Balancer {
         }
     }
 
-    /// Makes the load balancer send a startup quorum notification even for virtual servers that are already
-    /// in the IPVS table. By default, it assumes that an earlier checker process has sent those.
-    pub fn mark_daemon_start(&mut self) {
-        self.is_daemon_start = true;
+    /// Sets what this daemon has notified so far, before the first [`Event::Due`]. Without it, the load balancer assumes
+    /// that the state in the IPVS table has been notified.
+    pub fn resume(&mut self, notified: Notified) {
+        self.factory.start_ids_at(notified.next_id());
+        self.notified = Some(notified);
     }
 
-    /// Whether a virtual server has yet to send its first quorum notification, because its health checks with `alpha`
-    /// have not passed yet.
-    pub fn has_unreported_quorum(&self) -> bool {
-        self.pools.iter().any(Pool::is_unconfirmed)
+    /// Returns two scripts for each virtual and real server, if configured: that of its state, and that of the other state.
+    pub fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
+        self.pools.iter().flat_map(Pool::notify_scripts)
     }
 
     /// Returns when the load balancer's next timer expires. The caller must then pass it [`Event::Due`].
@@ -314,7 +313,7 @@ impl Balancer {
             if now >= *at {
                 let plans = std::mem::take(plans);
                 let (start, pools) =
-                    Start::begin(now, plans, self.is_daemon_start, &mut self.factory, &mut self.table, out);
+                    Start::begin(now, plans, self.notified.take(), &mut self.factory, &mut self.table, out);
                 self.phase = Phase::Running;
                 self.pools = pools;
                 self.unreported_start = Some(start);

@@ -30,6 +30,11 @@ impl CheckFactory {
         id
     }
 
+    /// Leaves the IDs below `first` to the virtual servers of earlier checker processes.
+    pub(super) fn start_ids_at(&mut self, first: u32) {
+        self.next_id = first;
+    }
+
     pub(super) fn new_checks(&mut self, plans: Vec<CheckPlan>, initial: InitialState) -> Vec<Check> {
         plans.into_iter().map(|plan| self.new_check(plan, initial)).collect()
     }

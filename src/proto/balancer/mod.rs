@@ -15,6 +15,7 @@ mod ipvs;
 mod mail_limiter;
 mod names;
 mod notifications;
+mod notified;
 mod notify_queue;
 mod overrides;
 mod plan;
@@ -39,6 +40,7 @@ pub use ipvs::{
 };
 pub(crate) use names::title;
 pub use names::titles;
+pub use notified::{Notified, NotifiedServer, NotifiedUpdate};
 pub use notify_queue::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};

@@ -82,7 +82,7 @@ pub(super) fn endpoint(address: IpAddr, protocol: Option<Protocol>, port: u16) -
     format!("[{address}]:{}:{port}", protocol_name(protocol))
 }
 
-fn protocol_name(protocol: Option<Protocol>) -> &'static str {
+pub(super) fn protocol_name(protocol: Option<Protocol>) -> &'static str {
     match protocol {
         Some(Protocol::Tcp) => "tcp",
         Some(Protocol::Udp) => "udp",

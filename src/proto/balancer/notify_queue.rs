@@ -9,11 +9,12 @@ use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
 
-/// A notify script to run for a state change of a real server or quorum.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A notify script to run for a state change of a real server or quorum. The upgrade handover stores it as JSON.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NotifyScript {
     pub subject: NotifySubject,
     /// Whether the script is `quorum_up` or `notify_up`.
@@ -22,10 +23,17 @@ pub struct NotifyScript {
 }
 
 /// Identifies the virtual or real server that a notify script is about.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct NotifySubject {
     pub(super) pool: u32,
     pub(super) real: Option<(IpAddr, u16)>,
+}
+
+impl NotifySubject {
+    /// Whether the subject is a virtual server.
+    pub fn is_quorum(&self) -> bool {
+        self.real.is_none()
+    }
 }
 
 /// Identifies one run of a notify script; never reused.
@@ -92,6 +100,11 @@ impl NotifyQueue {
         self.down_first_until = self.has_down_scripts().then(|| now + Self::DOWN_FIRST_TIMEOUT);
     }
 
+    /// Whether [`Self::await_down_scripts`] is still in effect.
+    pub fn awaits_down_scripts(&self) -> bool {
+        self.down_first_until.is_some()
+    }
+
     fn has_down_scripts(&self) -> bool {
         self.waiting_down > 0 || self.awaited.iter().any(|script| !script.is_up)
     }
@@ -120,11 +133,17 @@ impl NotifyQueue {
         let subject = self.order.remove(index)?;
         let script = self.waiting.remove(&subject)?;
         self.waiting_down -= usize::from(!script.is_up);
+        Some((self.add_running(now, &script), script))
+    }
+
+    /// Makes queued scripts wait for a script that was started at `since`, possibly by an earlier process. Scripts must be
+    /// added oldest first, and their exit must be reported to [`Self::ended`].
+    pub fn add_running(&mut self, since: Instant, script: &NotifyScript) -> NotifyId {
         self.last += 1;
-        let id = NotifyId(self.last);
-        self.awaited.push_back(Awaited { id, subject, is_up: script.is_up, until: now + Self::WAIT_TIMEOUT });
+        let (id, until) = (NotifyId(self.last), since + Self::WAIT_TIMEOUT);
+        self.awaited.push_back(Awaited { id, subject: script.subject, is_up: script.is_up, until });
         self.running += 1;
-        Some((id, script))
+        id
     }
 
     fn expire(&mut self, now: Instant) {

@@ -11,7 +11,7 @@ use vrrpd_model::config::virtual_server::{
     Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer, VirtualServer,
 };
 use vrrpd_model::config::{Command, Model};
-use vrrpd_model::units::Family;
+use vrrpd_model::units::{Family, stable_hash};
 
 use super::check_plan::{CheckContext, CheckPlan};
 use super::names::{self, Groups, Key};
@@ -82,6 +82,20 @@ pub(super) struct RealPlan {
 }
 
 impl Plan {
+    /// The protocol, and whether there are IPv4 and IPv6 services. These distinguish virtual servers with the same key.
+    pub(super) fn identity(&self) -> (Option<Protocol>, [bool; 2]) {
+        let has = |family| self.services.iter().any(|service| service.family == family);
+        (self.protocol, [Family::V4, Family::V6].map(has))
+    }
+
+    /// A hash of the name and the identity that is the same in every version.
+    pub(super) fn fingerprint(&self) -> u64 {
+        let (protocol, families) = self.identity();
+        stable_hash(
+            self.name.bytes().chain(names::protocol_name(protocol).bytes()).chain(families.map(u8::from)),
+        )
+    }
+
     /// The virtual server's display name in status output and commands.
     pub(super) fn title(&self) -> String {
         names::title_of_virtual_server(&self.key)

@@ -5,8 +5,7 @@ use std::collections::HashMap;
 
 use rustc_hash::FxHashMap;
 use tracing::info;
-use vrrpd_model::config::virtual_server::Protocol;
-use vrrpd_model::units::{Family, Instant};
+use vrrpd_model::units::Instant;
 
 use super::check::{Check, InitialState, cancel};
 use super::check_plan::CheckPlan;
@@ -16,7 +15,7 @@ use super::notifications::Notifications;
 use super::plan::{FullPlan, Plan, RealPlan};
 use super::pool::{Pool, Real};
 use super::table::Table;
-use super::{Action, ServiceId};
+use super::{Action, NotifiedUpdate, ServiceId};
 
 /// The state that a virtual server inherits in a reload from other virtual servers that had the same IPVS
 /// service, for example before a `virtual_server_group` was renamed.
@@ -52,7 +51,7 @@ pub(super) struct Reload<'b> {
     factory: &'b mut CheckFactory,
     table: &'b mut Table,
     notifications: Notifications,
-    /// The real server and quorum state changes to publish after the reload's notifications.
+    /// The real server and quorum state changes to publish and record after the reload's notifications.
     transitions: Vec<Action>,
     out: &'b mut Vec<Action>,
 }
@@ -89,6 +88,7 @@ impl<'b> Reload<'b> {
             self.notifications.record_removed(&pool.reals);
             pool.end("Removing", true, self.notifications.of_state(false));
         }
+        self.transitions.push(Action::Record(NotifiedUpdate::Clear));
         let count = rebuilt.len();
         let pools = rebuilt.into_iter().map(|rebuilt| self.activate(rebuilt, count)).collect();
         self.finish();
@@ -117,6 +117,7 @@ impl<'b> Reload<'b> {
         let mut pool = rebuilt.evaluate(&mut self.notifications);
         pool.claim_all(self.table);
         pool.record_states(self.now, pool_count, &mut self.transitions);
+        pool.record_notified(&mut self.transitions);
         pool
     }
 
@@ -293,7 +294,7 @@ fn predecessors(old: &[&Plan], new: &[&Plan]) -> Vec<Option<usize>> {
         unmatched.entry(without_position(&plan.key)).or_default().push(index);
     }
     let mut found = vec![None; new.len()];
-    let has_same_identity: fn(&Plan, &Plan) -> bool = |old, new| identity(old) == identity(new);
+    let has_same_identity: fn(&Plan, &Plan) -> bool = |old, new| old.identity() == new.identity();
     for is_match in [has_same_identity, is_same_edited_group] {
         for (plan, found) in new.iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
             let Some(candidates) = unmatched.get_mut(&without_position(&plan.key)) else { continue };
@@ -311,15 +312,10 @@ fn without_position(key: &Key) -> Key {
     }
 }
 
-fn identity(plan: &Plan) -> (Option<Protocol>, [bool; 2]) {
-    let has = |family| plan.services.iter().any(|service| service.family == family);
-    (plan.protocol, [Family::V4, Family::V6].map(has))
-}
-
 /// Whether `old` and `new` are the same virtual server before and after an edit of its `virtual_server_group`. They
 /// must share an address family, and their protocols must be equal if both have one.
 fn is_same_edited_group(old: &Plan, new: &Plan) -> bool {
-    let ((old_protocol, old_families), (new_protocol, new_families)) = (identity(old), identity(new));
+    let ((old_protocol, old_families), (new_protocol, new_families)) = (old.identity(), new.identity());
     let shares_family = old_families.into_iter().zip(new_families).any(|(old, new)| old && new);
     shares_family && old_protocol.zip(new_protocol).is_none_or(|(old, new)| old == new)
 }

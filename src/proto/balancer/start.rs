@@ -1,15 +1,15 @@
 //! Load balancer startup. Every virtual server is put into the IPVS table first, and notifications are sent
 //! afterwards. If the table already has a virtual server, the state of its real servers is recovered from
-//! there.
+//! there. A replacement checker process notifies only what differs from the last notifications.
 
 use vrrpd_model::units::Instant;
 
-use super::Action;
 use super::check::InitialState;
 use super::factory::CheckFactory;
 use super::plan::{FullPlan, Member, Plan, RealPlans};
 use super::pool::{Pool, QuorumChange, Real};
 use super::table::Table;
+use super::{Action, Notified, NotifiedServer, NotifiedUpdate};
 
 /// The load balancer's startup notifications, which are delayed until the IPVS table is filled.
 #[derive(Debug)]
@@ -24,31 +24,43 @@ pub(super) struct Start {
 struct InitialReport {
     /// An earlier checker process of this daemon has already sent the virtual server's startup notifications.
     is_resumed: bool,
+    /// The indices of the real servers whose state is not the one that the earlier process notified.
+    changed: Vec<usize>,
     quorum: Option<QuorumChange>,
 }
 
 impl Start {
-    /// Creates the virtual servers and puts them into the IPVS table. `is_daemon_start` is false after a
-    /// restart of the checker process.
+    /// Creates the virtual servers and puts them into the IPVS table. `notified` is `None` if an earlier checker
+    /// process has kept no record of its notifications.
     pub(super) fn begin(
         now: Instant,
         plans: Vec<FullPlan>,
-        is_daemon_start: bool,
+        notified: Option<Notified>,
         factory: &mut CheckFactory,
         table: &mut Table,
         out: &mut Vec<Action>,
     ) -> (Self, Vec<Pool>) {
+        let is_recorded = notified.is_some();
+        let records = notified.unwrap_or_default().into_matches(&plans);
         // Decided before the table changes: two virtual servers can share a kernel service.
-        let inherits: Vec<bool> =
-            plans.iter().map(|plan| can_inherit(plan, table, is_daemon_start)).collect();
+        let inherits: Vec<bool> = plans
+            .iter()
+            .map(|plan| if is_recorded { gets_traffic(plan, table) } else { is_in(table, &plan.0) })
+            .collect();
         let mut pools = Vec::with_capacity(plans.len());
         let mut reports = Vec::with_capacity(plans.len());
-        for (index, (plan, reals)) in plans.into_iter().enumerate() {
-            let is_resumed = inherits[index] && !is_daemon_start;
-            let mut pool = Pool::new(factory.new_id(), index, plan, Vec::new());
-            let quorum = if inherits[index] {
-                let has_sorry = inherit(&mut pool, reals, factory, table);
-                if is_resumed { pool.resume(has_sorry) } else { pool.begin_over_table(has_sorry) }
+        for (index, ((plan, reals), record)) in plans.into_iter().zip(records).enumerate() {
+            let (id, record) = record.unzip();
+            let is_resumed = record.is_some() || (inherits[index] && !is_recorded);
+            let mut pool = Pool::new(id.unwrap_or_else(|| factory.new_id()), index, plan, Vec::new());
+            let mut changed = Vec::new();
+            let quorum = if is_resumed {
+                let previous = inherit(&mut pool, reals, record.as_ref(), factory, table);
+                changed = previous.changed;
+                pool.resume(previous.quorum)
+            } else if inherits[index] {
+                let previous = inherit(&mut pool, reals, None, factory, table);
+                pool.begin_over_table(previous.has_sorry)
             } else {
                 let new =
                     |(plan, checks)| Real::new(plan, factory.new_checks(checks, InitialState::Provisional));
@@ -59,7 +71,7 @@ impl Start {
             table.emit_changes(out);
             // This only records the initial state; it is not a transition.
             pool.record_states(now, inherits.len(), out);
-            reports.push(InitialReport { is_resumed, quorum });
+            reports.push(InitialReport { is_resumed, changed, quorum });
             pools.push(pool);
         }
         (Self { since: now, reports }, pools)
@@ -77,7 +89,11 @@ impl Start {
                 pool.log_quorum(change);
             }
         }
-        for (pool, report) in pools.iter_mut().zip(&self.reports) {
+        out.push(Action::Record(NotifiedUpdate::Clear));
+        for (pool, report) in pools.iter_mut().zip(self.reports) {
+            for index in report.changed {
+                pool.notify_real(index, out);
+            }
             if !report.is_resumed {
                 for index in 0..pool.reals.len() {
                     pool.notify_initial_state(index, out);
@@ -86,41 +102,81 @@ impl Start {
             if let Some(change) = report.quorum {
                 pool.notify_quorum(change, out);
             }
+            pool.record_notified(out);
         }
     }
 }
 
-/// Whether the state of this virtual server can be recovered from the IPVS table.
-///
-/// At daemon startup the table may have been restored from an outdated copy, so it is used only if a
-/// configured server receives traffic.
-fn can_inherit((plan, reals): &FullPlan, table: &Table, is_daemon_start: bool) -> bool {
-    if !is_daemon_start {
-        return plan.services.iter().any(|service| table.has(service));
-    }
+fn is_in(table: &Table, plan: &Plan) -> bool {
+    plan.services.iter().any(|service| table.has(service))
+}
+
+/// Whether a configured server receives traffic. At daemon startup the IPVS table is used only then, because it may have
+/// been restored from an outdated copy.
+fn gets_traffic((plan, reals): &FullPlan, table: &Table) -> bool {
     let mut members = reals.iter().map(|(real, _)| &real.member).chain(&plan.sorry);
     members.any(|member| weight_in(table, plan, member).is_some_and(|weight| weight > 0))
 }
 
-/// Fills `pool` with its real servers in the state that the IPVS table shows. Returns whether the sorry
-/// server is active.
-fn inherit(pool: &mut Pool, reals: RealPlans, factory: &mut CheckFactory, table: &Table) -> bool {
+/// The state in which an earlier process has left a virtual server.
+struct Previous {
+    /// The sorry server was active.
+    has_sorry: bool,
+    /// Whether the quorum was met; `None` if that is unknown or has not been notified.
+    quorum: Option<bool>,
+    /// The indices of the real servers whose state has changed since.
+    changed: Vec<usize>,
+}
+
+/// Fills `pool` with its real servers in the state that `record` and the IPVS table show.
+fn inherit(
+    pool: &mut Pool,
+    reals: RealPlans,
+    record: Option<&NotifiedServer>,
+    factory: &mut CheckFactory,
+    table: &Table,
+) -> Previous {
     let weights: Vec<Option<u32>> =
         reals.iter().map(|(real, _)| weight_in(table, &pool.plan, &real.member)).collect();
     let sorry_weight = pool.plan.sorry.as_ref().and_then(|sorry| weight_in(table, &pool.plan, sorry));
     // A real server that is also the sorry server, and is alone in the table, counts as the sorry server.
     let active_reals = weights.iter().flatten().filter(|weight| **weight > 0).count();
-    let is_sorry = sorry_weight.is_some_and(|weight| weight > 0) && active_reals <= 1;
-    for ((plan, checks), weight) in reals.into_iter().zip(weights) {
-        let weight = weight.filter(|_| !is_sorry || plan.is_drained());
+    let has_sorry = match record.and_then(NotifiedServer::quorum) {
+        Some(had_quorum) => !had_quorum && pool.plan.sorry.is_some(),
+        None => sorry_weight.is_some_and(|weight| weight > 0) && active_reals <= 1,
+    };
+    let lists_healthy = !has_sorry && is_in(table, &pool.plan);
+    let alive = weights.iter().flatten().copied().map(u64::from).sum();
+    let mut changed = Vec::new();
+    for (index, ((plan, checks), weight)) in reals.into_iter().zip(weights).enumerate() {
+        let weight = weight.filter(|_| !has_sorry || plan.is_drained());
+        let notified = record.and_then(|record| record.real(&plan.member));
         // A server that the previous checker process had taken out as failed must pass its checks first.
         let is_inhibited =
             plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
-        let weight = weight.filter(|_| !is_inhibited);
-        let initial = if weight.is_some() { InitialState::Up } else { InitialState::Down };
-        pool.reals.push(Real::inherited(plan, factory.new_checks(checks, initial), weight));
+        let is_up = match notified {
+            // The table changes before the record does.
+            Some(is_up) => is_up && (weight.is_some() || !lists_healthy),
+            None => weight.is_some() && !is_inhibited,
+        };
+        let checks = factory.new_checks(checks, if is_up { InitialState::Up } else { InitialState::Down });
+        // The table has no `misc_dynamic` weights while the sorry server is active, and a guess could gain the quorum.
+        let weight = weight.or(has_sorry.then_some(0)).filter(|_| is_up);
+        let real = Real::inherited(plan, checks, weight, record.is_none() || notified.is_some());
+        // In the table, a healthy server with weight 0 looks like an inhibited one.
+        let is_known =
+            record.is_some() || (lists_healthy && !(real.plan.member.inhibit && real.weight() == 0));
+        if is_known && real.passes() != notified.unwrap_or(is_up) {
+            changed.push(index);
+        }
+        pool.reals.push(real);
     }
-    is_sorry
+    let quorum = match record {
+        Some(record) => record.quorum(),
+        None if pool.plan.sorry.is_some() => Some(!has_sorry),
+        None => pool.quorum_at(alive),
+    };
+    Previous { has_sorry, quorum, changed }
 }
 
 /// Returns a real or sorry server's highest weight among the IPVS services of its virtual server; `None` if

@@ -260,6 +260,7 @@ impl<'m> Director<'m> {
                 | Action::Run(_)
                 | Action::AwaitDownScripts
                 | Action::FifoLine(_)
+                | Action::Record(_)
                 | Action::Transition(_)
                 | Action::Mail { .. } => {}
             }

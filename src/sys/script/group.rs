@@ -36,7 +36,7 @@ struct GroupState {
 
 impl Group {
     /// The process group led by `pid`, a running process that is not our child.
-    pub(super) fn led_by(pid: i32) -> Self {
+    pub fn led_by(pid: i32) -> Self {
         let group = Self::default();
         group.begin(Pid::from_raw(pid));
         group

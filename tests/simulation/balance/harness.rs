@@ -10,8 +10,8 @@ use vrrpd_config::{Level, Request, read};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{
-    Action, Balancer, Change, CheckId, Event, NotifyQueue, Outcome, Probe, ProbeKind, ServerTransition,
-    TableEntry,
+    Action, Balancer, Change, CheckId, Event, Notified, NotifyQueue, Outcome, Probe, ProbeKind,
+    ServerTransition, TableEntry,
 };
 use vrrpd_simulate::lan::Random;
 
@@ -33,6 +33,8 @@ pub(crate) struct Harness {
     actions: Vec<String>,
     /// Queued notify scripts. They run only if the test dequeues them.
     pub(crate) scripts: NotifyQueue,
+    /// The supervisor's record of the notifications.
+    pub(crate) notified: Notified,
     /// The state changes that were published to status clients.
     pub(crate) state_changes: Vec<ServerTransition>,
     log: Arc<Mutex<Vec<String>>>,
@@ -88,12 +90,12 @@ impl Harness {
     /// Simulates a daemon start with the existing IPVS entries `table`.
     pub(crate) fn daemon_with_table(text: &str, table: &[TableEntry]) -> Self {
         let mut harness = Self::over(text, table);
-        harness.balancer.mark_daemon_start();
+        harness.balancer.resume(Notified::default());
         harness
     }
 
-    /// Simulates a respawned checker process that finds the IPVS entries `table`. Nothing happens before the
-    /// first [`Event::Due`].
+    /// Simulates a respawned checker process that finds the IPVS entries `table`, but no record of notifications.
+    /// Nothing happens before the first [`Event::Due`].
     pub(crate) fn over(text: &str, table: &[TableEntry]) -> Self {
         let log = Arc::default();
         Self {
@@ -105,6 +107,7 @@ impl Harness {
             running_probes: BTreeMap::new(),
             actions: Vec::new(),
             scripts: NotifyQueue::default(),
+            notified: Notified::default(),
             state_changes: Vec::new(),
             subscriber: tracing_subscriber::registry().with(Log(Arc::clone(&log))).into(),
             log,
@@ -131,6 +134,7 @@ impl Harness {
     /// Replaces the load balancer as a respawn of the checker process would, keeping the IPVS table.
     pub(crate) fn replace_worker(&mut self, text: &str) {
         self.balancer = Balancer::new(&model(text), &self.kernel.entries(), self.now);
+        self.balancer.resume(self.notified.clone());
         self.running_probes.clear();
         // The first event fills the table and the second sends the notifications.
         self.handle(Event::Due);
@@ -215,6 +219,10 @@ impl Harness {
             }
             Action::AwaitDownScripts => {
                 self.scripts.await_down_scripts(self.now);
+                return None;
+            }
+            Action::Record(update) => {
+                self.notified.apply(update);
                 return None;
             }
             Action::Transition(turn) => {

@@ -183,16 +183,14 @@ impl ReferenceModel {
         }
     }
 
-    /// Models a respawn of the checker process: a real server that is not in the table must pass a check
-    /// again.
+    /// Models a respawn of the checker process: every server keeps its state, but only the table has dynamic weights.
     pub(crate) fn respawn(&mut self, kernel: &Kernel) {
         for server in self.servers.clone() {
             let service = &server.services()[0];
             let weight = |address: &str| kernel.weight(service, &format!("{address}:80"));
-            let is_sorry = weight("10.9.9.9").is_some_and(|weight| weight > 0);
             for real in &server.reals {
                 let left = weight(&format!("10.1.{}.{}", server.id, real.id));
-                let left = left.filter(|weight| !is_sorry && (*weight > 0 || !server.inhibit));
+                let left = self.alive[&(server.id, real.id)].0.then_some(left.unwrap_or(0));
                 let mut weights = left.filter(|weight| *weight != real.weight);
                 for check in &real.checks {
                     let weights = weights.take_if(|_| check.kind == Kind::Misc);
@@ -200,16 +198,8 @@ impl ReferenceModel {
                         CheckState { dynamic_weight: weights, ..CheckState::new(left.is_some(), false) };
                     self.checks.insert(check.label.clone(), known);
                 }
-                self.alive.insert((server.id, real.id), (self.passes(&real.checks), true));
             }
-            let alive = (0..server.reals.len()).filter(|index| self.passes(&server.reals[*index].checks));
-            let sum: u64 = alive.map(|index| self.weight(&server, index)).sum();
-            // Within the hysteresis band, the table does not show whether the quorum was met.
-            let (least, most) = (server.quorum - server.hysteresis, server.quorum + server.hysteresis);
-            if server.sorry.is_none() && (least.max(1)..most).contains(&sum) {
-                self.quorum.insert(server.id, true);
-                self.lines.push(format!("VS {} UP", server.name()));
-            }
+            self.update_quorum(&server);
         }
     }
 

@@ -116,3 +116,28 @@ fn a_rejected_change_is_retried() {
     harness.run(1);
     harness.expect(&["remove 10.0.0.1:tcp:80 > 10.1.0.1:80"]);
 }
+
+#[test]
+fn a_respawn_notifies_exactly_what_changed_while_no_process_ran() {
+    let text = "track_file f {\nfile /tmp/f\n}\nvirtual_server 10.0.0.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n\
+                real_server 10.1.0.1 80 {\nFILE_CHECK {\ntrack_file f\nweight 0\n}\n}\n}\n";
+    for has_record in [true, false] {
+        let mut harness = Harness::new(text);
+        harness.run(0);
+        for (value, state) in [(0, None), (1, Some("DOWN")), (1, None), (0, Some("UP"))] {
+            let previous = harness;
+            harness = Harness::over(text, &previous.kernel.entries());
+            if has_record {
+                harness.balancer.resume(previous.notified);
+            }
+            harness.handle(Event::File { path: "/tmp/f".to_owned(), value });
+            harness.run(0);
+            let mut lines = harness.actions();
+            lines.retain(|line| line.starts_with(['R', 'V']));
+            let of = |state| {
+                ["RS [10.1.0.1]:tcp:80", "VS"].map(|name| format!("{name} [10.0.0.1]:tcp:80 {state}"))
+            };
+            assert_eq!(lines, state.into_iter().flat_map(of).collect::<Vec<_>>(), "{has_record}, {value}");
+        }
+    }
+}

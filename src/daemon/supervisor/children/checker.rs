@@ -25,6 +25,7 @@ use super::probe_checks::ProbeChecks;
 use super::server_overrides::{OverrideError, ServerOverrides};
 use super::undo_log::UndoLogFile;
 use crate::daemon::ipc::checker::{FromChecker, Start, ToChecker, UndoLog};
+use crate::daemon::ipc::checker_resume::Resume;
 use crate::daemon::ipc::control::ToControl;
 use crate::daemon::ipc::state_file::StateFile;
 use crate::daemon::ipc::vrrp::WorkerConfig;
@@ -48,6 +49,8 @@ const DEFERRED: &str =
 const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long an upgrade waits for the checker process to exit by itself.
+const RETIRE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The supervised checker process, and the state that a restarted one needs.
 pub(crate) struct CheckerProcess {
@@ -71,8 +74,8 @@ pub(crate) struct CheckerProcess {
     /// A checker process has filled the IPVS table and has not emptied it, so its replacement must not apply
     /// `lvs_flush`.
     has_filled_table: bool,
-    /// Whether some virtual server's initial quorum state is still unreported. A restarted checker process reports it.
-    quorum_pending: bool,
+    /// The notifications of the checker processes so far; `None` just after an upgrade from a version without a record.
+    resume: Option<Resume>,
     /// The checker process has crashed or hung, and [`CheckerEvent::Failed`] has not been returned yet.
     has_failed: bool,
     /// Pid of a checker process that a killed daemon left running. This daemon's first checker process waits for its
@@ -141,7 +144,7 @@ impl CheckerProcess {
             keeps_table: config.model.global().process.keep_table,
             marks: FirewallMarks::default(),
             has_filled_table: false,
-            quorum_pending: false,
+            resume: Some(Resume::default()),
             has_failed: false,
             orphan: orphan_named_in(&paths.others[0]),
             undo,
@@ -346,13 +349,11 @@ impl CheckerProcess {
         let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
         // Used only once, because that configuration may be what crashed the previous process.
         let applied = self.applied.take();
-        let is_first = !self.has_filled_table;
-        self.quorum_pending |= is_first;
         self.process.send(&ToChecker::Run(Start {
             config,
             privileges,
-            is_first,
-            quorum_pending: self.quorum_pending,
+            is_first: !self.has_filled_table,
+            resume: self.resume.clone().map(Box::new),
             orphan: self.orphan.take(),
             is_master: self.is_master,
             undo_log: self.undo.clone(),
@@ -447,7 +448,7 @@ impl CheckerProcess {
             }
             // The checker process retries, and reports if IPVS stays unavailable.
             FromChecker::LoadModule => drop(blocking::try_spawn(Ipvs::load_module)),
-            FromChecker::QuorumReported => self.quorum_pending = false,
+            FromChecker::Resume(updates) => self.resume.get_or_insert_default().apply(updates),
             FromChecker::Proven(commands) => self.proven.extend(commands),
             // When all processes get SIGTERM together, this may arrive before the supervisor handles its own signal.
             FromChecker::LastStatus(status) => self.last_status = Some(status),
@@ -564,6 +565,7 @@ impl CheckerProcess {
         }
         let mut on_message = |message| match message {
             FromChecker::Mail(alert) => send_mail(alert),
+            FromChecker::Resume(updates) => self.resume.get_or_insert_default().apply(updates),
             FromChecker::LastStatus(status) => self.last_status = Some(status),
             _ => {}
         };
@@ -585,10 +587,19 @@ impl CheckerProcess {
         is_clean
     }
 
-    /// Kills the checker process for an upgrade. The IPVS table stays as it is, and the next process takes it
-    /// over.
+    /// Ends the checker process for an upgrade. The next process takes over the IPVS table and the unfinished
+    /// notifications.
     pub(super) async fn kill(&mut self) {
-        self.process.kill_and_wait(drop).await;
+        let mut messages = Vec::new();
+        if self.manages_ipvs() {
+            // After SIGKILL, a script that was just being started would run twice.
+            self.process.send(&ToChecker::Retire);
+            self.process.wait_for_exit(RETIRE_TIMEOUT, |message| messages.push(message)).await;
+        }
+        self.process.kill_and_wait(|message| messages.push(message)).await;
+        for message in messages {
+            self.handle_message(message);
+        }
         self.retirement = None;
         self.probes.suspend();
         if !self.manages_ipvs() {
@@ -605,7 +616,8 @@ impl CheckerProcess {
     pub(super) fn save(&self) -> CheckerState {
         CheckerState {
             has_filled_table: self.has_filled_table,
-            quorum_pending: self.quorum_pending,
+            quorum_pending: self.resume.as_ref().is_some_and(Resume::is_quorum_pending),
+            resume: self.resume.clone(),
             undo: self.undo.clone(),
             marks: self.marks.given.clone().into_iter().collect(),
             proven: self.proven.iter().cloned().collect(),
@@ -615,10 +627,11 @@ impl CheckerProcess {
     /// Restores the checker process's state that the previous binary has handed over. `config` is the
     /// configuration that runs from now on.
     pub(crate) fn restore(&mut self, config: &WorkerConfig, handover: &Handover) {
-        let CheckerState { has_filled_table, quorum_pending, undo, marks, proven } = handover.checker.clone();
+        let CheckerState { has_filled_table, quorum_pending, resume, undo, marks, proven } =
+            handover.checker.clone();
         self.proven = proven.into_iter().collect();
         self.has_filled_table = has_filled_table;
-        self.quorum_pending = quorum_pending;
+        self.resume = resume.or_else(|| (quorum_pending || !has_filled_table).then(Resume::default));
         self.undo = undo;
         let old = &handover.model;
         let old_marks =
@@ -636,7 +649,8 @@ impl CheckerProcess {
             // The new process starts with the old virtual servers and then removes those that are no longer configured.
             let global =
                 GlobalDefs { balancing: old.global.balancing.clone(), ..config.model.global().clone() };
-            let model = Model { global, ..old.clone() };
+            // The handover has no tracked files, without which a failed `FILE_CHECK` would pass meanwhile.
+            let model = Model { global, track_files: new.track_files, ..old.clone() };
             let old_config = WorkerConfig::from_model(
                 model,
                 config.permissions.clone(),

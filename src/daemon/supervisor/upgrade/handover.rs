@@ -17,6 +17,7 @@ use vrrpd_sys::kernel::{ChangedSetting, LocalIgmp};
 
 use crate::cli::ProgramName;
 use crate::daemon::ipc::checker::UndoLog;
+use crate::daemon::ipc::checker_resume::Resume;
 use crate::daemon::ipc::config_errors::ErrorBaseline;
 use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::exec;
@@ -187,9 +188,12 @@ pub(crate) struct CheckerState {
     /// Whether any checker process has filled the IPVS table yet.
     #[serde(rename = "has_served")]
     pub(crate) has_filled_table: bool,
-    /// Whether some virtual servers have yet to report their initial quorum state.
+    /// Whether some virtual servers have yet to report their quorum. It applies only without `resume`.
     #[serde(default)]
     pub(crate) quorum_pending: bool,
+    /// The notifications about virtual and real servers; `None` from a version that does not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) resume: Option<Resume>,
     /// Kernel settings outside the IPVS table that must be restored at shutdown.
     #[serde(rename = "traces")]
     pub(crate) undo: UndoLog,

@@ -8,6 +8,8 @@ mod client;
 mod executor;
 mod lasting_error;
 mod namespace;
+mod notifier;
+mod older_release;
 mod prober;
 mod probes;
 mod probes_only;

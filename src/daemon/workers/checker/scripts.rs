@@ -1,25 +1,29 @@
 //! Runs the notify scripts of real servers and quorums, in the order set by a [`NotifyQueue`].
 
 use std::collections::HashMap;
+use std::io;
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
-use tokio::task::{Id, JoinSet};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::NotifyRunner;
-use vrrpd_sys::script::{Group, ScriptPermissions, Starter};
+use vrrpd_sys::script::{Group, Leader, ScriptPermissions, Starter};
 
+use crate::daemon::ipc::checker_resume::{Resume, ResumeUpdate, RunningScript};
+use crate::daemon::process::procfs::{ProcessId, Stat};
 use crate::daemon::process::supervised::sleep_until;
 
 /// How often the time limits of scripts are checked at shutdown.
 const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// How long a process that is being replaced waits for its queued notify scripts to start.
-const HANDOVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time after which a notify script is assumed to have been spawned.
-const SPAWN_TIME: Duration = Duration::from_secs(1);
+/// Interval between checks for the exit of a script that an earlier checker process started.
+const ORPHAN_POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a process that is being replaced waits for the scripts that it is spawning.
+const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The running and the queued notify scripts of real servers and quorums.
 #[derive(Default)]
@@ -27,19 +31,22 @@ pub(super) struct Scripts {
     permissions: ScriptPermissions,
     starter: Starter,
     queue: NotifyQueue,
-    tasks: JoinSet<()>,
-    running: HashMap<Id, Running>,
+    spawns: JoinSet<(NotifyId, io::Result<Leader>)>,
+    exits: JoinSet<NotifyId>,
+    running: HashMap<NotifyId, Running>,
+    /// The changes that have not been sent to the supervisor yet.
+    updates: Vec<ResumeUpdate>,
+    /// The value of the last [`ResumeUpdate::AwaitsDownScripts`].
+    awaits_down_scripts: bool,
     is_stopping: bool,
-    /// The process is being replaced, so its exit must not end any script.
-    leaves_running: bool,
 }
 
 struct Running {
-    id: NotifyId,
-    subject: NotifySubject,
-    command_line: String,
+    script: NotifyScript,
     group: Group,
-    started: Instant,
+    /// `None` while the script is being spawned.
+    process: Option<ProcessId>,
+    since: Instant,
 }
 
 impl Scripts {
@@ -48,13 +55,48 @@ impl Scripts {
         self.permissions = permissions;
     }
 
+    /// Takes over the running and the queued scripts of the previous checker process.
+    pub(super) fn resume(&mut self, resume: &Resume) {
+        for RunningScript { script, process, since } in resume.running().iter().cloned() {
+            let is_awaited =
+                move || kernel::now().since(since) < NotifyQueue::WAIT_TIMEOUT && process.is_running();
+            if !is_awaited() {
+                self.updates.push(ResumeUpdate::Ended(process));
+                continue;
+            }
+            let (id, group) = (self.queue.add_running(since, &script), Group::led_by(process.pid));
+            self.running.insert(id, Running { script, group, process: Some(process), since });
+            self.exits.spawn(async move {
+                while is_awaited() {
+                    sleep(ORPHAN_POLL_INTERVAL).await;
+                }
+                id
+            });
+        }
+        for script in resume.queued() {
+            self.queue.push(script);
+        }
+        self.awaits_down_scripts = resume.awaits_down_scripts();
+        if self.awaits_down_scripts {
+            self.await_down_scripts();
+        }
+        self.start();
+    }
+
+    /// Returns the changes since the last call.
+    pub(super) fn take_updates(&mut self) -> Vec<ResumeUpdate> {
+        let awaits = self.queue.awaits_down_scripts();
+        if std::mem::replace(&mut self.awaits_down_scripts, awaits) != awaits {
+            self.updates.push(ResumeUpdate::AwaitsDownScripts(awaits));
+        }
+        std::mem::take(&mut self.updates)
+    }
+
     /// Queues a notify script, and starts it unless it must wait for earlier ones.
     pub(super) fn run(&mut self, script: NotifyScript) {
+        self.updates.push(ResumeUpdate::Queued(script.clone()));
         if let Some(replaced) = self.queue.push(script) {
-            info!(
-                "Script {} is superseded by a newer state change - not run",
-                replaced.command.argv.join(" ")
-            );
+            info!("Script {} is superseded by a newer state change - not run", command_line(&replaced));
         }
         self.start();
     }
@@ -65,51 +107,76 @@ impl Scripts {
     }
 
     fn start(&mut self) {
-        while let Some((id, NotifyScript { subject, command, .. })) = self.queue.next(kernel::now()) {
-            let command_line = command.argv.join(" ");
-            let permission = match self.permissions.get(&command) {
+        while let Some((id, script)) = self.queue.next(kernel::now()) {
+            let permission = match self.permissions.get(&script.command) {
                 Ok(permission) => permission.clone(),
                 Err(refusal) => {
-                    warn!("Script {command_line} {refusal} - not run");
+                    warn!("Script {} {refusal} - not run", command_line(&script));
+                    self.updates.push(ResumeUpdate::Dequeued(script));
                     self.queue.ended(id);
                     continue;
                 }
             };
             if self.is_stopping {
-                self.terminate_outdated(subject);
+                self.terminate_outdated(script.subject);
             }
             let (group, starter) = (Group::default(), self.starter.clone());
-            let (task_group, script) = (group.clone(), command_line.clone());
-            let args = command.argv.iter().skip(1).cloned().collect();
-            let task = self.tasks.spawn(async move {
-                match starter.start_retrying(task_group, permission, args, Vec::new()).await {
-                    // The exit status is not used.
-                    Ok(mut leader) => drop(leader.ended().await),
-                    Err(error) => warn!("Script {script} cannot be started: {error}"),
-                }
-            });
+            let args = script.command.argv.iter().skip(1).cloned().collect();
             self.running
-                .insert(task.id(), Running { id, subject, command_line, group, started: kernel::now() });
+                .insert(id, Running { script, group: group.clone(), process: None, since: kernel::now() });
+            self.spawns.spawn(async move {
+                (id, starter.start_retrying(group, permission, args, Vec::new()).await)
+            });
+        }
+    }
+
+    fn record_spawn(&mut self, id: NotifyId, result: io::Result<Leader>) {
+        let Some(Running { script, process, since, .. }) = self.running.get_mut(&id) else { return };
+        self.updates.push(ResumeUpdate::Dequeued(script.clone()));
+        let mut leader = match result {
+            Ok(leader) => leader,
+            Err(error) => {
+                warn!("Script {} cannot be started: {error}", command_line(script));
+                return self.record_exit(id);
+            }
+        };
+        *process = Stat::running(leader.pid()).map(|stat| stat.id);
+        let running = process.map(|process| RunningScript { script: script.clone(), process, since: *since });
+        self.updates.extend(running.map(ResumeUpdate::Running));
+        self.exits.spawn(async move {
+            // The exit status is not used.
+            drop(leader.ended().await);
+            id
+        });
+    }
+
+    fn record_exit(&mut self, id: NotifyId) {
+        if let Some(running) = self.running.remove(&id) {
+            self.updates.extend(running.process.map(ResumeUpdate::Ended));
+            self.queue.ended(id);
         }
     }
 
     /// Sends SIGTERM to the running notify scripts of `subject`, so that a slow `quorum_up` cannot finish
     /// after the final `quorum_down` and undo it.
     fn terminate_outdated(&self, subject: NotifySubject) {
-        for script in self.running.values().filter(|script| script.subject == subject) {
-            warn!("Script {} reports an outdated state at shutdown; terminating it", script.command_line);
-            script.group.end(Signal::SIGTERM);
+        for Running { script, group, .. } in
+            self.running.values().filter(|running| running.script.subject == subject)
+        {
+            warn!("Script {} reports an outdated state at shutdown; terminating it", command_line(script));
+            group.end(Signal::SIGTERM);
         }
     }
 
-    /// Waits for a notify script to exit or a queue deadline, then starts the scripts that may run. Cancel-safe.
+    /// Waits for a notify script to start or exit, or for a queue deadline. Then starts the scripts that may run.
+    /// Cancel-safe.
     pub(super) async fn next(&mut self) {
-        let ended = tokio::select! {
-            Some(ended) = self.tasks.join_next_with_id() => ended,
-            () = sleep_until(self.queue.deadline()) => return self.start(),
-        };
-        if let Some(script) = self.running.remove(&ended.map_or_else(|error| error.id(), |(id, ())| id)) {
-            self.queue.ended(script.id);
+        // The tasks neither panic nor get cancelled.
+        tokio::select! {
+            biased;
+            Some(Ok((id, result))) = self.spawns.join_next() => self.record_spawn(id, result),
+            Some(Ok(id)) = self.exits.join_next() => self.record_exit(id),
+            () = sleep_until(self.queue.deadline()) => {}
         }
         self.start();
     }
@@ -120,42 +187,39 @@ impl Scripts {
         self.is_stopping = true;
     }
 
-    /// Makes [`Self::finish`] wait only until the remaining scripts have started.
-    pub(super) fn leave_running(&mut self) {
-        self.leaves_running = true;
-    }
-
-    async fn start_remaining(&mut self, heartbeat: impl Fn()) {
-        let deadline = kernel::now() + HANDOVER_TIMEOUT;
-        let is_spawning = |script: &Running| kernel::now().since(script.started) < SPAWN_TIME;
-        self.queue.stop(kernel::now());
-        while kernel::now() < deadline && (!self.queue.is_empty() || self.running.values().any(is_spawning)) {
-            heartbeat();
-            let _ = tokio::time::timeout(STOP_POLL_INTERVAL, self.next()).await;
-        }
+    /// Waits for the scripts that are being spawned, so that a replacement process does not start them again.
+    pub(super) async fn finish_spawns(&mut self) {
+        let all = async {
+            while let Some(Ok((id, result))) = self.spawns.join_next().await {
+                self.record_spawn(id, result);
+            }
+        };
+        let _ = timeout(SPAWN_TIMEOUT, all).await;
     }
 
     /// Runs all remaining scripts at shutdown, and calls `heartbeat` regularly meanwhile.
     ///
     /// Each script gets `child_wait_time` from now or from its start, whichever is later, and is then killed.
     pub(super) async fn finish(&mut self, child_wait_time: Duration, heartbeat: impl Fn()) {
-        if self.leaves_running {
-            return self.start_remaining(heartbeat).await;
-        }
         let (stopped, limit) = (kernel::now(), child_wait_time.max(NotifyRunner::MIN_TIME_AT_STOP));
         self.begin_stop();
         self.queue.stop(stopped);
         while !self.running.is_empty() || !self.queue.is_empty() {
             heartbeat();
-            let _ = tokio::time::timeout(STOP_POLL_INTERVAL, self.next()).await;
+            let _ = timeout(STOP_POLL_INTERVAL, self.next()).await;
             let now = kernel::now();
-            let is_overdue = |_: &Id, script: &mut Running| now.since(script.started.max(stopped)) >= limit;
-            for (_, script) in self.running.extract_if(is_overdue) {
-                warn!("Script {} is still running after child_wait_time; killing it", script.command_line);
-                script.group.end(Signal::SIGKILL);
-                self.queue.ended(script.id);
+            let is_overdue =
+                |_: &NotifyId, script: &mut Running| now.since(script.since.max(stopped)) >= limit;
+            for (id, Running { script, group, .. }) in self.running.extract_if(is_overdue) {
+                warn!("Script {} is still running after child_wait_time; killing it", command_line(&script));
+                group.end(Signal::SIGKILL);
+                self.queue.ended(id);
             }
             self.start();
         }
     }
+}
+
+fn command_line(script: &NotifyScript) -> String {
+    script.command.argv.join(" ")
 }

@@ -17,15 +17,15 @@ use vrrpd_sys::kernel::{
     self, DeadlineTimer, FileUpdate, FileWatch, Ipvs, LinkChange, LinkMonitor, OwnRemovals,
 };
 use vrrpd_sys::log::{LogHandle, LogSettings};
-use vrrpd_sys::notify::{Alert, FifoWriters};
+use vrrpd_sys::notify::Alert;
 use vrrpd_sys::{os, process_settings};
 
 use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
+use super::notifier::Notifier;
 use super::prober::Prober;
 use super::probes::Probes;
 use super::probes_only;
-use super::scripts::Scripts;
 use super::settings::IpvsSettings;
 use super::table_watch::{Request, TableWatch, TrafficWatch};
 use crate::cli::ProgramName;
@@ -54,7 +54,7 @@ const SERVERS_PER_MESSAGE: usize = 128;
 const MAX_QUEUED_TRANSITIONS: usize = 1024;
 /// Maximum number of real server transitions in one message to the supervisor.
 const TRANSITIONS_PER_MESSAGE: usize = 64;
-/// How long a shutdown waits for FIFO readers, the supervisor and dumps in progress.
+/// How long a shutdown waits for the supervisor and dumps in progress.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Runs the checker process until it is stopped or the supervisor exits. Returns the exit status.
@@ -185,8 +185,7 @@ struct Worker {
     probes: Probes,
     /// Runs the probes of `vrrp_script` blocks.
     prober: Prober,
-    scripts: Scripts,
-    fifos: FifoWriters,
+    notifier: Notifier,
     /// The running configuration. It stays serialized, because it is rarely needed.
     config: Packed<WorkerConfig>,
     dumps: DumpWriter,
@@ -207,8 +206,6 @@ struct Worker {
     refused: Option<FailedVirtualServers>,
     /// Whether the IPVS table has changed since the set of rejected virtual servers was last computed.
     table_changed: bool,
-    /// Whether the supervisor has yet to be told that the initial quorum of every virtual server was reported.
-    quorum_pending: bool,
     /// Leave the IPVS table in place at shutdown (`-I`).
     leaves_table: bool,
     stopped: bool,
@@ -242,8 +239,7 @@ impl Worker {
             heartbeat: heartbeat_file,
             probes,
             prober,
-            scripts: Scripts::default(),
-            fifos: FifoWriters::default(),
+            notifier: Notifier::default(),
             config: start.config,
             dumps: DumpWriter::default(),
             files,
@@ -258,16 +254,16 @@ impl Worker {
             ipvs_error: LastingError::default(),
             refused: None,
             table_changed: false,
-            quorum_pending: start.quorum_pending,
             leaves_table: model.global.process.keep_table,
             stopped: false,
         };
         worker.traffic.configure(&model.global.snmp);
         drop(model);
-        worker.scripts.set_permissions(permissions);
-        worker.fifos.reopen(&fifos);
-        if start.quorum_pending {
-            worker.balancer.mark_daemon_start();
+        worker.notifier.configure(permissions, &fifos);
+        let is_unrecorded = start.resume.is_none();
+        if let Some(resume) = start.resume {
+            worker.notifier.resume(&resume);
+            worker.balancer.resume(resume.into_notified());
         }
         worker.balancer.succeeded_commands().extend(start.proven);
         worker.handle(Event::Overrides(start.overrides));
@@ -279,6 +275,9 @@ impl Worker {
         // Instances are waiting for this result, and must not claim a virtual IP only to release it after the first retry.
         worker.balancer.confirm_rejections();
         worker.report_applied();
+        if is_unrecorded {
+            worker.notifier.resume_unrecorded(&worker.balancer);
+        }
         // Notifications follow in a second step, after the table is in place.
         worker.handle(Event::Due);
         os::trim_heap();
@@ -293,15 +292,12 @@ impl Worker {
             if self.table_watch.deadline() <= now {
                 self.poll_table(now);
             }
+            self.notifier.commit(&mut self.sender);
             self.report_transitions();
             self.report_rejections();
             let proven = self.balancer.succeeded_commands().take_unreported();
             if !proven.is_empty() {
                 self.sender.report(&FromChecker::Proven(proven));
-            }
-            if self.quorum_pending && !self.balancer.has_unreported_quorum() {
-                self.quorum_pending = false;
-                self.sender.report(&FromChecker::QuorumReported);
             }
             let deadlines = [
                 self.balancer.deadline().map(round_up),
@@ -338,8 +334,7 @@ impl Worker {
             change = self.monitor.next() => self.handle_link_event(change.context("monitor address changes")?),
             update = self.files.next() => self.handle_files([update]),
             () = self.settings.marks_removed() => {}
-            () = self.scripts.next() => {}
-            () = self.fifos.writable() => self.fifos.flush(),
+            () = self.notifier.next() => {}
             // If the supervisor has exited, the receiver reports that.
             _ = self.sender.flush(), if self.sender.is_waiting() => {}
         }
@@ -371,7 +366,7 @@ impl Worker {
             ToChecker::Dump(dump) => self.dump(dump),
             ToChecker::Leave => self.stopped = true,
             ToChecker::Retire => {
-                self.scripts.leave_running();
+                self.notifier.retire();
                 self.stopped = true;
             }
             // This process reads the TLS files itself.
@@ -477,8 +472,7 @@ impl Worker {
         let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
         let model = if changed.is_some() { config.model.into_without_servers() } else { config.into_model() };
         self.traffic.configure(&model.global.snmp);
-        self.scripts.set_permissions(permissions);
-        self.fifos.reopen(&fifos);
+        self.notifier.configure(permissions, &fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, file_values) = FileWatch::start(&model.track_files);
         self.files = files;
@@ -494,6 +488,8 @@ impl Worker {
             Ok(table) => self.handle(Event::Reconcile(table)),
             Err(error) => warn!("Cannot read the IPVS table to compare it with the configuration: {error}"),
         }
+        // First, because a replacement process does not repeat a reload that is reported as applied.
+        self.notifier.commit(&mut self.sender);
         self.report_applied();
         os::trim_heap();
     }
@@ -549,15 +545,16 @@ impl Worker {
                 Action::Change(change) => changes.push(change),
                 Action::Check(id, probe) => self.probes.start(id, probe),
                 Action::Cancel(id) => self.probes.cancel(id),
-                Action::Run(script) => self.scripts.run(script),
-                Action::AwaitDownScripts => self.scripts.await_down_scripts(),
+                Action::Run(script) => self.notifier.scripts().run(script),
+                Action::AwaitDownScripts => self.notifier.scripts().await_down_scripts(),
                 Action::Transition(transition) => {
                     if self.transitions.len() == MAX_QUEUED_TRANSITIONS {
                         self.transitions.pop_front();
                     }
                     self.transitions.push_back(transition);
                 }
-                Action::FifoLine(line) => self.fifos.write(&line),
+                Action::FifoLine(line) => self.notifier.queue_line(line),
+                Action::Record(update) => self.notifier.record(update),
                 Action::Mail { subject, body } => {
                     self.sender.report(&FromChecker::Mail(Alert { subject, body }))
                 }
@@ -602,7 +599,7 @@ impl Worker {
     }
 
     fn stop(&mut self) {
-        self.scripts.begin_stop();
+        self.notifier.scripts().begin_stop();
         self.handle(Event::Stop);
         self.settings.undo(&mut self.ipvs);
         self.stopped = true;
@@ -611,9 +608,11 @@ impl Worker {
     async fn finish(&mut self) {
         let heartbeat = || self.heartbeat.heartbeat(kernel::now() + 2 * SHUTDOWN_TIMEOUT);
         heartbeat();
+        self.notifier.commit(&mut self.sender);
         self.probes.stop().await;
         let child_wait_time = self.config.unpack().model.into_without_servers().global.child_wait_time;
-        tokio::join!(self.scripts.finish(child_wait_time, heartbeat), self.fifos.finish(SHUTDOWN_TIMEOUT));
+        self.notifier.finish(child_wait_time, heartbeat).await;
+        self.notifier.commit(&mut self.sender);
         drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, self.sender.flush()).await);
         self.dumps.finish(SHUTDOWN_TIMEOUT);
     }

@@ -13,7 +13,7 @@ use super::check::{Check, CheckResult, InitialState};
 use super::history::{Cause, History, LastState, ServerState, ServerTransition};
 use super::plan::{Member, Plan, RealPlan};
 use super::table::Table;
-use super::{Action, NotifyScript, NotifySubject};
+use super::{Action, NotifiedServer, NotifiedUpdate, NotifyScript, NotifySubject};
 
 /// The index that stands for the sorry server where the IPVS table model needs the index of a real server.
 const SORRY: usize = usize::MAX;
@@ -21,8 +21,8 @@ const SORRY: usize = usize::MAX;
 /// A running virtual server with its real servers.
 #[derive(Debug)]
 pub(super) struct Pool {
-    /// Identifies the virtual server in the notify script queue, also across reloads. Its name is neither
-    /// unique nor stable.
+    /// Identifies the virtual server in the notify script queue, also across reloads and checker processes. Its name is
+    /// neither unique nor stable.
     id: u32,
     /// The index of the virtual server in the configuration.
     pub(super) index: usize,
@@ -53,6 +53,20 @@ impl Weights {
         let weight = |real: &Real| u64::from(real.weight);
         let alive = reals.iter().filter(|real| real.is_alive).map(weight).sum();
         Self { alive, total: reals.iter().map(weight).sum() }
+    }
+
+    /// The hysteresis above the quorum, capped at the total weight so that it can be reached.
+    fn margin(self, plan: &Plan) -> u64 {
+        plan.hysteresis.min(self.total.saturating_sub(plan.quorum))
+    }
+
+    fn meet_quorum(self, plan: &Plan, had_quorum: bool) -> bool {
+        let needed = if had_quorum {
+            plan.quorum.saturating_sub(plan.hysteresis)
+        } else {
+            plan.quorum + self.margin(plan)
+        };
+        self.alive > 0 && self.alive >= needed
     }
 
     /// Replaces the part `before` by `after`.
@@ -113,10 +127,14 @@ impl Real {
         real
     }
 
-    /// Creates a real server from an existing IPVS table, without a pending notification. `weight` is its weight in
-    /// that table, or `None` if it was absent.
-    pub(super) fn inherited(plan: RealPlan, checks: Vec<Check>, weight: Option<u32>) -> Self {
-        let mut real = Self { is_reported: true, ..Self::new(plan, checks) };
+    /// Creates a real server from an existing IPVS table. `weight` is its weight in that table, or `None` if it was absent.
+    pub(super) fn inherited(
+        plan: RealPlan,
+        checks: Vec<Check>,
+        weight: Option<u32>,
+        is_reported: bool,
+    ) -> Self {
+        let mut real = Self { is_reported, ..Self::new(plan, checks) };
         if let Some(weight) = weight.filter(|weight| *weight != real.weight)
             && let Some(check) = real.checks.iter_mut().find(|check| check.is_dynamic())
         {
@@ -130,6 +148,10 @@ impl Real {
     /// Makes sure that an added real server gets an UP notification, at the latest when all its health checks have passed.
     pub(super) fn require_up_report(&mut self) {
         self.is_reported = self.reports_arrival();
+    }
+
+    pub(super) fn weight(&self) -> u32 {
+        self.weight
     }
 
     pub(super) fn passes(&self) -> bool {
@@ -210,8 +232,13 @@ impl Pool {
         self.has_quorum
     }
 
-    pub(super) fn is_unconfirmed(&self) -> bool {
-        self.is_unconfirmed
+    /// Records what has been notified about the virtual server and all its real servers.
+    pub(super) fn record_notified(&self, out: &mut Vec<Action>) {
+        let quorum = (!self.is_unconfirmed).then_some(self.has_quorum);
+        let reals =
+            self.reals.iter().map(|real| (&real.plan.member, real.is_reported.then_some(real.is_alive)));
+        let server = NotifiedServer::new(self.plan.fingerprint(), quorum, reals);
+        out.push(Action::Record(NotifiedUpdate::Server(self.id, server)));
     }
 
     /// Whether the sorry server is active in place of the real servers.
@@ -442,7 +469,7 @@ impl Pool {
         let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
         let subject = NotifySubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
-        run(subject, *is_alive, script.as_deref(), out);
+        record_and_run(subject, *is_alive, script.as_deref(), out);
         out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
 
@@ -451,6 +478,25 @@ impl Pool {
         if self.reals[index].reports_arrival() {
             self.notify_real(index, out);
         }
+    }
+
+    /// See [`super::Balancer::notify_scripts`].
+    pub(super) fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
+        let quorum = (None, self.has_quorum, self.plan.quorum_up.as_ref(), self.plan.quorum_down.as_ref());
+        let reals = self.reals.iter().map(|Real { plan, is_alive, .. }| {
+            (
+                Some((plan.member.address, plan.member.port)),
+                *is_alive,
+                plan.notify_up.as_deref(),
+                plan.notify_down.as_deref(),
+            )
+        });
+        reals.chain([quorum]).map(|(real, state, up, down)| {
+            [state, !state].map(|is_up| {
+                let command = if is_up { up } else { down }.cloned()?;
+                Some(NotifyScript { subject: NotifySubject { pool: self.id, real }, is_up, command })
+            })
+        })
     }
 
     fn fifo_name(&self) -> String {
@@ -547,13 +593,9 @@ impl Pool {
     /// Compares the total weight of the real servers that are up with the quorum, adjusted by the hysteresis.
     /// With `is_new`, uses the threshold for gaining the quorum.
     fn test_quorum(&self, is_new: bool) -> QuorumTest {
-        let (Weights { alive, total }, quorum, hysteresis) =
-            (self.weights, self.plan.quorum, self.plan.hysteresis);
-        // The upper threshold is capped at the total weight, so that it can be reached.
-        let margin = hysteresis.min(total.saturating_sub(quorum));
-        let needed =
-            if self.has_quorum && !is_new { quorum.saturating_sub(hysteresis) } else { quorum + margin };
-        QuorumTest { is_enough: alive > 0 && alive >= needed, is_new, alive, margin }
+        let Self { weights, plan, .. } = self;
+        let is_enough = weights.meet_quorum(plan, self.has_quorum && !is_new);
+        QuorumTest { is_enough, is_new, alive: weights.alive, margin: weights.margin(plan) }
     }
 
     pub(super) fn log_quorum(&self, change: QuorumChange) {
@@ -608,21 +650,19 @@ impl Pool {
         }
     }
 
-    /// Restores the quorum state after a restart of the checker process. `has_sorry` is whether the sorry server was
-    /// active.
-    ///
-    /// Without a sorry server, the previous state is unknown while the weight is within the hysteresis. The quorum
-    /// notification is then repeated.
-    pub(super) fn resume(&mut self, has_sorry: bool) -> Option<QuorumChange> {
-        if self.plan.sorry.is_some() {
-            self.has_quorum = !has_sorry;
-            return self.assess();
-        }
-        self.weights = Weights::of(&self.reals);
-        let (alive, quorum, hysteresis) = (self.weights.alive, self.plan.quorum, self.plan.hysteresis);
-        self.has_quorum = alive > 0 && alive >= quorum.saturating_sub(hysteresis);
-        let is_repeated = self.has_quorum && alive < quorum + hysteresis;
-        is_repeated.then_some(QuorumChange::Repeated { alive })
+    /// Evaluates the quorum in a replacement checker process, and returns the change from the `notified` state. Without
+    /// one, the quorum is notified as soon as it is confirmed or lost.
+    pub(super) fn resume(&mut self, notified: Option<bool>) -> Option<QuorumChange> {
+        self.has_quorum = notified.unwrap_or(true);
+        self.is_unconfirmed = notified.is_none();
+        self.assess()
+    }
+
+    /// Whether real servers with the total weight `alive` meet the quorum; `None` within the hysteresis.
+    pub(super) fn quorum_at(&self, alive: u64) -> Option<bool> {
+        let weights = Weights { alive, ..Weights::of(&self.reals) };
+        let [gains, keeps] = [false, true].map(|had_quorum| weights.meet_quorum(&self.plan, had_quorum));
+        (gains == keeps).then_some(gains)
     }
 
     fn log_sorry_switch(&self) {
@@ -643,7 +683,7 @@ impl Pool {
         let (script, phrase) =
             if self.has_quorum { (&self.plan.quorum_up, "UP") } else { (&self.plan.quorum_down, "DOWN") };
         let name = &self.plan.name;
-        run(NotifySubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
+        record_and_run(NotifySubject { pool: self.id, real: None }, self.has_quorum, script.as_ref(), out);
         out.push(fifo_line(&self.fifo_name(), self.has_quorum));
         if self.plan.smtp_alert {
             let subject = format!("Virtualserver {name} - {phrase}");
@@ -700,6 +740,7 @@ pub(super) fn fifo_line(name: &str, is_up: bool) -> Action {
     Action::FifoLine(format!("{name} {}\n", if is_up { "UP" } else { "DOWN" }))
 }
 
-fn run(subject: NotifySubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+fn record_and_run(subject: NotifySubject, is_up: bool, script: Option<&Command>, out: &mut Vec<Action>) {
+    out.push(Action::Record(NotifiedUpdate::State(subject, is_up)));
     out.extend(script.cloned().map(|command| Action::Run(NotifyScript { subject, is_up, command })));
 }

@@ -42,8 +42,12 @@ impl Daemon {
     /// Reloads with `--force`, so that a generated configuration is applied like at a start, even if it has errors.
     pub(crate) fn reload(&self, config: &str) {
         write_config(config);
-        let output = Command::new(BINARY).args(["reload", "--force"]).output().unwrap();
-        assert!(output.status.success(), "reload of {}: {output:?}\n{}", self.process.id(), log_text());
+        self.command(&["reload", "--force"]);
+    }
+
+    pub(crate) fn command(&self, args: &[&str]) {
+        let output = Command::new(BINARY).args(args).output().unwrap();
+        assert!(output.status.success(), "{args:?} of {}: {output:?}\n{}", self.process.id(), log_text());
     }
 
     pub(crate) fn stop(mut self) {

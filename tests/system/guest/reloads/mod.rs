@@ -17,7 +17,10 @@ mod kernel;
 mod outcome;
 
 use std::env;
+use std::fs::File;
+use std::io::{Read, Write};
 use std::net::TcpListener;
+use std::os::unix::fs::OpenOptionsExt;
 
 use daemon::{Daemon, SCRIPT, calls, eventually, kill_checker_process, log_text, wait_for};
 use edits::{Config, HOSTS, health_address};
@@ -155,5 +158,44 @@ fn at_shutdown_every_script_starts_and_gets_child_wait_time() {
         assert!(log.contains("up queued 600 reports an outdated state at shutdown"), "{log}");
         assert!(log.contains("down endless 600 is still running after child_wait_time"), "{log}");
         assert!(!log.contains("did not stop in time"), "{log}");
+    });
+}
+
+#[test]
+fn unfinished_notifications_survive_the_replacement_of_the_checker_process() {
+    in_uml(|| {
+        let config = |servers: String| format!("global_defs {{\nlvs_notify_fifo /run/fifo\n}}\n{servers}");
+        let daemon = Daemon::start(&config(String::new()), &[]);
+        let mut fifo =
+            File::options().read(true).write(true).custom_flags(libc::O_NONBLOCK).open("/run/fifo").unwrap();
+        while fifo.write(&[b' '; 4096]).is_ok() {}
+        daemon.reload(&config(server(80, "", "a 6", "a")));
+        wait_for_call("start up a");
+        daemon.reload(&config(server(81, "", "b", "b")));
+        wait_for("the reload", || table().has("10.0.0.1:tcp:81"));
+        daemon.command(&["upgrade"]);
+        kill_checker_process();
+        // This check needs a process with other privileges.
+        let check = "real_server 127.0.0.1 80 {\nPING_CHECK {\nretry 100\n}\n}";
+        daemon.reload(&config(server(81, check, "b", "b")));
+        wait_for_call("end up b");
+        let mut text = String::new();
+        wait_for("the FIFO lines", || {
+            let _would_block = fifo.read_to_string(&mut text);
+            text.ends_with(":81 UP\n")
+        });
+        daemon.stop();
+        assert!(log_text().contains("Replacing the checker process"), "{}", log_text());
+        assert_eq!(
+            calls(),
+            ["start up a", "end up a", "start down a", "end down a", "start up b", "end up b"]
+        );
+        let lines = [
+            "VS [10.0.0.1]:tcp:80 UP",
+            "RS [10.1.0.1]:tcp:80 [10.0.0.1]:tcp:80 DOWN",
+            "VS [10.0.0.1]:tcp:80 DOWN",
+            "VS [10.0.0.1]:tcp:81 UP",
+        ];
+        assert_eq!(text.trim().lines().collect::<Vec<_>>(), lines);
     });
 }
