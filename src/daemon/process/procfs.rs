@@ -105,8 +105,13 @@ impl Stat {
 
     /// All processes that have not exited.
     pub(crate) fn all_running() -> impl Iterator<Item = Self> {
+        Self::all().filter(|stat| !stat.is_zombie)
+    }
+
+    /// All processes that have not been reaped.
+    pub(crate) fn all() -> impl Iterator<Item = Self> {
         let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        entries.filter_map(|entry| Self::running(entry.file_name().to_str()?.parse().ok()?))
+        entries.filter_map(|entry| Self::read(entry.file_name().to_str()?.parse().ok()?))
     }
 
     fn read(pid: i32) -> Option<Self> {

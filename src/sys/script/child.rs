@@ -43,9 +43,16 @@ impl Child {
 
 impl Drop for Child {
     fn drop(&mut self) {
-        if let (None, Ok(runtime)) = (self.status, Handle::try_current()) {
-            runtime.spawn(reap(self.pid));
+        if self.status.is_none() {
+            reap_in_background(self.pid);
         }
+    }
+}
+
+/// Reaps the child `pid` whenever it exits. Does nothing outside a tokio runtime.
+pub fn reap_in_background(pid: Pid) {
+    if let Ok(runtime) = Handle::try_current() {
+        runtime.spawn(reap(pid));
     }
 }
 

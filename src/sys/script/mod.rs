@@ -27,6 +27,7 @@ mod test_support;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
 pub(crate) use check_output::CheckOutput;
+pub use child::reap_in_background;
 pub use fence_agents::NODE_VARIABLE;
 pub use group::Group;
 pub use inherited::{disable_huge_pages, raise_open_file_limit};

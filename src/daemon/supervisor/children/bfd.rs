@@ -11,10 +11,8 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
-use nix::sys::wait::waitpid;
 use nix::unistd::Pid;
 use tokio::time::{sleep, timeout};
-use vrrpd_host::resources::blocking;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_sys::log::{LogRelay, LogSettings};
 
@@ -235,8 +233,6 @@ impl BfdProcess {
         if is_running && !has_hung_up(&socket, Duration::ZERO) {
             let _ = kill(pid, Signal::SIGKILL);
         }
-        drop(socket);
-        tokio::spawn(blocking::run(move || waitpid(pid, None)));
     }
 
     /// Keeps the BFD session store and the socket to the active BFD process open across the `execve` of an

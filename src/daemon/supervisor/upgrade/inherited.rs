@@ -19,7 +19,7 @@ use vrrpd_host::resources::blocking;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::notify::FifoFiles;
-use vrrpd_sys::{kernel, os};
+use vrrpd_sys::{kernel, os, script};
 
 use super::handover::{Handover, HandoverError, OpenBfd, VERSION};
 use super::preflight::PreparedConfig;
@@ -28,6 +28,7 @@ use crate::cli::Options;
 use crate::daemon::ipc::state_records::{Records, read_whole};
 use crate::daemon::process::child::has_hung_up;
 use crate::daemon::process::pid_files::PidFiles;
+use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::supervised::KILL_TIMEOUT;
 use crate::daemon::process::{exec, signals};
 use crate::daemon::supervisor::recovery::UnrecordedScripts;
@@ -38,6 +39,8 @@ pub(crate) struct InheritedState {
     /// The serialized state from the previous binary, kept verbatim so that a rollback returns even unknown fields.
     text: Vec<u8>,
     descriptors: HashMap<RawFd, OwnedFd>,
+    /// The unreaped children of the previous binary, of which this binary has no other record.
+    children: Vec<Pid>,
     /// The error with which this binary's VRRP process failed to start.
     start_error: Option<String>,
 }
@@ -60,7 +63,10 @@ impl InheritedState {
             numbers.map(|number| Ok((number, os::adopt_descriptor(number)?))).collect::<io::Result<_>>();
         let descriptors = descriptors.map_err(HandoverError::MissingDescriptor)?;
         exec::close_handover_file().map_err(HandoverError::Close)?;
-        Ok(Some(Self { handover, text, descriptors, start_error: None }))
+        let own = Pid::this().as_raw();
+        let children =
+            Stat::all().filter(|stat| stat.parent == own).map(|stat| Pid::from_raw(stat.id.pid)).collect();
+        Ok(Some(Self { handover, text, descriptors, children, start_error: None }))
     }
 
     pub(crate) fn handover(&self) -> &Handover {
@@ -168,7 +174,9 @@ impl InheritedState {
             }
             has_exited
         });
-        if tokio::time::timeout(KILL_TIMEOUT, exit).await != Ok(true) {
+        if tokio::time::timeout(KILL_TIMEOUT, exit).await == Ok(true) {
+            self.children.retain(|child| *child != pid);
+        } else {
             warn!("the VRRP process of {} has not exited after SIGKILL", self.handover.version);
         }
     }
@@ -230,6 +238,7 @@ impl InheritedState {
     /// runtime.
     pub(crate) fn complete(mut self) {
         self.dismiss_rollback_process();
+        self.children.drain(..).for_each(script::reap_in_background);
         let outcome = if let Some(reason) = &self.handover.failed {
             let text = format!("{reason}\nRolled back to {VERSION}");
             warn!("Upgrade failed: {}", text.replace('\n', "; "));

@@ -329,3 +329,21 @@ mod exclusive {
         }
     }
 }
+
+#[test]
+fn the_new_binary_reaps_the_children_of_the_previous_one() {
+    let (lab, file) = (Lab::new(1), tempfile::NamedTempFile::new().unwrap());
+    // These stand for workers that were killed just before the upgrade: one has exited by then, and one has not.
+    let wrapper = "sleep 600 & echo $! >$0; sleep 600 & echo $! >>$0; exec \"$@\"";
+    let wrapper = ["sh", "-c", wrapper, file.path().to_str().unwrap()];
+    let node =
+        lab.host(1).start_wrapped(&wrapper, Program::Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+    lab.wait(LIMIT, "the daemon has started", || node.count_log("Startup complete") > 0);
+    let pids = std::fs::read_to_string(file.path()).unwrap();
+    let children: Vec<Pid> = pids.lines().map(|pid| Pid::from_raw(pid.parse().unwrap())).collect();
+    kill(children[0], Signal::SIGKILL).unwrap();
+    let (status, output) = run_command(&node, &["upgrade"]);
+    assert_eq!(status, Some(0), "{output}");
+    kill(children[1], Signal::SIGKILL).unwrap();
+    lab.wait(LIMIT, "no zombie is left", || children.iter().all(|child| kill(*child, None).is_err()));
+}
