@@ -94,12 +94,6 @@ impl PidFd {
         self.0.readable().await.map(drop)
     }
 
-    /// Duplicates a descriptor of the process (Linux 5.6).
-    pub fn duplicate(&self, descriptor: RawFd) -> io::Result<OwnedFd> {
-        // SAFETY: the call takes integers only, and returns a new descriptor.
-        unsafe { new_descriptor(libc::syscall(libc::SYS_pidfd_getfd, self.0.as_raw_fd(), descriptor, 0)) }
-    }
-
     /// The exit status of the process after it has been reaped (Linux 6.15).
     pub fn exit_status(&self) -> Option<ExitStatus> {
         let wanted = u64::from(libc::PIDFD_INFO_EXIT);

@@ -13,7 +13,7 @@ use vrrpd_proto::balancer::Outcome;
 
 use super::deadline::Deadline;
 use super::error::ProbeError;
-use crate::script::{CheckOutput, Group, Launch, Leader, ScriptPermission, ScriptPermissions, Starter};
+use crate::script::{Group, Launch, Leader, ScriptPermission, ScriptPermissions, Starter, StderrCapture};
 
 /// How long a script may take to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(2);
@@ -70,7 +70,7 @@ pub(super) async fn check(
     let deadline = Deadline::after(timeout);
     let group = Group::default();
     let guard = KillOnDrop(group.clone());
-    let (mut stderr, child_end) = CheckOutput::open();
+    let (stderr, child_end) = StderrCapture::for_check();
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();
@@ -84,8 +84,7 @@ pub(super) async fn check(
     let mut leader = deadline.limit(start).await.unwrap_or_else(late)?;
     // Dropped before `leader`, because the PID cannot be reused until then.
     let _guard = guard;
-    let result = stderr.read_until(wait(&mut leader, &deadline, dynamic)).await;
-    match (result, stderr.finish()) {
+    match stderr.read_until(wait(&mut leader, &deadline, dynamic)).await {
         (_, output) if leader.failed_to_execute(output.as_deref()) => {
             Err(ProbeError::Host(output.unwrap_or_else(|| "cannot execute the script".to_owned())))
         }

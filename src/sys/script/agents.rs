@@ -15,13 +15,12 @@ use vrrpd_model::config::{Agent, VrrpService};
 use vrrpd_proto::takeover::services::{AgentSignal, CallId, CallResult, RunningCall, ServiceCommand, Task};
 use vrrpd_proto::track::Outcome;
 
-use super::exit_reason::ExitReason;
 use super::group::Group;
 use super::orphan::Orphan;
 use super::runner::outcome;
 use super::spawn::Launch;
 use super::starter::Starter;
-use super::stderr::{StderrCapture, wait_capturing};
+use super::stderr::StderrCapture;
 use super::tasks::{TaskEvent, Tasks};
 use super::{ScriptPermission, systemd};
 
@@ -138,12 +137,12 @@ impl Agents {
             if let Some(running) = fence_orphan {
                 drop(running.lock().await);
             }
-            let stderr = StderrCapture::<ExitReason>::open().ok();
-            launch.stderr = stderr.as_ref().and_then(StderrCapture::writer);
+            let (stderr, child_end) = StderrCapture::for_agent().await;
+            launch.stderr = child_end;
             let result = match starter.start(group, launch).await {
                 Ok(mut leader) => {
                     report(AgentEvent::Started(id, leader.pid()));
-                    let (status, reason) = wait_capturing(leader.ended(), stderr).await;
+                    let (status, reason) = stderr.read_until(leader.ended()).await;
                     CallResult::Ended(status.map_or(Outcome::NotStarted, outcome), reason)
                 }
                 Err(error) => not_started(&label, &error),

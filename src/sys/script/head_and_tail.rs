@@ -12,7 +12,7 @@ const SHOWN: usize = 300;
 /// The beginning and the end of a check's output. Shell scripts report an error first; `curl` and Python report it
 /// last.
 #[derive(Debug, Default)]
-pub(super) struct HeadAndTail {
+pub(crate) struct HeadAndTail {
     kept: Vec<u8>,
 }
 

@@ -4,8 +4,8 @@
 
 mod agent_environment;
 mod agents;
-mod check_output;
 mod child;
+mod drain;
 mod exec;
 mod exec_strings;
 mod exit_reason;
@@ -15,6 +15,7 @@ mod head_and_tail;
 mod inherited;
 mod orphan;
 mod permission;
+mod pipe_ends;
 mod role;
 mod runner;
 mod spawn;
@@ -26,19 +27,20 @@ mod tasks;
 mod test_support;
 
 pub use agents::{AgentEvent, Agents, SERVICE_VARIABLE, WORKER_VARIABLE, agent_command};
-pub(crate) use check_output::CheckOutput;
 pub use child::reap_in_background;
 pub use fence_agents::NODE_VARIABLE;
 pub use group::Group;
 pub use inherited::{disable_huge_pages, raise_open_file_limit};
 pub use orphan::Orphan;
 pub use permission::{ScriptPermission, ScriptPermissions};
+pub use pipe_ends::drain_abandoned_pipes;
 pub use role::{SCRIPT_ROLE, script_role};
 pub use runner::{Progress, Runner};
 pub(crate) use spawn::Launch;
 pub use spawn::Leader;
 pub use starter::{Starter, start_without_pool};
 pub use stderr::STDERR_MODE;
+pub(crate) use stderr::StderrCapture;
 pub use systemd::{SYSTEMD_ROLE, release_units, systemd_role};
 pub(crate) use tasks::{TaskEvent, Tasks};
 #[cfg(test)]

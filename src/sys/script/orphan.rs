@@ -10,12 +10,12 @@ use vrrpd_proto::takeover::services::CallResult;
 use super::exit_reason::ExitReason;
 use super::group::Group;
 use super::runner::outcome;
-use super::stderr::{StderrCapture, wait_capturing};
+use super::stderr::StderrCapture;
 
 /// A running resource agent or fence agent that a previous worker process started.
 pub struct Orphan {
     group: Group,
-    stderr: Option<StderrCapture<ExitReason>>,
+    stderr: StderrCapture<ExitReason>,
     exit: BoxFuture<'static, Option<ExitStatus>>,
 }
 
@@ -27,7 +27,7 @@ impl Orphan {
         stderr: Option<File>,
         exit: impl Future<Output = Option<ExitStatus>> + Send + 'static,
     ) -> Self {
-        let stderr = stderr.and_then(|pipe| StderrCapture::adopt(pipe).ok());
+        let stderr = StderrCapture::adopt(stderr);
         Self { group: Group::led_by(pid), stderr, exit: Box::pin(exit) }
     }
 
@@ -37,7 +37,7 @@ impl Orphan {
 
     /// Waits for the exit of the agent, and reads its standard error meanwhile so that it never blocks.
     pub(super) async fn result(self) -> CallResult {
-        let (status, reason) = wait_capturing(self.exit, self.stderr).await;
+        let (status, reason) = self.stderr.read_until(self.exit).await;
         self.group.leader_exited();
         status.map_or(CallResult::Unknown, |status| CallResult::Ended(outcome(status), reason))
     }

@@ -19,11 +19,11 @@ use vrrpd_proto::engine::ScriptId;
 use vrrpd_proto::track::{Outcome, Signal};
 
 use super::ScriptPermissions;
-use super::check_output::CheckOutput;
 use super::group::Group;
 use super::permission::executed;
 use super::spawn::Launch;
 use super::starter::Starter;
+use super::stderr::StderrCapture;
 use super::tasks::{TaskEvent, Tasks};
 
 /// Limit on the length of the reason why a script cannot be started, in bytes.
@@ -93,16 +93,17 @@ impl Runner {
             let (starter, group, name) = (self.starter.clone(), group.clone(), script.name.clone());
             let report_start = self.tasks.reporter();
             self.tasks.spawn(async move {
-                let (mut stderr, child_end) = CheckOutput::open();
+                let (stderr, child_end) = StderrCapture::for_check();
                 launch.stderr = child_end;
                 let mut leader = match starter.start(group, launch).await {
                     Ok(leader) => leader,
                     Err(error) => return (id, Err(NotStarted { name, error })),
                 };
                 report_start(id);
-                let outcome = stderr.read_until(leader.ended()).await.map_or(Outcome::NotStarted, outcome);
+                let (status, output) = stderr.read_until(leader.ended()).await;
+                let outcome = status.map_or(Outcome::NotStarted, outcome);
                 let has_failed = outcome != Outcome::Exited(0);
-                let output = stderr.finish().filter(|_| has_failed);
+                let output = output.filter(|_| has_failed);
                 let outcome =
                     if leader.failed_to_execute(output.as_deref()) { Outcome::Refused } else { outcome };
                 if first && has_failed {

@@ -152,9 +152,9 @@ fn a_background_process_can_write_after_the_worker_has_exited() {
             lab.runner.run(A, &script, true);
             let pipe = fs::read_link(format!("/proc/{}/fd/2", lab.process("child").await)).unwrap();
             let has_pipe = |process: fs::DirEntry| {
-                ["fd/0", "fd/1"]
-                    .iter()
-                    .any(|fd| fs::read_link(process.path().join(fd)).is_ok_and(|to| to == pipe))
+                let end = process.path().join("fd/2");
+                fs::read_link(&end).is_ok_and(|to| to == pipe)
+                    && fs::symlink_metadata(&end).is_ok_and(|link| link.permissions().readonly())
             };
             until(|| fs::read_dir("/proc").unwrap().flatten().any(has_pipe).then_some(())).await;
         });

@@ -1,22 +1,41 @@
-//! Captures the standard error of an agent, and keeps one line to explain a failure. Health checks use the same pipes.
+//! Captures the standard error of a health check or an agent, and keeps one line to explain a failure.
 //!
-//! The child gets no SIGPIPE if the worker exits, and can open `/dev/stderr` as any user.
+//! Both may start a service, which inherits that stream. Writes must therefore keep succeeding after the child has exited,
+//! and after vrrpd has been killed, upgraded or stopped: every pipe that still has a writer passes to a [`Drain`].
 
 use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, OwnedFd};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::MetadataExt;
+use std::pin::pin;
+use std::sync::{LazyLock, mpsc};
 use std::time::Duration;
 
-use nix::fcntl::{FcntlArg, OFlag, fcntl};
+use nix::sys::resource::{Resource, getrlimit};
+use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::{Mode, fchmod};
 use nix::unistd::read;
 use tokio::net::unix::pipe::Receiver;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::sleep;
+use vrrpd_host::resources::{blocking, shortage};
+
+use super::drain::{Drain, open_reader};
+use super::exit_reason::ExitReason;
+use super::head_and_tail::HeadAndTail;
+use super::pipe_ends::drains_of;
 
 /// File mode that marks a child's standard error pipe; ordinary pipes have 0600. A restarted worker process finds the
 /// pipe by this mode among the descriptors of a running agent.
 pub const STDERR_MODE: u32 = 0o666;
+/// The complete mode of the pipe. The sticky bit distinguishes it from a pipe that another program has made public.
+pub(super) const MARKED_MODE: u32 = STDERR_MODE | 0o1000;
+/// Run time after which a check gets a drain that stands by in case this process is killed. Most checks exit sooner, and
+/// so cost no second process. [`super::drain_abandoned_pipes`] covers the time before.
+pub(super) const STANDBY_DELAY: Duration = Duration::from_millis(250);
+/// Limit on the checks whose standard error is captured at once; that of further checks is discarded. Linux shrinks new
+/// pipes once a user has 1,024.
+const MAX_CAPTURES: usize = 256;
 /// Maximum number of characters that are logged from a line of a child's standard error.
 const SHOWN: usize = 200;
 /// The capacity of a pipe in bytes.
@@ -24,126 +43,192 @@ const PIPE: usize = 65_536;
 /// Pause after a full pipe was read, so that a flood of output cannot use up the CPU and delay adverts.
 const PAUSE: Duration = Duration::from_millis(1);
 
+/// A capture takes several descriptors, and checks must not use up those that sockets and process starts need.
+static PERMITS: LazyLock<Semaphore> = LazyLock::new(|| {
+    let files = getrlimit(Resource::RLIMIT_NOFILE).map_or(0, |(soft, _)| soft);
+    Semaphore::new(usize::try_from(files / 16).map_or(MAX_CAPTURES, |share| share.min(MAX_CAPTURES)))
+});
+
 /// Selects one line for the log from a child's standard error of any length.
-pub(super) trait Excerpt: Default {
+pub(crate) trait Excerpt: Default {
     /// Feeds in the next bytes of the child's output.
     fn push(&mut self, bytes: &[u8]);
     /// Returns the line of the child's output that was kept for the log, truncated and with control characters escaped.
     fn into_line(self) -> Option<String>;
 }
 
-/// A pipe for a child's standard error, which is read while the child runs.
+/// The standard error of one child. All functions must be called inside a tokio runtime.
 #[derive(Debug)]
-pub(super) struct StderrCapture<E> {
-    reader: Receiver,
-    /// The write end of the child's standard error pipe. It is also open for reading, so the child never gets SIGPIPE.
-    child_end: File,
+pub(crate) struct StderrCapture<E> {
+    /// `None` if the output is discarded, because resources are scarce.
+    pipe: Option<Pipe>,
     excerpt: E,
 }
 
+impl StderrCapture<HeadAndTail> {
+    /// Returns the capture and the standard error for a `vrrp_script` or a `MISC_CHECK`.
+    pub(crate) fn for_check() -> (Self, Option<File>) {
+        let (pipe, child_end) =
+            PERMITS.try_acquire().ok().and_then(|permit| Pipe::open(Some(permit)).ok()).unzip();
+        (Self { pipe, excerpt: HeadAndTail::default() }, child_end)
+    }
+}
+
+impl StderrCapture<ExitReason> {
+    /// Returns the capture and the standard error for an agent. Its drain stands by from the beginning.
+    pub(super) async fn for_agent() -> (Self, Option<File>) {
+        let (mut pipe, child_end) = Pipe::open(None).ok().unzip();
+        if let Some(pipe) = &mut pipe {
+            pipe.drain = start_drain(&pipe.reader).await.ok();
+        }
+        (Self { pipe, excerpt: ExitReason::default() }, child_end)
+    }
+
+    /// Resumes reading the standard error of an agent that a previous worker process started.
+    pub(super) fn adopt(pipe: Option<File>) -> Self {
+        Self { pipe: pipe.and_then(|pipe| Pipe::adopt(&pipe).ok()), excerpt: ExitReason::default() }
+    }
+}
+
 impl<E: Excerpt> StderrCapture<E> {
-    /// Creates the standard error pipe for a new child process. Must be called inside a tokio runtime.
-    pub(super) fn open() -> io::Result<Self> {
-        let (reader, child_end) = open_pipe()?;
-        Ok(Self { reader, child_end, excerpt: E::default() })
-    }
-
-    /// Resumes reading a child's standard error pipe after a worker process was restarted. `child_end` is the pipe's
-    /// write end. Must be called inside a tokio runtime.
-    pub(super) fn adopt(child_end: File) -> io::Result<Self> {
-        // A separate open file description, because the child's end must keep blocking.
-        let path = format!("/proc/self/fd/{}", child_end.as_raw_fd());
-        let reader = File::options().read(true).custom_flags(libc::O_NONBLOCK).open(path)?;
-        Ok(Self { reader: Receiver::from_file(reader)?, child_end, excerpt: E::default() })
-    }
-
-    /// Duplicates the write end of the standard error pipe, for a child process to use.
-    pub(super) fn writer(&self) -> Option<File> {
-        self.child_end.try_clone().ok()
-    }
-
-    /// Reads a child's standard error until `exit` completes. Returns the result of `exit` and the line
-    /// selected for the log.
-    pub(super) async fn read_until<T>(mut self, exit: impl Future<Output = T>) -> (T, Option<String>) {
-        let mut exit = std::pin::pin!(exit);
+    /// Reads the child's standard error until `exit` completes. Returns the result of `exit` and the line selected for
+    /// the log. Does not wait for processes that the child has left behind.
+    pub(crate) async fn read_until<T>(self, exit: impl Future<Output = T>) -> (T, Option<String>) {
+        let Self { pipe: Some(mut pipe), mut excerpt } = self else { return (exit.await, None) };
+        let Pipe { reader, drain, .. } = &mut pipe;
+        let read = async {
+            tokio::join!(read_to_end(reader, &mut excerpt), ensure_drain(reader, drain, STANDBY_DELAY))
+        };
+        let mut exit = pin!(exit);
         let result = tokio::select! {
             biased;
             result = &mut exit => result,
-            () = read_to_end(&self.reader, &mut self.excerpt) => exit.await,
+            _ = read => exit.await,
         };
-        (result, self.finish())
-    }
-
-    /// Reads the remaining output after the child has exited, and returns the selected line. Processes that
-    /// the child left behind may go on writing.
-    fn finish(mut self) -> Option<String> {
-        read_available(&self.reader, &mut self.excerpt);
-        // Those processes would otherwise block for ever once the pipe is full.
-        let flags = fcntl(&self.child_end, FcntlArg::F_GETFL).map(OFlag::from_bits_retain);
-        let flags = flags.map(|flags| FcntlArg::F_SETFL(flags | OFlag::O_NONBLOCK));
-        // `fcntl` cannot fail for a pipe.
-        let _ = flags.and_then(|flags| fcntl(&self.child_end, flags));
-        self.excerpt.into_line()
+        pipe.is_closed = read_available(&pipe.reader, &mut excerpt);
+        if !pipe.is_closed && pipe.drain.is_none() {
+            tokio::spawn(pipe.hand_over());
+        }
+        (result, excerpt.into_line())
     }
 }
 
-/// Waits for `exit` while reading the process's standard error, if captured. Returns the result and one line to log.
-pub(super) async fn wait_capturing<T>(
-    exit: impl Future<Output = T>,
-    stderr: Option<StderrCapture<impl Excerpt>>,
-) -> (T, Option<String>) {
-    match stderr {
-        Some(stderr) => stderr.read_until(exit).await,
-        None => (exit.await, None),
+/// The read end of a standard error pipe. Dropping it leaves the pipe to a drain.
+#[derive(Debug)]
+struct Pipe {
+    reader: Receiver,
+    drain: Option<Drain>,
+    /// All write ends are known to be closed.
+    is_closed: bool,
+    _permit: Option<SemaphorePermit<'static>>,
+}
+
+impl Pipe {
+    /// Creates a pipe, and also returns the child's end. The child can open `/dev/stderr` as any user, and never gets
+    /// SIGPIPE, because its end is open for reading too.
+    fn open(permit: Option<SemaphorePermit<'static>>) -> io::Result<(Self, File)> {
+        let (reader, writer) = io::pipe()?;
+        fchmod(writer.as_fd(), Mode::from_bits_truncate(MARKED_MODE))?;
+        let child_end = File::options().read(true).write(true).open(path_of(&writer))?;
+        let reader = Receiver::from_owned_fd(OwnedFd::from(reader))?;
+        Ok((Self { reader, drain: None, is_closed: false, _permit: permit }, child_end))
+    }
+
+    /// Replaces the active drain of `pipe`, which would discard the agent's exit reason, with one that stands by.
+    fn adopt(pipe: &File) -> io::Result<Self> {
+        let previous = drains_of(pipe.metadata()?.ino());
+        let reader = Receiver::from_file(open_reader(path_of(pipe))?)?;
+        let drain = start_drain_blocking(&reader).ok();
+        for process in previous {
+            // It cannot have exited while `pipe` is open for writing.
+            let _ = kill(process, Signal::SIGKILL);
+        }
+        Ok(Self { reader, drain, is_closed: false, _permit: None })
+    }
+
+    /// Discards the output until a drain has started or the pipe is closed.
+    async fn hand_over(mut self) {
+        let mut discarded = HeadAndTail::default();
+        tokio::select! {
+            () = read_to_end(&self.reader, &mut discarded) => {}
+            () = ensure_drain(&self.reader, &mut self.drain, Duration::ZERO) => {}
+        }
     }
 }
 
-/// Creates a pipe for a child's standard error, and returns the read end and the child's end. Must be called inside a
-/// tokio runtime.
-pub(super) fn open_pipe() -> io::Result<(Receiver, File)> {
-    let (reader, writer) = io::pipe()?;
-    fchmod(writer.as_fd(), Mode::from_bits_truncate(STDERR_MODE))?;
-    let child_end = format!("/proc/self/fd/{}", writer.as_raw_fd());
-    let child_end = File::options().read(true).write(true).open(child_end)?;
-    Ok((Receiver::from_owned_fd(OwnedFd::from(reader))?, child_end))
+impl Drop for Pipe {
+    fn drop(&mut self) {
+        let is_closed = self.is_closed || read_available(&self.reader, &mut HeadAndTail::default());
+        match self.drain.take() {
+            Some(drain) if is_closed => drain.cancel(),
+            // The check was cancelled. This process may be exiting, so the start cannot be left to a task.
+            None if !is_closed => drop(start_drain_blocking(&self.reader)),
+            _ => {}
+        }
+    }
+}
+
+fn path_of(descriptor: &impl AsRawFd) -> String {
+    format!("/proc/self/fd/{}", descriptor.as_raw_fd())
+}
+
+async fn start_drain(reader: &Receiver) -> io::Result<Drain> {
+    let pipe = open_reader(path_of(reader))?;
+    blocking::try_spawn(move || Drain::start(pipe))?.await
+}
+
+/// Like [`start_drain`]. It also uses a pool thread, so that the drain does not inherit the event loop's priority.
+fn start_drain_blocking(reader: &Receiver) -> io::Result<Drain> {
+    let (pipe, (sender, started)) = (open_reader(path_of(reader))?, mpsc::channel());
+    let _task = blocking::try_spawn(move || drop(sender.send(Drain::start(pipe))))?;
+    started.recv().map_err(io::Error::other)?
+}
+
+/// Starts a drain after `delay` unless there is one, and retries until that succeeds.
+async fn ensure_drain(reader: &Receiver, drain: &mut Option<Drain>, mut delay: Duration) {
+    while drain.is_none() {
+        sleep(delay).await;
+        *drain = start_drain(reader).await.ok();
+        delay = shortage::RETRY_INTERVAL;
+    }
 }
 
 /// Reads a pipe into `excerpt` until all its write ends are closed. Cancel-safe.
-pub(super) async fn read_to_end(reader: &Receiver, excerpt: &mut impl Excerpt) {
+async fn read_to_end(reader: &Receiver, excerpt: &mut impl Excerpt) {
     while reader.readable().await.is_ok() {
-        match drain(excerpt, |buffer| reader.try_read(buffer)) {
-            Drained::Closed => break,
-            Drained::Empty => {}
-            Drained::More => sleep(PAUSE).await,
+        match read_burst(excerpt, |buffer| reader.try_read(buffer)) {
+            PipeState::Closed => break,
+            PipeState::Empty => {}
+            PipeState::More => sleep(PAUSE).await,
         }
     }
 }
 
 /// Reads what is in a pipe into `excerpt`, without waiting. Returns whether all its write ends are closed.
-pub(super) fn read_available(reader: &Receiver, excerpt: &mut impl Excerpt) -> bool {
+fn read_available(reader: &Receiver, excerpt: &mut impl Excerpt) -> bool {
     // Not `try_read`: the runtime may not have noticed the last write yet.
-    drain(excerpt, |buffer| Ok(read(reader, buffer)?)) == Drained::Closed
+    read_burst(excerpt, |buffer| Ok(read(reader, buffer)?)) == PipeState::Closed
 }
 
-/// The state of a pipe after [`drain`].
+/// The state of a pipe after [`read_burst`].
 #[derive(PartialEq, Eq)]
-enum Drained {
+enum PipeState {
     Closed,
     Empty,
     More,
 }
 
 /// Reads a child's output into `excerpt`, up to the capacity of a pipe.
-fn drain(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> Drained {
+fn read_burst(excerpt: &mut impl Excerpt, mut read: impl FnMut(&mut [u8]) -> io::Result<usize>) -> PipeState {
     let mut buffer = [0; 4096];
     for _ in 0..PIPE / buffer.len() {
         match read(&mut buffer) {
-            Ok(0) => return Drained::Closed,
+            Ok(0) => return PipeState::Closed,
             Ok(length) => excerpt.push(&buffer[..length]),
-            Err(_) => return Drained::Empty,
+            Err(_) => return PipeState::Empty,
         }
     }
-    Drained::More
+    PipeState::More
 }
 
 /// Truncates a long line, and escapes control characters, line separators and bidirectional overrides.
@@ -169,7 +254,6 @@ mod tests {
     use vrrpd_model::config::Command;
 
     use super::*;
-    use crate::script::exit_reason::ExitReason;
     use crate::script::starter::Starter;
     use crate::script::{Group, Launch};
     use crate::script::{ScriptPermissions, write_executable};
@@ -185,8 +269,8 @@ mod tests {
         let mut permissions = ScriptPermissions::default();
         let permission = permissions.get(&Command { argv, account: None }).unwrap().clone();
         let args = vec![directory.to_str().unwrap().to_owned()];
-        let stderr = StderrCapture::<ExitReason>::open().unwrap();
-        let launch = Launch { stderr: stderr.writer(), ..Launch::new(permission, args) };
+        let (stderr, child_end) = StderrCapture::for_agent().await;
+        let launch = Launch { stderr: child_end, ..Launch::new(permission, args) };
         let leader = Starter::default().start(Group::default(), launch).await;
         let mut leader = leader.unwrap();
         let ended = timeout(LIMIT, stderr.read_until(leader.ended())).await;
@@ -203,20 +287,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn background_process_neither_blocks_nor_gets_sigpipe() {
+    async fn background_process_neither_blocks_nor_fails() {
         let directory = TempDir::new().unwrap();
         // With one FIFO for both directions, this test could read its own line back.
         let [gate, reply] = ["gate", "reply"].map(|name| directory.path().join(name));
         for fifo in [&gate, &reply] {
             nix::unistd::mkfifo(fifo, Mode::S_IRWXU).unwrap();
         }
-        let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo x >&2; echo lives >$1/reply) &\n\
+        let text = "#!/bin/sh\n(read x <$1/gate; head -c 200000 /dev/zero >&2; echo $? >$1/reply) &\n\
                     echo left >&2\nexit 1\n";
         assert_eq!(run(directory.path(), text).await, (Some(1), Some("left".to_owned())));
         let rest = tokio::task::spawn_blocking(move || {
             fs::write(&gate, "go\n").unwrap();
             fs::read_to_string(&reply).unwrap()
         });
-        assert_eq!(timeout(LIMIT, rest).await.expect("it does not wait").unwrap(), "lives\n");
+        assert_eq!(timeout(LIMIT, rest).await.expect("it does not wait").unwrap(), "0\n");
     }
 }

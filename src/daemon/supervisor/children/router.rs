@@ -11,6 +11,7 @@ use vrrpd_proto::engine::IpvsStatus;
 use vrrpd_proto::health::Problem;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::Alert;
+use vrrpd_sys::script::drain_abandoned_pipes;
 
 use super::bfd::BfdProcess;
 use super::checker::{CheckerEvent, CheckerProcess};
@@ -231,6 +232,8 @@ impl Children {
             }
             FromVrrp::Ready => {
                 self.checker.record_vrrp_start();
+                // This follows every upgrade, and every crash of the VRRP process or the whole daemon.
+                tokio::spawn(drain_abandoned_pipes());
                 return Some(ChildrenEvent::VrrpMessage(message));
             }
             _ => return Some(ChildrenEvent::VrrpMessage(message)),
@@ -239,6 +242,9 @@ impl Children {
     }
 
     fn route_checker(&mut self, event: CheckerEvent) -> Option<ChildrenEvent> {
+        if matches!(event, CheckerEvent::Failed(_)) {
+            tokio::spawn(drain_abandoned_pipes());
+        }
         match event {
             CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
             CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),

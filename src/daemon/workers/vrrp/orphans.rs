@@ -157,14 +157,12 @@ impl Candidate {
 fn orphan(process: ProcessId) -> Option<Orphan> {
     let pidfd = PidFd::open(process.pid).ok();
     // Checked after opening, so that the pidfd cannot refer to another process with the same pid.
-    process
-        .is_running()
-        .then(|| Orphan::new(process.pid, stderr(process, pidfd.as_ref()), exit(process, pidfd)))
+    process.is_running().then(|| Orphan::new(process.pid, stderr(process), exit(process, pidfd)))
 }
 
 /// Opens the stderr pipe of an orphaned agent, which the previous VRRP process was reading. All descriptors
 /// are searched, because a shell that redirects its standard error keeps the pipe under another number.
-fn stderr(process: ProcessId, pidfd: Option<&PidFd>) -> Option<File> {
+fn stderr(process: ProcessId) -> Option<File> {
     let mut descriptors = fs::read_dir(format!("/proc/{}/fd", process.pid)).ok()?.flatten();
     descriptors.find_map(|entry| {
         let is_anonymous = fs::read_link(entry.path()).ok()?.is_relative();
@@ -172,10 +170,7 @@ fn stderr(process: ProcessId, pidfd: Option<&PidFd>) -> Option<File> {
         if !pipe.file_type().is_fifo() || pipe.mode() & 0o777 != script::STDERR_MODE {
             return None;
         }
-        // Only a duplicate shares the flags of the agent's descriptor, which are changed when the agent exits.
-        let number = entry.file_name().to_str()?.parse().ok()?;
-        let duplicate = pidfd.and_then(|pidfd| pidfd.duplicate(number).ok()).map(File::from);
-        duplicate.or_else(|| File::options().read(true).write(true).open(entry.path()).ok())
+        File::options().read(true).write(true).open(entry.path()).ok()
     })
 }
 

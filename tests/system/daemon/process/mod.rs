@@ -11,5 +11,6 @@ pub(crate) mod privileges;
 pub(crate) mod settings;
 mod signals;
 mod start;
+mod stderr;
 mod system_service;
 mod worker;
