@@ -754,7 +754,7 @@ impl<'a> Supervisor<'a> {
         // The new binary restarts the FIFO scripts. Unread lines stay in the FIFOs.
         self.stop_fifo_scripts().await;
         std::mem::replace(&mut self.mailer, Mailer::start(envelope.clone())).finish().await;
-        self.children.pause_for_upgrade().await;
+        self.children.pause_for_upgrade(binary.resumes_scripts).await;
         self.signals.requeue_for_exec().await;
         if self.reload.take_queued().is_some() {
             signals::raise_sighup();

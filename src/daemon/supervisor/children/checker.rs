@@ -49,8 +49,8 @@ const DEFERRED: &str =
 const NOT_RUNNING: &str = "the checker process is not running";
 /// How long the checker process may go without a heartbeat at shutdown.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
-/// How long an upgrade waits for the checker process to exit by itself.
-const RETIRE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long an upgrade waits for the checker process to exit by itself. Starting its queued scripts takes a second.
+const RETIRE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The supervised checker process, and the state that a restarted one needs.
 pub(crate) struct CheckerProcess {
@@ -585,6 +585,13 @@ impl CheckerProcess {
             self.clear_undo_log();
         }
         is_clean
+    }
+
+    /// Makes the checker process start its queued notify scripts as at shutdown. [`Self::kill`] must follow.
+    pub(super) fn start_queued_scripts(&mut self) {
+        if self.resume.as_ref().is_some_and(|resume| !resume.queued().is_empty()) {
+            self.process.send(&ToChecker::Leave);
+        }
     }
 
     /// Ends the checker process for an upgrade. The next process takes over the IPVS table and the unfinished

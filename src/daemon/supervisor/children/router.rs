@@ -299,8 +299,12 @@ impl Children {
     }
 
     /// Kills the children that must not run during an upgrade. The VRRP process and the active BFD process keep running.
-    pub(crate) async fn pause_for_upgrade(&mut self) {
+    /// `resumes_scripts` is whether the new binary runs the checker process's queued notify scripts.
+    pub(crate) async fn pause_for_upgrade(&mut self, resumes_scripts: bool) {
         self.vrrp.send(&ToVrrp::ProbesSuspended);
+        if !resumes_scripts {
+            self.checker.start_queued_scripts();
+        }
         self.checker.kill().await;
         self.bfd.kill_standby().await;
         self.control.kill().await;

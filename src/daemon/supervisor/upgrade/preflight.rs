@@ -50,6 +50,9 @@ struct Hello {
     /// Whether the new binary tells the rollback process to exit once the upgrade is complete.
     #[serde(default)]
     dismisses: bool,
+    /// Whether the new binary runs the notify scripts that the checker process has left queued.
+    #[serde(default)]
+    resumes_scripts: bool,
 }
 
 /// The second line that the new binary prints in the preflight check, with the result.
@@ -82,6 +85,7 @@ pub(crate) struct NewBinary {
     /// Whether the configuration, as read by the new binary for an upgrade, lacks some of the running instances.
     pub(super) drops_instances: bool,
     pub(super) supports_rollback_process: bool,
+    pub(crate) resumes_scripts: bool,
 }
 
 /// Why the installed binary has failed the preflight check. `details` is empty, or has its exit status and error output.
@@ -121,7 +125,7 @@ pub(super) async fn check(
         .map_err(|error| PreflightError::NotStarted(path.clone(), error))?;
     let error_output = tokio::spawn(first_line(stderr));
     let mut stdout = BufReader::new(stdout);
-    let Hello { version, dismisses } = match read_json(&mut stdout, HELLO_TIMEOUT).await {
+    let Hello { version, dismisses, resumes_scripts } = match read_json(&mut stdout, HELLO_TIMEOUT).await {
         Ok(Some(hello)) => hello,
         Ok(None) => {
             let status = describe_exit(&mut child).await;
@@ -149,7 +153,14 @@ pub(super) async fn check(
         return Err(PreflightError::Truncated { version });
     }
     let config = exec::memory_file(&bytes).map_err(PreflightError::NoMemory)?;
-    Ok(NewBinary { file, version, config, drops_instances, supports_rollback_process: dismisses })
+    Ok(NewBinary {
+        file,
+        version,
+        config,
+        drops_instances,
+        supports_rollback_process: dismisses,
+        resumes_scripts,
+    })
 }
 
 fn spawn(
@@ -236,7 +247,7 @@ pub fn run_preflight(name: ProgramName, args: impl IntoIterator<Item = OsString>
 }
 
 fn report(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> io::Result<()> {
-    write_json(&Hello { version: VERSION.to_owned(), dismisses: true })?;
+    write_json(&Hello { version: VERSION.to_owned(), dismisses: true, resumes_scripts: true })?;
     match prepare(name, args) {
         Ok((config, drops_instances)) => {
             write_json(&CheckResult { refusal: None, drops_instances })?;
