@@ -33,7 +33,7 @@ case $options in
 *action=reboot*) [ -e killed.$node ] || echo "healthy node $node fenced" >> breaches; rm -f *.runs.$node ;;
 esac"#;
 /// Slow, so that a replaced process leaves scripts running and queued.
-const NOTIFY: &str = r#"sleep 0.4; echo $4 > "${0%/*}/notified.$1.$3""#;
+const NOTIFY: &str = r#"sleep 0.4; echo $5 > "${0%/*}/notified.$1.$2""#;
 
 /// A setting that an edit adds or removes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,21 +99,23 @@ impl EditedPair {
         let (home, [name, unit]) = (self.directory.path().display(), self.names());
         let with = |setting, text: &str| if self.has(setting) { text.to_owned() } else { String::new() };
         let link = u8::from(self.has(Setting::SecondInterface));
-        let notify = format!("notify \"{home}/notify {node}\"");
-        let common = format!("interface eth{link};nopreempt;priority {};{notify}", 150 - 50 * node);
+        // A rename is not notified, so a label identifies each object.
+        let [notify, notify_group] =
+            ["instance", "group"].map(|label| format!("notify \"{home}/notify {node} {label}\""));
+        let common = format!("interface eth{link};nopreempt;priority {}", 150 - 50 * node);
         let service = |name, more: &str| {
             format!("vrrp_service {name} {{;agent {home}/agent;params {{;node {node};{more}}};}};")
         };
         let fence = |node| format!("fence n{node} {{;agent {home}/fence;params {{;plug {node};}};}};");
         [
             "global_defs {;vrrp_version 3;script_user root;};".to_owned(),
-            format!("vrrp_instance {name} {{;{common};virtual_router_id 51;virtual_ipaddress {{;{VIP};}};"),
+            format!("vrrp_instance {name} {{;{common};{notify};virtual_router_id 51;virtual_ipaddress {{;{VIP};}};"),
             with(Setting::Vmac, "use_vmac;vmac_xmit_base;"),
             with(Setting::Unicast, &format!("unicast_peer {{;10.{link}.0.{};}};", 2 - node)),
             "};".to_owned(),
             with(Setting::Grouped, &format!(
                 "vrrp_instance mail {{;{common};virtual_router_id 52;virtual_ipaddress {{;10.0.0.101;}};}};\
-                 vrrp_sync_group both {{;group {{;{name};mail;}};{notify};}};"
+                 vrrp_sync_group both {{;group {{;{name};mail;}};{notify_group};}};"
             )),
             service("db", &with(Setting::OtherParameter, "mode fast;")),
             with(Setting::SecondService, &service("app", "")),
@@ -169,7 +171,9 @@ impl EditedPair {
             let services = status["instances"][0]["takeover"]["services"].as_array();
             services.is_some_and(|services| services.iter().all(|service| service["state"] == service_state))
         };
-        self.names().iter().all(|name| self.read(&format!("notified.{node}.{name}")) == state)
+        let is_notified = |label| self.read(&format!("notified.{node}.{label}")) == state;
+        is_notified("instance")
+            && (!self.has(Setting::Grouped) || is_notified("group"))
             && [runs("db"), runs("app")] == [is_master, is_master && self.has(Setting::SecondService)]
             && self.nodes[node].host().ip_output("address").contains(VIP) == is_master
             && reports_it()
