@@ -12,7 +12,7 @@ use super::reader::{ReadError, Reader};
 use super::review::{self, Review, Running};
 use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
 
-/// Who waits for a preview.
+/// The command or upgrade that has requested a preview.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Recipient {
     Command {
