@@ -483,9 +483,15 @@ impl Node {
 
     /// Like [`Self::restart`], with the given binary.
     pub(crate) fn restart_as(&self, binary: &Path) {
+        self.restart_with(binary, &[]);
+    }
+
+    /// Like [`Self::restart_as`], with command line options.
+    pub(crate) fn restart_with(&self, binary: &Path, options: &[&str]) {
         // The previous supervisor locks its pid file until it has exited. It is reaped only after the start.
         self.host.wait(EVENT_TIMEOUT, || has_exited(self.supervisor()));
         let mut command = self.host.command(binary, self.directory.path());
+        command.args(options);
         let (child, _) = self.host.spawn(&self.host.namespace, &self.log, &mut command);
         let _status = self.child.replace(child).wait();
     }

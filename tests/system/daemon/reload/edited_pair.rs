@@ -73,6 +73,11 @@ impl EditedPair {
         pair
     }
 
+    pub(super) fn restart(&self, node: usize) {
+        let daemon = &self.nodes[node];
+        daemon.restart_with(&daemon.directory().join("vrrpd"), &["-i", &format!("n{node}")]);
+    }
+
     pub(super) fn has(&self, setting: Setting) -> bool {
         self.settings.contains(&setting)
     }

@@ -114,7 +114,7 @@ impl Run {
         let _already_gone = kill(victim, Signal::SIGKILL);
         if is_supervisor {
             self.pair.lab.wait(LIMIT, "the supervisor has exited", || daemon.exit_status().is_some());
-            daemon.restart();
+            self.pair.restart(node);
         }
         self.pair.lab.wait(LIMIT, "the node runs again", || {
             !restarts || daemon.count_log("Startup complete") > starts
@@ -128,7 +128,7 @@ impl Run {
         daemon.kill();
         self.pair.run(1 - master, "wait web master --timeout 60");
         fs::remove_file(flag).unwrap();
-        daemon.restart();
+        self.pair.restart(master);
         assert_eq!(self.pair.settle(), 1 - master);
     }
 }
