@@ -134,7 +134,8 @@ fn a_notify_script_that_was_queued_when_the_worker_died_runs_once() {
         assert_eq!(output(), "backup\n", "the notify script of MASTER waits for that of BACKUP");
         let worker = node.worker().expect("the vrrp pid file names a process");
         kill(worker, Signal::SIGKILL).unwrap();
-        lab.wait(Duration::from_secs(5), "the notify script of MASTER ran", || {
+        // The new process waits until the script of BACKUP has run for 10 s.
+        lab.wait(Duration::from_secs(15), "the notify script of MASTER ran", || {
             output() == "backup\nmaster\n"
         });
 
