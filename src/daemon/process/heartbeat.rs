@@ -51,8 +51,9 @@ impl Heartbeat {
         let timeout = if self.has_started { TIMEOUT } else { START_TIMEOUT };
         let last_alive = last.unwrap_or(Instant::ZERO).max(self.from);
         let is_hung = now.since(last_alive) >= timeout;
-        // A worker that has been killed but does not exit is checked again.
-        self.next = if is_hung { now + TIMEOUT } else { last_alive + timeout };
+        // A worker that has been killed but does not exit is checked again. So is one with a longer timeout for a start or
+        // a reload, which its next heartbeat ends.
+        self.next = if is_hung { now + TIMEOUT } else { (last_alive + timeout).min(now + TIMEOUT) };
         is_hung
     }
 }
@@ -116,9 +117,12 @@ mod tests {
     }
 
     #[test]
-    fn a_heartbeat_in_the_future_postpones_the_check() {
+    fn a_heartbeat_in_the_future_extends_the_timeout_only_until_the_next_one() {
         let mut heartbeat = Heartbeat::new(at(0));
-        assert!(!heartbeat.is_hung(at(5_000), Some(at(14_000))));
-        assert_eq!(heartbeat.next(), at(19_000));
+        for last in [64_000, 64_000, 11_000] {
+            assert!(!heartbeat.is_hung(heartbeat.next(), Some(at(last))));
+        }
+        assert_eq!(heartbeat.next(), at(16_000));
+        assert!(heartbeat.is_hung(at(16_000), Some(at(11_000))));
     }
 }
