@@ -8,7 +8,7 @@ use vrrpd_control::Outcome;
 use vrrpd_proto::plan::Plan;
 
 use super::clients::OnNewErrors;
-use super::reader::{ReadError, Reader};
+use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};
 use crate::daemon::workers::config_reader::{ReadRequest, ReadResult};
 
@@ -36,7 +36,7 @@ pub(crate) struct Previews {
 enum Stage {
     #[default]
     Idle,
-    Reading(Box<Reader>),
+    Reading(Reading),
     Read(Box<Result<ReadResult, ReadError>>),
     Reviewing(Box<Review>),
 }
@@ -50,10 +50,7 @@ impl Previews {
     pub(crate) fn start_next(&mut self, request: impl FnOnce() -> ReadRequest) {
         if matches!(self.stage, Stage::Idle) && !self.queue.is_empty() {
             self.messages.clear();
-            self.stage = match Reader::start(&request()) {
-                Ok(reader) => Stage::Reading(Box::new(reader)),
-                Err(error) => Stage::Read(Box::new(Err(error))),
-            };
+            self.stage = Stage::Reading(Reading::start(request()));
         }
     }
 
@@ -66,7 +63,7 @@ impl Previews {
     pub(crate) async fn ready(&mut self) {
         match &mut self.stage {
             Stage::Idle => pending().await,
-            Stage::Reading(reader) => self.stage = Stage::Read(Box::new(reader.result().await)),
+            Stage::Reading(reading) => self.stage = Stage::Read(reading.result().await),
             Stage::Read(_) => {}
             Stage::Reviewing(review) => review.observed().await,
         }

@@ -3,6 +3,7 @@
 //! A file system or a name service may block, while the supervisor must keep handling signals, restarting workers and pinging
 //! the watchdog. A reader that takes too long or uses too much memory is killed.
 
+use std::future::pending;
 use std::io;
 use std::process::Stdio;
 use std::time::Duration;
@@ -49,6 +50,40 @@ impl ReadError {
     /// Returns why the configuration was rejected or could not be read, or `None` if that has been logged already.
     pub(crate) fn reason(&self) -> Option<String> {
         (!matches!(self, Self::Rejected(Rejection::Invalid))).then(|| self.to_string())
+    }
+}
+
+/// The first stage of a reload or a preview.
+pub(super) enum Reading {
+    Child(Box<Reader>),
+    /// No process could be started. `None` once the result has been taken.
+    Done(Option<Box<Result<ReadResult, ReadError>>>),
+}
+
+impl Reading {
+    pub(super) fn start(request: ReadRequest) -> Self {
+        let result = match Reader::start(&request) {
+            Ok(reader) => return Self::Child(Box::new(reader)),
+            // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
+            Err(ReadError::NotStarted(error)) if error.raw_os_error() == Some(libc::EAGAIN) => {
+                shortage::report("Cannot fork, reading the configuration in the main process", &error);
+                request.wait_for_writers();
+                Ok(request.read(|| {}))
+            }
+            Err(error) => Err(error),
+        };
+        Self::Done(Some(Box::new(result)))
+    }
+
+    /// Waits for the result. Cancel-safe.
+    pub(super) async fn result(&mut self) -> Box<Result<ReadResult, ReadError>> {
+        match self {
+            Self::Child(reader) => Box::new(reader.result().await),
+            Self::Done(result) => match result.take() {
+                Some(result) => result,
+                None => pending().await,
+            },
+        }
     }
 }
 

@@ -17,7 +17,7 @@ use vrrpd_sys::notify::FifoFiles;
 use super::clients::{Clients, OnNewErrors};
 use super::known_interfaces::KnownInterfaces;
 use super::marker::ReloadMarker;
-use super::reader::{ReadError, Reader};
+use super::reader::{ReadError, Reading};
 use super::review::{self, Review, Running};
 use super::schedule::ScheduledReload;
 use crate::cli::Options;
@@ -60,10 +60,7 @@ pub(crate) struct Reload {
 enum Stage {
     #[default]
     Idle,
-    /// A child process is reading the new configuration for the reload.
-    Reading(Box<Reader>),
-    /// The configuration has been read, or reading it has failed.
-    Read(Box<Result<ReadResult, ReadError>>),
+    Reading(Reading),
     /// The new configuration is valid, and the reload is waiting for its probes and for the other nodes.
     Reviewing(Box<(Review, LoadedConfig)>),
     /// The new configuration is accepted, and the reload is waiting for the notify FIFO scripts to exit.
@@ -116,7 +113,7 @@ impl Reload {
 
     /// Whether a reload is in progress that will still see a change made to the configuration now.
     fn has_yet_to_read(&self) -> bool {
-        matches!(&self.stage, Stage::Reading(reader) if !reader.has_begun())
+        matches!(&self.stage, Stage::Reading(Reading::Child(reader)) if !reader.has_begun())
     }
 
     /// Makes the `vrrpd reload` command `id` wait for the first reload that sees the configuration as it is now. The
@@ -133,26 +130,17 @@ impl Reload {
         self.count = self.count.wrapping_add(1);
         self.retry_at = None;
         let request = ReadRequest::for_reload(options, Some(current), self.count, self.interfaces.names());
-        self.stage = match Reader::start(&request) {
-            Ok(reader) => Stage::Reading(Box::new(reader)),
-            // Only when PIDs are exhausted: without memory or descriptors the supervisor could not read it either.
-            Err(ReadError::NotStarted(error)) if error.raw_os_error() == Some(libc::EAGAIN) => {
-                shortage::report("Cannot fork, reading the configuration in the main process", &error);
-                request.wait_for_writers();
-                Stage::Read(Box::new(Ok(request.read(|| {}))))
-            }
-            Err(error) => Stage::Read(Box::new(Err(error))),
-        };
+        self.stage = Stage::Reading(Reading::start(request));
     }
 
     /// Remembers a request for a reload that cannot start now, unless the reload in progress covers it.
     pub(crate) fn enqueue(&mut self, policy: OnNewErrors) {
         match &mut self.stage {
-            Stage::Reading(reader) if !reader.has_begun() => {
+            Stage::Reading(Reading::Child(reader)) if !reader.has_begun() => {
                 self.policy = self.policy.max(policy);
                 return;
             }
-            Stage::Reading(reader) if !self.was_superseded => reader.hurry(),
+            Stage::Reading(Reading::Child(reader)) if !self.was_superseded => reader.hurry(),
             _ => {}
         }
         self.queued = self.queued.max(Some(policy));
@@ -318,13 +306,15 @@ impl Stage {
     async fn finished(&mut self, fifos: &mut FifoFiles) -> ReloadEvent {
         match self {
             Self::Idle | Self::Applying(_) => return pending().await,
-            Self::Read(_) => {}
-            Self::Reading(reader) => *self = Self::Read(Box::new(reader.result().await)),
+            Self::Reading(reading) => {
+                let result = reading.result().await;
+                *self = Self::Idle;
+                return ReloadEvent::Read(result);
+            }
             Self::Reviewing(reviewed) => reviewed.0.observed().await,
             Self::StoppingFifoScripts(_) => fifos.wait_for_readers().await,
         }
         match std::mem::take(self) {
-            Self::Read(result) => ReloadEvent::Read(result),
             Self::Reviewing(reviewed) => ReloadEvent::Reviewed(reviewed),
             Self::StoppingFifoScripts(config) => ReloadEvent::Ready(config),
             Self::Idle | Self::Applying(_) | Self::Reading(_) => pending().await,
