@@ -30,13 +30,17 @@ impl SplitModel {
 
     /// Returns the configuration with its VRRP instances deserialized.
     pub(crate) fn unpack(&self) -> BaseModel {
-        self.unpack_after(&FxHashMap::default())
+        self.with_instances(self.instances.unpack())
     }
 
     /// Like [`Self::unpack`], but reuses the instances whose hashes are in `running`.
     pub(super) fn unpack_after(&self, running: &FxHashMap<u64, Arc<VrrpInstance>>) -> BaseModel {
+        self.with_instances(self.instances.unpack_after(running).0)
+    }
+
+    fn with_instances(&self, instances: Vec<Arc<VrrpInstance>>) -> BaseModel {
         let mut model = self.base.clone();
-        model.without_servers_mut().instances = self.instances.unpack_after(running).0;
+        model.without_servers_mut().instances = instances;
         model
     }
 

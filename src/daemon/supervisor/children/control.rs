@@ -107,6 +107,9 @@ pub(super) enum ControlEvent {
 }
 
 impl ControlProcess {
+    /// Timeout for a poll of the other nodes. It may have to wait for an earlier poll, and each for a silent node.
+    pub(crate) const POLL_TIMEOUT: Duration = Duration::from_secs(8);
+
     /// Creates the supervisor's state for a control process that will listen at `path`. [`Self::configure`] opens the
     /// sockets. After an upgrade, `sockets` are the inherited listeners.
     pub(crate) fn new(

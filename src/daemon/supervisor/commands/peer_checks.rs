@@ -12,9 +12,8 @@ use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, outcome_of};
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
 use super::socket::CommandId;
+use crate::daemon::supervisor::children::ControlProcess;
 
-/// Timeout for the control process's answer. It may have to wait for an earlier poll, and each for a silent node.
-const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 /// Pause between the polls of an incomplete takeover.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a takeover may be incomplete while no node is working on it. Reports lag behind the adverts.
@@ -123,7 +122,7 @@ impl PeerChecks {
             let check = &mut self.checks[index];
             if !check.is_sent {
                 check.is_sent = true;
-                check.due = now + ANSWER_TIMEOUT;
+                check.due = now + ControlProcess::POLL_TIMEOUT;
                 return Some(Step::Ask(check.id, check.stage.query()));
             }
             let check = self.checks.remove(index);

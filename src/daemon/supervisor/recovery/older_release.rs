@@ -1,16 +1,15 @@
 //! Reconstructs the notification records that releases up to 84e3157 do not write to the state file.
 
 use std::ffi::OsString;
-use std::path::Path;
 
 use rustc_hash::FxHashMap;
-use vrrpd_model::config::{Command, Model, NotifyScripts};
+use vrrpd_model::config::{Model, NotifyScripts};
 use vrrpd_proto::notify::state_name;
 use vrrpd_proto::vrrp::State;
 use vrrpd_sys::notify::NotifyRunner;
 
 use crate::daemon::ipc::state_records::{MAX_SCRIPTS, Record, Records, build_hash, name_hash};
-use crate::daemon::process::procfs::{ProcessId, Stat};
+use crate::daemon::process::procfs::{ProcessId, Stat, runs};
 
 /// The notify scripts that the VRRP process of an older release is waiting for, each with the state that it reports.
 /// They are keyed like the records of their instances and sync groups.
@@ -63,13 +62,6 @@ fn states_of(line: &[OsString], subject: [&str; 2], scripts: &NotifyScripts) -> 
             generic == state_name(*state) || own.as_ref().is_some_and(|own| runs(line, own))
         })
         .map(|(state, _)| state)
-}
-
-/// Whether `line` runs `command`. An interpreter may precede the program, whose directory may have been resolved.
-fn runs(line: &[OsString], command: &Command) -> bool {
-    let is_same =
-        |(found, wanted): (&OsString, &String)| Path::new(found).file_name() == Path::new(wanted).file_name();
-    line.len() >= command.argv.len() && line.iter().rev().zip(command.argv.iter().rev()).all(is_same)
 }
 
 /// Adds a record for each sync group whose members were all in one state, unless the writer has saved the groups.

@@ -2,7 +2,6 @@
 //! of the changed probes, a poll of the other nodes, and the plan.
 
 use std::collections::HashSet;
-use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::{LocalBoxFuture, MaybeDone, maybe_done};
@@ -22,9 +21,6 @@ use crate::daemon::supervisor::recovery::Recovery;
 use crate::daemon::supervisor::upgrade::IgnoredChecks;
 use crate::daemon::workers::checker::{ProcessSettings, try_probes};
 use crate::daemon::workers::config_reader::{LoadedConfig, ReadResult, Rejection};
-
-/// Timeout for the control process to poll the other nodes.
-const POLL_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// The parts of the running daemon that a review consults.
 pub(crate) struct Running<'a> {
@@ -85,7 +81,7 @@ impl Review {
         });
         let cluster = async {
             let Some(answer) = answer else { return ClusterFacts::default() };
-            timeout(POLL_TIMEOUT, answer)
+            timeout(ControlProcess::POLL_TIMEOUT, answer)
                 .await
                 .ok()
                 .and_then(Result::ok)
@@ -103,8 +99,9 @@ impl Review {
 
     /// Makes the plan for the node's current state.
     pub(super) fn into_plan(self, running: &Running<'_>, is_forced: bool) -> Plan {
-        let records = running.recovery.states().records();
         let Self { old, new, observations } = self;
+        let records =
+            if old.instances.is_empty() { Records::default() } else { running.recovery.states().records() };
         let (probes, cluster) = std::pin::pin!(observations).take_output().unwrap_or_default();
         let mut facts = Facts { probes, cluster, is_forced, ..Facts::default() };
         let maintenance: HashSet<_> = running.admin.maintenance_keys().collect();

@@ -20,7 +20,7 @@ pub(super) struct EndsMaintenance(String);
 pub(super) fn needs_reload(handover: &Handover, model: &Model) -> Result<bool, EndsMaintenance> {
     let keys: HashSet<_> = model.instances.iter().map(|instance| instance.key()).collect();
     let dropped: Vec<_> = handover.instances.iter().filter(|saved| !keys.contains(&saved.instance)).collect();
-    if dropped.is_empty() || handover.carries_maintenance {
+    if dropped.is_empty() || handover.previews_edits {
         return Ok(!dropped.is_empty());
     }
     let store = AdminStore::load(&handover.pid_files);

@@ -60,9 +60,6 @@ pub(crate) struct Handover {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) ignored_checks: Option<Vec<Test>>,
     pub(crate) instances: Vec<SavedInstance>,
-    /// Whether the writer keeps the maintenance of an instance whose key a reload changes.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(super) carries_maintenance: bool,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
     #[serde(deserialize_with = "kernel_model::deserialize")]
@@ -78,7 +75,8 @@ pub(crate) struct Handover {
     /// Hashes of the running configuration and its errors; `None` from a version that does not record them.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) error_baseline: Option<ErrorBaseline>,
-    /// Whether the writer rejects an upgrade that would apply an unsafe edit of a `vrrp_takeover` block.
+    /// Whether the writer rejects an upgrade that would apply an unsafe edit of a `vrrp_takeover` block, and keeps the
+    /// maintenance of an instance whose key a reload changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) previews_edits: bool,
     /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
@@ -239,7 +237,6 @@ impl Handover {
             pid_files: pid_files.clone(),
             model: stored,
             previews_edits: true,
-            carries_maintenance: true,
             ..Self::default()
         }
     }

@@ -1,16 +1,13 @@
 //! Infers the unfinished notify scripts after an upgrade from a release that does not record them, such as 84e3157.
 
-use std::ffi::OsString;
 use std::fs;
-use std::path::Path;
 
 use nix::unistd::{Pid, getsid};
-use vrrpd_model::config::Command;
 use vrrpd_proto::balancer::{Balancer, NotifyQueue, NotifyScript};
 use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::checker_resume::{ResumeUpdate, RunningScript};
-use crate::daemon::process::procfs::Stat;
+use crate::daemon::process::procfs::{Stat, runs};
 
 /// Finds the running scripts by their command lines. If one reports an outdated state, the script of the current state
 /// was queued behind it.
@@ -43,12 +40,4 @@ pub(super) fn unfinished_scripts(balancer: &Balancer) -> Vec<ResumeUpdate> {
     }
     running.sort_by_key(|script| script.since);
     running.into_iter().map(ResumeUpdate::Running).chain(queued).collect()
-}
-
-/// Whether a process with these `arguments` runs `command`, possibly in an interpreter.
-fn runs(arguments: &[OsString], command: &Command) -> bool {
-    let tail = &arguments[arguments.len().saturating_sub(command.argv.len())..];
-    let ([found, found_args @ ..], [program, args @ ..]) = (tail, &command.argv[..]) else { return false };
-    Path::new(found).file_name() == Path::new(program).file_name()
-        && found_args.iter().eq(args.iter().map(String::as_str))
 }

@@ -194,3 +194,19 @@ fn maintenance_from_a_released_version_follows_a_recreated_instance() {
     restart();
     assert_kept("a restart");
 }
+
+#[test]
+fn an_upgrade_is_refused_if_the_released_version_would_end_a_maintenance() {
+    let lab = Lab::new(1);
+    let other =
+        "vrrp_instance other {\ninterface eth0\nvirtual_router_id 9\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n";
+    let node =
+        lab.host(1).start_copy_of(&downloads::released("84e3157"), &(configuration("web", 200) + other), &[]);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    run_ok(&node, &["maintenance", "on", "web", "--force", "--release"]);
+    node.install_binary(env!("CARGO_BIN_EXE_vrrpd").as_ref());
+    node.write_configuration(&configuration("web", 200).replace("id 51", "id 52"));
+    let (status, output) = run_command(&node, &["upgrade"]);
+    assert!(status == Some(1) && output.contains("would end the maintenance of web"), "{output}");
+    assert!(run_ok(&node, &["status"]).contains("in maintenance"));
+}
