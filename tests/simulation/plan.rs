@@ -79,6 +79,8 @@ fn an_identity_changes_only_in_maintenance_with_stopped_services() {
     for (from, to, needs_maintenance) in [
         (TAKEOVERS, "", true),
         (TAKEOVERS, &swapped, true),
+        (TAKEOVERS, &swapped.replace("db", "sql").replace("mta", "smtp"), true),
+        ("mta", "smtp", false),
         ("10.0.0.3", "10.0.0.4", true),
         (":2379", ":2379 http://10.0.0.4:2379", false),
         ("priority 90", "priority 90;authentication {;auth_type PASS;auth_pass hunter2;}", true),

@@ -544,6 +544,10 @@ impl<'a> Supervisor<'a> {
         configs.into_iter().flatten().map(|config| config.config.vrrp_model()).collect()
     }
 
+    fn has_takeovers(&self) -> bool {
+        !self.config.longest_stop.is_zero() || self.recovery.states().records().has_takeovers()
+    }
+
     fn write_inventory(&self) {
         self.recovery.write_inventory(self.models());
         os::trim_heap();
@@ -619,7 +623,7 @@ impl<'a> Supervisor<'a> {
                 self.commands.reply(id, self.previews.outcome(plan))
             }
             Some((Recipient::Upgrade, plan)) => {
-                if let Err(error) = self.upgrade.accept_plan(plan) {
+                if let Err(error) = self.upgrade.accept_plan(plan, self.has_takeovers()) {
                     self.fail_upgrade(&error);
                 }
             }
@@ -830,8 +834,7 @@ impl<'a> Supervisor<'a> {
         self.reload.cancel();
         self.previews.interrupt();
         self.fifos.stop();
-        let has_takeovers =
-            !self.config.longest_stop.is_zero() || self.recovery.states().records().has_takeovers();
+        let has_takeovers = self.has_takeovers();
         // Services can take minutes to stop, and routers must keep forwarding to the VIPs meanwhile.
         if !has_takeovers {
             self.children.stop_bfd_first().await;

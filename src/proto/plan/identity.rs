@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashMap};
 
 use vrrpd_model::cluster::incompatible_keyword;
-use vrrpd_model::config::{LeaseStore, StoreLoss, VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_model::config::{LeaseStore, Model, StoreLoss, VrrpInstance, VrrpService, VrrpTakeover};
 
 use super::edit::Edit;
 use super::facts::Facts;
@@ -118,8 +118,19 @@ fn share_endpoint(old: &LeaseStore, new: &LeaseStore) -> bool {
 
 /// Returns a service of the running block `from` that another block gets, whose master may be another node.
 fn moved_service<'a>(edit: &Edit<'a>, from: &'a VrrpTakeover) -> Option<(&'a VrrpService, &'a VrrpTakeover)> {
-    edit.new.model.takeovers.iter().filter(|to| to.name != from.name).find_map(|to| {
-        let service = from.services().find(|old| to.services().any(|new| new.name == old.name))?;
+    let takeovers = &edit.new.model.takeovers;
+    let has_name = |model: &Model, service: &VrrpService| {
+        model.takeovers.iter().flat_map(VrrpTakeover::services).any(|one| one.name == service.name)
+    };
+    let is_renamed = |old: &VrrpService, new: &VrrpService| {
+        (&old.agent, &old.params) == (&new.agent, &new.params)
+            && !has_name(edit.new.model, old)
+            && !has_name(edit.old.model, new)
+    };
+    takeovers.iter().filter(|to| to.name != from.name).find_map(|to| {
+        let service = from
+            .services()
+            .find(|old| to.services().any(|new| new.name == old.name || is_renamed(old, new)))?;
         Some((&**service, to))
     })
 }

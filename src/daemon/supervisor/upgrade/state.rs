@@ -68,6 +68,11 @@ pub(crate) enum UpgradeError {
     PreflightTask(#[from] JoinError),
     #[error("the configuration has been edited, and {0}")]
     Edited(Rejection),
+    #[error(
+        "the running version cannot check the configuration for dangerous edits: {0}. Undo any edit, upgrade, and then \
+         apply it with `vrrpd reload`"
+    )]
+    Unchecked(Rejection),
     #[error("cannot execute {version}: {source}")]
     Execute { version: String, source: io::Error },
 }
@@ -111,11 +116,16 @@ impl Upgrade {
         step
     }
 
-    /// Continues the upgrade, unless it would apply an edit that is unsafe now. The new binary has judged the errors. After
-    /// an error, the caller must end the upgrade with [`Self::fail`].
-    pub(crate) fn accept_plan(&mut self, plan: Plan) -> Result<(), UpgradeError> {
-        if let Some(rejection) = plan.rejection.filter(|one| one.code != RejectionCode::Configuration) {
-            return Err(UpgradeError::Edited(rejection));
+    /// Continues the upgrade, unless it may apply an edit that is unsafe now. The new binary has judged the errors, so a
+    /// configuration that only this one cannot use matters only if there are takeovers to protect. After an error, the
+    /// caller must end the upgrade with [`Self::fail`].
+    pub(crate) fn accept_plan(&mut self, plan: Plan, has_takeovers: bool) -> Result<(), UpgradeError> {
+        match plan.rejection {
+            Some(rejection) if rejection.code != RejectionCode::Configuration => {
+                return Err(UpgradeError::Edited(rejection));
+            }
+            Some(rejection) if has_takeovers => return Err(UpgradeError::Unchecked(rejection)),
+            _ => {}
         }
         if let Stage::Previewing(binary) = std::mem::take(&mut self.stage) {
             self.stage = Stage::Ready(binary);
@@ -199,5 +209,18 @@ impl Upgrade {
     /// Whether a process is standing by to roll back the upgrade. Meanwhile systemd treats it as the main process.
     pub(crate) fn has_rollback_process(&self) -> bool {
         self.inherited.as_ref().is_some_and(InheritedState::has_rollback_process)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_configuration_that_cannot_be_compared_stops_an_upgrade_only_with_takeovers() {
+        for has_takeovers in [false, true] {
+            let plan = Plan::rejected(RejectionCode::Configuration, "timed out".to_owned());
+            assert_eq!(Upgrade::new(None, None).accept_plan(plan, has_takeovers).is_err(), has_takeovers);
+        }
     }
 }
