@@ -330,7 +330,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Settings(_)
                 | FromVrrp::Proven(_)
                 | FromVrrp::Notices(_)
-                | FromVrrp::UnsavedScripts(_)
+                | FromVrrp::QueuedScripts(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
                 | FromVrrp::Instances { .. },
@@ -712,7 +712,10 @@ impl<'a> Supervisor<'a> {
     /// Takes the next step of a requested upgrade, unless a reload, a process start or an operator command is
     /// in progress. Does not return if the new binary is executed.
     async fn advance_upgrade(&mut self) -> Result<(), UpgradeError> {
-        if !self.reload.is_idle() || self.children.is_busy() || self.commands.is_busy() {
+        if !self.reload.is_idle()
+            || self.children.is_busy(self.upgrade.resumes_scripts())
+            || self.commands.is_busy()
+        {
             return Ok(());
         }
         match self.upgrade.next_step() {

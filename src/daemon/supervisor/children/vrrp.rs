@@ -15,7 +15,7 @@ use vrrpd_sys::log::LogSettings;
 
 use super::needs;
 use crate::daemon::ipc::state_file::StateFile;
-use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, ToVrrp};
+use crate::daemon::ipc::vrrp::{FromVrrp, PackedConfig, QueuedScripts, ToVrrp};
 use crate::daemon::process::child::Child;
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::pid_files::ChildPidFile;
@@ -81,8 +81,8 @@ pub(crate) struct VrrpProcess {
     held_reload: Option<PackedConfig>,
     /// Some VRRP process has completed its startup, which proves that the configuration and the permissions work.
     has_been_ready: bool,
-    /// The last [`FromVrrp::UnsavedScripts`] of the running process.
-    has_unsaved_scripts: bool,
+    /// The last [`FromVrrp::QueuedScripts`] of the running process.
+    queued_scripts: QueuedScripts,
 }
 
 /// What the supervisor must do after the VRRP process has exited or could not be started.
@@ -117,7 +117,7 @@ impl VrrpProcess {
             is_being_replaced: false,
             held_reload: None,
             has_been_ready: false,
-            has_unsaved_scripts: false,
+            queued_scripts: QueuedScripts::None,
         })
     }
 
@@ -138,7 +138,7 @@ impl VrrpProcess {
     /// `--dont-respawn`.
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
-        self.has_unsaved_scripts = false;
+        self.queued_scripts = QueuedScripts::None;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }
@@ -226,8 +226,12 @@ impl VrrpProcess {
     }
 
     /// Whether the first startup is complete, no restart is in progress, and an upgrade would lose no notify script.
-    pub(super) fn is_settled(&self) -> bool {
-        self.has_been_ready && !self.is_being_replaced && self.is_running() && !self.has_unsaved_scripts
+    pub(super) fn is_settled(&self, resumes_scripts: bool) -> bool {
+        let resumable = if resumes_scripts { QueuedScripts::Saved } else { QueuedScripts::None };
+        self.has_been_ready
+            && !self.is_being_replaced
+            && self.is_running()
+            && self.queued_scripts <= resumable
     }
 
     pub(crate) fn condition(&self) -> Condition<'_> {
@@ -255,8 +259,8 @@ impl VrrpProcess {
     /// Waits for a message from the VRRP process, its exit, or the end of its restart delay. Cancel-safe.
     pub(super) async fn next(&mut self) -> Event<FromVrrp> {
         let event = self.process.next().await;
-        if let Event::Message(FromVrrp::UnsavedScripts(has_some)) = event {
-            self.has_unsaved_scripts = has_some;
+        if let Event::Message(FromVrrp::QueuedScripts(queued)) = event {
+            self.queued_scripts = queued;
         }
         if matches!(event, Event::Message(FromVrrp::Ready)) {
             self.has_been_ready = true;

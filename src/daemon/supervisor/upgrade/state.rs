@@ -93,6 +93,11 @@ impl Upgrade {
         !matches!(self.stage, Stage::Idle | Stage::Requested)
     }
 
+    /// Returns false if the next step executes a release that would lose queued notify scripts.
+    pub(crate) fn resumes_scripts(&self) -> bool {
+        !matches!(&self.stage, Stage::Ready(binary) if !binary.resumes_scripts)
+    }
+
     /// Accepts the `vrrpd upgrade` command with this id. No upgrade may be in progress.
     pub(crate) fn request(&mut self, id: u32, connection: Option<OwnedFd>) {
         self.command = Some((id, connection));

@@ -34,7 +34,7 @@ use crate::cli::ProgramName;
 use crate::daemon::ipc::bfd_listener::Listener;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
 use crate::daemon::ipc::state_file::StateWriter;
-use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, Start, ToVrrp, WorkerConfig};
+use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, QueuedScripts, Start, ToVrrp, WorkerConfig};
 use crate::daemon::process::context::Context;
 use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
@@ -115,8 +115,8 @@ struct Worker {
     is_orphaned: bool,
     /// The supervisor has sent [`ToVrrp::Retire`].
     is_retiring: bool,
-    /// The last [`FromVrrp::UnsavedScripts`].
-    has_unsaved_scripts: bool,
+    /// The last [`FromVrrp::QueuedScripts`].
+    queued_scripts: QueuedScripts,
     /// When a termination signal takes effect, and its name.
     delayed_stop: Option<(Instant, &'static str)>,
     /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
@@ -192,7 +192,7 @@ impl Worker {
             rollback: None,
             is_orphaned: false,
             is_retiring: false,
-            has_unsaved_scripts: false,
+            queued_scripts: QueuedScripts::None,
             delayed_stop: None,
             has_log_backlog: true,
             log_thread,
@@ -458,9 +458,7 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
-        if self.has_unsaved_scripts || self.is_reload_complete() {
-            self.report_unsaved_scripts();
-        }
+        self.report_queued_scripts();
         // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
@@ -473,7 +471,7 @@ impl Worker {
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
         if self.is_retiring
-            && !self.has_unsaved_scripts
+            && self.queued_scripts != QueuedScripts::Unsaved
             && !self.has_log_backlog
             && !self.reporter.is_blocked()
             && self.executor.is_settled()
@@ -501,11 +499,19 @@ impl Worker {
         self.reporter.send();
     }
 
-    fn report_unsaved_scripts(&mut self) {
-        let has_some =
-            self.executor.notify_scripts().upcoming().any(|id| !self.saved.states().has_record(id));
-        if std::mem::replace(&mut self.has_unsaved_scripts, has_some) != has_some {
-            self.reporter.queue(FromVrrp::UnsavedScripts(has_some));
+    fn report_queued_scripts(&mut self) {
+        // Only a reload removes records, so the other turns need not search thousands of queues.
+        let may_be_unsaved = self.queued_scripts == QueuedScripts::Unsaved || self.is_reload_complete();
+        let scripts = self.executor.notify_scripts();
+        let queued = match scripts.upcoming().next() {
+            None => QueuedScripts::None,
+            Some(_) if may_be_unsaved && scripts.upcoming().any(|id| !self.saved.states().has_record(id)) => {
+                QueuedScripts::Unsaved
+            }
+            Some(_) => QueuedScripts::Saved,
+        };
+        if std::mem::replace(&mut self.queued_scripts, queued) != queued {
+            self.reporter.queue(FromVrrp::QueuedScripts(queued));
         }
     }
 

@@ -114,3 +114,17 @@ fn an_upgrade_waits_for_the_scripts_of_what_it_removes() {
     site.finish(["BACKUP MASTER FAULT FAULT", "BACKUP MASTER FAULT"]);
     assert!(upgrade.wait().unwrap().success());
 }
+
+#[test]
+fn a_rollback_to_the_released_version_waits_for_queued_scripts() {
+    let site = Site::with_queued_scripts(CURRENT.as_ref());
+    site.node.install_binary(&downloads::released("84e3157"));
+    let pid_file = site.node.directory().join("vrrp.pid");
+    let mut rollback = Command::new(CURRENT).arg("-r").arg(pid_file).arg("upgrade").spawn().unwrap();
+    site.node.wait_for_log("Upgrade requested");
+    site.lab.assert_holds(Duration::from_secs(2), "the rollback waits", || {
+        site.node.count_log("Upgrading to") == 0
+    });
+    site.finish(["BACKUP MASTER FAULT"; 2]);
+    assert!(rollback.wait().unwrap().success());
+}
