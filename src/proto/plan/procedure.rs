@@ -34,8 +34,8 @@ pub(super) fn with_maintenance<'a>(
         ),
         if stops_master {
             format!(
-                "On the master, run `vrrpd maintenance on --force {old}`, which stops the services and releases the VIPs. \
-                 Apply the edit and reload."
+                "On the master, run `vrrpd maintenance on --force --release {old}`, which stops the services and \
+                 releases the VIPs. Apply the edit and reload."
             )
         } else {
             "On the master, apply the edit and reload.".to_owned()

@@ -28,6 +28,8 @@ pub(super) struct ServiceMove {
     final_state: AdminOverride,
     /// `--force`: the switchover continues even if a service fails to stop.
     force: bool,
+    /// `--release`: `maintenance --force` ends when the services have stopped, without waiting for a peer.
+    release: bool,
 }
 
 #[derive(Debug)]
@@ -42,16 +44,30 @@ enum Phase {
 
 impl ServiceMove {
     /// Begins to move the services of an instance or sync group from this node, which is MASTER, to a peer.
-    pub(super) fn away(now: Instant, unit: Unit<'_>, final_state: AdminOverride, force: bool) -> Self {
+    pub(super) fn away(
+        now: Instant,
+        unit: Unit<'_>,
+        final_state: AdminOverride,
+        force: bool,
+        release: bool,
+    ) -> Self {
         let until = now + unit.takeovers().time_to_stop() + unit.election_timeout();
-        Self { phase: Phase::Stopping, since: now, released_at: None, until, final_state, force }
+        Self { phase: Phase::Stopping, since: now, released_at: None, until, final_state, force, release }
     }
 
     /// Begins to wait for the services of an instance or sync group to start on this node, which is MASTER.
     pub(super) fn starting(now: Instant, unit: Unit<'_>) -> Self {
         let until = now + unit.takeovers().time_to_restart() + unit.takeovers().time_to_fence();
         let final_state = AdminOverride::default();
-        Self { phase: Phase::Starting(None), since: now, released_at: None, until, final_state, force: false }
+        Self {
+            phase: Phase::Starting(None),
+            since: now,
+            released_at: None,
+            until,
+            final_state,
+            force: false,
+            release: false,
+        }
     }
 
     pub(super) fn deadline(&self) -> Instant {
@@ -85,6 +101,10 @@ impl ServiceMove {
         self.force && self.final_state.state == AdminState::Maintenance
     }
 
+    fn skips_peer(&self) -> bool {
+        self.release && self.is_final()
+    }
+
     /// Advances a switchover that moves services between nodes. Returns its outcome once it has ended.
     pub(super) fn advance(
         &mut self,
@@ -96,6 +116,9 @@ impl ServiceMove {
             Phase::Stopping => {
                 self.await_stop(now, unit, out);
                 None
+            }
+            Phase::AwaitingPeer(_) if self.skips_peer() && unit.takeovers().is_stopped() => {
+                Some(TargetOutcome::InMaintenance(None))
             }
             Phase::AwaitingPeer(_) => self.await_peer(now, unit, out),
             Phase::Starting(abort) => {
@@ -135,7 +158,8 @@ impl ServiceMove {
         out.extend(unit.hand_over(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
         self.released_at = Some(now);
-        self.until = now + time_to_elect(unit);
+        self.until =
+            if self.skips_peer() && takeovers.is_stopped() { now } else { now + time_to_elect(unit) };
     }
 
     fn await_peer(

@@ -122,7 +122,7 @@ impl Switchover {
         }));
         self.stage = if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
-            Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force))
+            Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force, release))
         } else if !takeovers.is_empty() {
             self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping

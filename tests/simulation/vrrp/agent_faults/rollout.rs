@@ -80,10 +80,10 @@ impl Rollout {
 }
 
 fn parse(command: &str) -> Instruction {
-    let enter = |force| Command::EnterMaintenance { release: false, force };
+    let enter = |force| Command::EnterMaintenance { release: force, force };
     let words: Vec<&str> = command.split(' ').collect();
     let (action, names) = match &words[..] {
-        ["vrrpd", "maintenance", "on", "--force", names @ ..] => (enter(true), names),
+        ["vrrpd", "maintenance", "on", "--force", "--release", names @ ..] => (enter(true), names),
         ["vrrpd", "maintenance", "on", names @ ..] => (enter(false), names),
         ["vrrpd", "maintenance", "off", names @ ..] => (Command::LeaveMaintenance, names),
         _ => panic!("the procedure has an unknown command: {command}"),

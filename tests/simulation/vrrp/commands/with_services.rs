@@ -431,3 +431,14 @@ fn the_recommended_command_brings_the_vip_back() {
         }
     }
 }
+
+#[test]
+fn forced_maintenance_with_release_returns_when_the_services_have_stopped() {
+    for (case, layout) in LAYOUTS {
+        let mut cluster = Cluster::new(1, layout);
+        let reply = cluster.run(0, OperatorAction::EnterMaintenance { release: true, force: true });
+        assert!(reply.succeeded && reply.took < secs(1), "{case}: {reply:?}");
+        assert_eq!(cluster.lan.hosts()[0].services().count(), 0, "{case}");
+        assert!(cluster.lan.holders(address(51)).is_empty(), "{case}");
+    }
+}
