@@ -154,10 +154,12 @@ impl IpvsSettings {
     /// Returns the health problems of the sync daemons and the firewall marks.
     pub(super) fn problems(&self) -> impl Iterator<Item = Problem> {
         let marks = self.marks_error.problem(Code::IpvsRejected, ObjectKind::Process, "checker");
+        let remedy =
+            "Check that `nft list ruleset` works on this host. vrrpd keeps trying to install the marks.";
         self.sync_daemons
             .problem()
             .into_iter()
-            .chain(marks.map(|problem| problem.with_severity(Severity::Critical)))
+            .chain(marks.map(|problem| problem.with_severity(Severity::Critical).with_remedy(remedy)))
     }
 
     /// Handles a link or address event: the sync daemon may have to be restarted.
