@@ -14,6 +14,7 @@ const VRRPD: &str = "vrrpd.service";
 #[derive(Debug, PartialEq, Eq)]
 pub struct UnitSetting {
     pub file: PathBuf,
+    /// 0 for a link in a `.wants` or `.requires` directory.
     pub line: u32,
     pub key: String,
     /// Whether the line belongs to another unit and refers to keepalived's.
@@ -35,6 +36,20 @@ pub fn keepalived_unit_settings() -> Vec<UnitSetting> {
                 key: one.key.clone(),
                 is_reference: unit != KEEPALIVED,
             }
+        }));
+    }
+    for (suffix, key) in [("wants", "Wants"), ("requires", "Requires")] {
+        let links = |unit| {
+            let directories = DIRECTORIES.map(|one| Path::new(one).join(format!("{unit}.{suffix}")));
+            directories.into_iter().flat_map(|one| names_in(&one).into_iter().map(move |name| one.join(name)))
+        };
+        let lost =
+            links(KEEPALIVED).filter(|one| links(VRRPD).all(|copy| copy.file_name() != one.file_name()));
+        settings.extend(lost.map(|file| UnitSetting {
+            file,
+            line: 0,
+            key: key.to_owned(),
+            is_reference: false,
         }));
     }
     settings

@@ -25,7 +25,10 @@ pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Term
     }
     if !report.migration.is_empty() || !report.migration_notes.is_empty() {
         lines.push(terminal.paint(&HEADING, "Migration from keepalived"));
-        lines.extend(report.migration.iter().flat_map(|one| finding_lines(&one.finding, terminal)));
+        for group in report.migration.chunk_by(|one, next| one.finding.notes == next.finding.notes) {
+            lines.extend(group.iter().map(|one| message_line(&one.finding, terminal)));
+            lines.extend(advice_lines(&group[0].finding, terminal));
+        }
         let notes = report.migration_notes.iter().map(|one| &one.finding);
         lines.extend(notes.map(|note| format!("  note[{}]: {}", note.code.as_str(), visible(&note.message))));
     }
@@ -70,12 +73,19 @@ fn instance_lines(instance: &InstanceReport, terminal: Terminal) -> Vec<String> 
     lines
 }
 
-fn finding_lines(finding: &Finding, terminal: Terminal) -> Vec<String> {
+fn finding_lines(finding: &Finding, terminal: Terminal) -> impl Iterator<Item = String> {
+    std::iter::once(message_line(finding, terminal)).chain(advice_lines(finding, terminal))
+}
+
+fn message_line(finding: &Finding, terminal: Terminal) -> String {
     let severity = finding.severity;
     let style = if severity == Severity::Error { ERROR } else { WARNING };
     let label = terminal.paint(&style, &format!("{}[{}]", severity.as_str(), finding.code.as_str()));
-    let mut lines = vec![format!("  {label}: {}", visible(&finding.message))];
-    lines.extend(finding.notes.iter().map(|note| format!("    {}", visible(note))));
+    format!("  {label}: {}", visible(&finding.message))
+}
+
+fn advice_lines(finding: &Finding, terminal: Terminal) -> Vec<String> {
+    let mut lines: Vec<_> = finding.notes.iter().map(|note| format!("    {}", visible(note))).collect();
     let commands = finding.commands.iter().map(|command| terminal.paint(&HEADING, &visible(command)));
     lines.extend(commands.map(|command| format!("    try: {command}")));
     lines

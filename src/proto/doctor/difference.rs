@@ -59,8 +59,8 @@ impl Difference {
                 title: "a systemd setting concerns only keepalived.service",
                 explanation: "vrrpd.service does not read the drop-in files of keepalived.service. A unit that \
                               depends on keepalived.service starts it, which stops vrrpd.service.",
-                remedy: "Install the vrrpd-keepalived package. Or, when you switch, copy keepalived's drop-in files to \
-                         vrrpd.service.d, and replace the unit's and the program's name with vrrpd's in all such lines. \
+                remedy: "Install the vrrpd-keepalived package. Or, when you switch, copy the directories keepalived.service.* \
+                         to vrrpd.service.*, and replace the unit's and the program's name with vrrpd's in all such lines. \
                          Then run `systemctl daemon-reload`, and `systemctl reenable` for each enabled unit whose \
                          [Install] section you changed.",
             },

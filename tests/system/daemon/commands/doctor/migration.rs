@@ -172,6 +172,12 @@ fn each_difference_is_reported_at_its_line_and_no_script_runs() {
     for (name, text) in FILES {
         site.write(name, text);
     }
+    for (unit, wanted) in [("keepalived", "lost"), ("keepalived", "copied"), ("vrrpd", "copied")] {
+        let directory = format!("/etc/systemd/system/{unit}.service.wants");
+        fs::create_dir_all(&directory).unwrap();
+        symlink(format!("../{wanted}.service"), format!("{directory}/{wanted}.service")).unwrap();
+    }
+    site.expected.insert("unit-setting /etc/systemd/system/keepalived.service.wants/lost.service:0".into());
     // A configuration without scripts, so that only `doctor` could run one.
     let keepalived = site.lab.host(1).start(Program::Peer, &Protocol::V3.configuration(1, HIGH, &[]));
     site.lab.wait(LIMIT, "keepalived is MASTER", || keepalived.has_address(Protocol::V3.vip()));
