@@ -3,7 +3,7 @@
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 
 use tempfile::TempDir;
 use vrrpd_test_support::command::find;
@@ -63,6 +63,17 @@ impl Contestant {
     /// Starts the daemon on the host with this index.
     pub(crate) fn start_at(&self, host: u8, configuration: &str) -> io::Result<Daemon<'_>> {
         self.start_in(&self.hosts[usize::from(host)], self.directory.path(), configuration)
+    }
+
+    /// Runs a subcommand of vrrpd for `daemon`.
+    pub(crate) fn run(&self, daemon: &Daemon<'_>, arguments: &[&str]) -> io::Result<()> {
+        crate::run(
+            Command::new(&self.program)
+                .arg("-r")
+                .arg(daemon.vrrp_pid_file())
+                .args(arguments)
+                .stdout(Stdio::null()),
+        )
     }
 
     /// Starts another daemon of this program, on its own host and with its files in `directory`.

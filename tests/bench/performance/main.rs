@@ -37,12 +37,13 @@ use crate::rounds::ROUNDS;
 
 const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] [ROUNDS] | \
     latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | \
-    check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
+    reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
 
 /// The benchmarks, each with its arguments, that are run when none is named.
 const ALL: &[&str] = &[
     "steady",
     "steady here",
+    "reloads",
     "latency",
     "busy",
     "reaction",
@@ -67,6 +68,7 @@ fn main() -> ExitCode {
             let (quick, here) = (options.contains(&"quick"), options.contains(&"here"));
             steady::run(quick, here, number_or(&rounds, if here && !quick { ROUNDS } else { 1 })?)
         }
+        ["reloads", rounds @ ..] => steady::run_reloads(number_or(rounds, ROUNDS)?),
         ["latency", runs @ ..] => latency::run(number_or(runs, 20)?),
         ["busy", rounds @ ..] => latency::run_busy(number_or(rounds, ROUNDS)?),
         ["scripts", rounds @ ..] => scripts::run(number_or(rounds, ROUNDS)?),

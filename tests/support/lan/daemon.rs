@@ -95,6 +95,11 @@ impl<'a> Daemon<'a> {
         Pid::from_raw(self.child.id().cast_signed())
     }
 
+    /// Returns the pid file by which vrrpd's subcommands find this daemon.
+    pub fn vrrp_pid_file(&self) -> PathBuf {
+        self.checker_pid_file.with_extension("vrrp")
+    }
+
     /// Returns the pid of the checker process.
     pub fn checker(&self) -> io::Result<Pid> {
         let pid = fs::read_to_string(&self.checker_pid_file)?.trim().parse().map_err(io::Error::other)?;

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use backups::Junk;
 pub(crate) use masters::gaps as advert_gaps;
+use reload::Request;
 
 use crate::contestant::{Contestant, contestants};
 use crate::load::{Load, PRIORITY, with_masters};
@@ -39,14 +40,27 @@ pub(crate) fn run(quick: bool, here: bool, rounds: usize) -> io::Result<()> {
     }
 }
 
+/// `reloads [ROUNDS]`: reloads of 4,000 instances on this machine, by signal and by command. Needs root.
+pub(crate) fn run_reloads(rounds: usize) -> io::Result<()> {
+    crate::require_root()?;
+    let pair = Pair::new(rounds)?;
+    table::print_header()?;
+    for (name, request) in [("SIGHUP", Request::Signal), ("command", Request::Command)] {
+        let results = pair.reloads(Load { routers: BUSIEST.routers, ..IDLE }, request)?;
+        results
+            .row(&format!("4000: {name} until a new VIP is up, ms"), |cost| cost.duration)
+            .with_goal(0.35)
+            .print()?;
+    }
+    let results = pair.reloads(BUSIEST, Request::Command)?;
+    results.row("4000 at 100 ms: longest gap with a preview, ms", |cost| cost.longest_gap).print()?;
+    results.row("4000 at 100 ms: adverts of 255 missed", |cost| cost.missed).print()?;
+    table::finish()
+}
+
 /// `is_full` adds the loads that a single emulated CPU cannot both run and observe.
 fn measure(quick: bool, is_full: bool, rounds: usize) -> io::Result<()> {
-    let mut contestants = contestants()?;
-    for contestant in &mut contestants {
-        contestant.use_private_copies()?;
-        (1..BUSIEST.links()).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
-    }
-    let pair = Pair { contestants, rounds };
+    let pair = Pair::new(rounds)?;
     table::print_header()?;
     pair.fast_master()?;
     pair.backups("1 at 100 ms", ONE)?;
@@ -55,9 +69,6 @@ fn measure(quick: bool, is_full: bool, rounds: usize) -> io::Result<()> {
         if routers > 1 {
             pair.backups(&routers.to_string(), Load { routers, ..IDLE })?;
         }
-    }
-    if is_full {
-        pair.busiest_reload()?;
     }
     pair.flood("an unknown virtual router", Junk::UnknownVrid)?;
     pair.flood("a wrong checksum", Junk::BadChecksum)?;
@@ -80,6 +91,15 @@ struct Masters {
 }
 
 impl Pair {
+    fn new(rounds: usize) -> io::Result<Self> {
+        let mut contestants = contestants()?;
+        for contestant in &mut contestants {
+            contestant.use_private_copies()?;
+            (1..BUSIEST.links()).try_for_each(|link| contestant.hosts[1].add_empty_link(link))?;
+        }
+        Ok(Self { contestants, rounds })
+    }
+
     fn fast_master(&self) -> io::Result<()> {
         let of =
             |it: &Contestant| with_masters(it, ONE, &ONE.configuration(PRIORITY), |_| masters::cost(it, ONE));
@@ -94,7 +114,7 @@ impl Pair {
                 Ok(Masters {
                     steady: masters::cost(it, load)?,
                     jitter: (load.routers > 1).then(|| masters::jitter(it, load)).transpose()?,
-                    reload: reload::cost(it, daemon, load)?,
+                    reload: reload::cost(it, daemon, load, Request::Signal)?,
                     // Last, because the control process stays alive afterwards.
                     scrape: masters::scrape(it, daemon, load)?,
                 })
@@ -126,14 +146,12 @@ impl Pair {
         row.with_goal((load.routers > 1).then_some(0.9)).print()
     }
 
-    fn busiest_reload(&self) -> io::Result<()> {
-        let configuration = BUSIEST.configuration(PRIORITY);
+    fn reloads(&self, load: Load, request: Request) -> io::Result<Rounds<reload::Cost>> {
+        let configuration = load.configuration(PRIORITY);
         let of = |it: &Contestant| {
-            with_masters(it, BUSIEST, &configuration, |daemon| reload::cost(it, daemon, BUSIEST))
+            with_masters(it, load, &configuration, |daemon| reload::cost(it, daemon, load, request))
         };
-        let results = Rounds::measure(&self.contestants, self.rounds, of)?;
-        results.row("4000 at 100 ms: longest gap in a reload, ms", |cost| cost.longest_gap).print()?;
-        results.row("4000 at 100 ms: adverts of 255 missed in it", |cost| cost.missed).print()
+        Rounds::measure(&self.contestants, self.rounds, of)
     }
 
     fn flood(&self, name: &str, junk: Junk) -> io::Result<()> {

@@ -32,16 +32,33 @@ pub(crate) struct Cost {
     pub(crate) peak: f64,
 }
 
-pub(crate) fn cost(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> io::Result<Cost> {
+/// How the reload is requested from vrrpd. keepalived always gets the signal.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Request {
+    Signal,
+    /// `vrrpd reload --dry-run`, and then `vrrpd reload`. The duration covers only the latter.
+    Command,
+}
+
+pub(crate) fn cost(
+    contestant: &Contestant,
+    daemon: &Daemon<'_>,
+    load: Load,
+    request: Request,
+) -> io::Result<Cost> {
     let host = &contestant.hosts[1];
     let mut text = load.configuration(PRIORITY);
     let mut reload = |round| -> io::Result<_> {
         let new = Ipv4Addr::new(10, 0, 2, round);
         text = text.replacen("/16\n", &format!("/16\n        {new}/16\n"), 1);
         daemon.configure(&text)?;
+        let uses_command = request == Request::Command && contestant.name == "vrrpd";
+        if uses_command {
+            contestant.run(daemon, &["reload", "--dry-run"])?;
+        }
         sleep(WRITE_DELAY);
         let began = now();
-        daemon.reload()?;
+        if uses_command { contestant.run(daemon, &["reload"]) } else { daemon.reload() }?;
         Ok((NetworkEvent::GratuitousArp(new), began))
     };
     let (tap, tapped) = (Tap::on(host, "eth0")?, now());
