@@ -407,6 +407,7 @@ test_last_resort() {
         # If the guest keeps running, the timeout makes this check fail.
         check "the machine ends" boots "/last_resort.sh ${event%%:*}"
         check "after \"$output\"" grep -a "$output" "$work/console"
+        grep -aq "$output" "$work/console" || tail -n 100 "$work/console"
         check "that event ended it" sh -c "! grep -a 'still there' '$work/console'"
     done
 }
