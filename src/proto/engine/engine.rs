@@ -677,6 +677,9 @@ impl Engine {
             instance.set_clock(self.unix_at_zero);
             instance
         });
+        for slot in self.masters() {
+            self.tracking.waive_init_fail(slot);
+        }
         self.groups.configure(&model, &mut self.instances);
         self.takeovers.configure(&model, |slot| self.instances[slot].state());
         self.statics.remove_unwanted(&model.statics, &mut self.interfaces, out);

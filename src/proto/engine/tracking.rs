@@ -215,6 +215,16 @@ impl Tracking {
         }
     }
 
+    /// Keeps the checks that a reload has added to a master, or changed, from failing before they have run.
+    pub(super) fn waive_init_fail(&mut self, slot: usize) {
+        for script in &self.tracks[slot].scripts {
+            let check = &mut self.checks[script.key].1;
+            if check.settings().init_fail && check.state() == ScriptState::Down {
+                check.assume(ScriptState::Unknown);
+            }
+        }
+    }
+
     /// Starts or times out the next track script that is due. Returns `None` if none is due.
     pub(super) fn run_next_check(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Vec<usize>> {
         let (index, was_delayed) = self.check_queue.next(now)?;

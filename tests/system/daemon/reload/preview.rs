@@ -140,3 +140,16 @@ fn a_wrong_probe_is_rejected_on_the_last_node_that_can_hold_the_vip() {
     master.signal(Signal::SIGHUP);
     lab.wait(LIMIT, "SIGHUP has applied the probe", || !master.has_address(VIP));
 }
+
+#[test]
+fn a_new_or_changed_check_with_init_fail_does_not_interrupt_a_master() {
+    let lab = Lab::new(1);
+    let node = start_master(&lab, &configuration("", "", ""));
+    for interval in [1, 2] {
+        let check = format!("vrrp_script check {{;script /usr/bin/true;init_fail;interval {interval};}}");
+        node.write_configuration(&configuration("script_user root", &check, "track_script {;check;}"));
+        expect(&node, "reload", 0, "check check");
+    }
+    node.assert_logged("Entering FAULT", 0);
+    assert!(node.has_address(VIP));
+}
