@@ -79,6 +79,9 @@ pub(crate) struct Handover {
     /// maintenance of an instance whose key a reload changes.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) previews_edits: bool,
+    /// The summary of the edits that the upgrade applies, for its reply.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) plan: String,
     /// The alerts about other nodes, raised or not yet. Each is parsed separately, like the state changes.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) node_alerts: Vec<Value>,

@@ -246,7 +246,7 @@ impl InheritedState {
         } else {
             let text = format!("Now running {VERSION} (previously {})", self.handover.version);
             info!("Upgrade complete: {text}");
-            Outcome::Done(text)
+            Outcome::Done(format!("{}{text}", self.handover.plan))
         };
         let client = self.handover.open.client.and_then(|number| self.descriptors.remove(&number));
         let Some(client) = client else { return };

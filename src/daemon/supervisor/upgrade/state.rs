@@ -27,6 +27,8 @@ pub(crate) struct Upgrade {
     inherited: Option<InheritedState>,
     /// The working directory at startup, against which the next binary must resolve relative paths on the command line.
     directory: Option<PathBuf>,
+    /// The summary of the edits that the pending upgrade applies.
+    plan: String,
 }
 
 #[derive(Default)]
@@ -79,7 +81,7 @@ pub(crate) enum UpgradeError {
 
 impl Upgrade {
     pub(crate) fn new(inherited: Option<InheritedState>, directory: Option<PathBuf>) -> Self {
-        Self { stage: Stage::Idle, command: None, inherited, directory }
+        Self { stage: Stage::Idle, command: None, inherited, directory, plan: String::new() }
     }
 
     /// Whether no `vrrpd upgrade` to a newer binary is pending.
@@ -125,6 +127,7 @@ impl Upgrade {
     /// configuration that only this one cannot use matters only if there are takeovers to protect. After an error, the
     /// caller must end the upgrade with [`Self::fail`].
     pub(crate) fn accept_plan(&mut self, plan: Plan, has_takeovers: bool) -> Result<(), UpgradeError> {
+        self.plan = plan.summary();
         match plan.rejection {
             Some(rejection) if rejection.code != RejectionCode::Configuration => {
                 return Err(UpgradeError::Edited(rejection));
@@ -173,6 +176,7 @@ impl Upgrade {
     ) -> io::Result<Infallible> {
         let running = exec::memory_file(&postcard::to_stdvec(running).map_err(io::Error::other)?)?;
         let connection = self.command.as_ref().and_then(|(_, connection)| connection.as_ref());
+        handover.plan.clone_from(&self.plan);
         let open = &mut handover.open;
         open.new_binary = descriptors.add(&binary.file)?;
         open.old_binary = descriptors.add(File::open("/proc/self/exe")?)?;

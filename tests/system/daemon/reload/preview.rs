@@ -153,3 +153,12 @@ fn a_new_or_changed_check_with_init_fail_does_not_interrupt_a_master() {
     node.assert_logged("Entering FAULT", 0);
     assert!(node.has_address(VIP));
 }
+
+#[test]
+fn an_upgrade_prints_the_edits_that_it_applies() {
+    let lab = Lab::new(1);
+    let node = start_master(&lab, &configuration("", "", ""));
+    node.write_configuration(&configuration("", "", "").replace("id 51", "id 52"));
+    expect(&node, "upgrade", 0, "virtual_router_id 51 -> 52");
+    assert!(expect(&node, "upgrade", 0, "").starts_with("Now running"));
+}
