@@ -4,6 +4,7 @@ use vrrpd_proto::plan::{Facts, Plan, changed_probes, plan};
 use vrrpd_proto::vrrp::State;
 
 use crate::balance::harness;
+use crate::vrrp::harness::models::fenced;
 
 const PLAIN: &str = "vrrp_script check {;probe tcp 127.0.0.1:80;interval 1;};\
     vrrp_instance web {;interface eth0;virtual_router_id 51;priority 150;track_script {;check;};\
@@ -47,6 +48,7 @@ fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
         ("priority 150", "priority 150;advert_int 2", "advert_int 1 -> 2", "SplitBrain web"),
         ("priority 150", "priority 150;track_interface {;eth1;}", "track_interface", "VipMove web"),
         ("interval 1", "interval 2", "~ change check check: interval", ""),
+        ("interval 1", "interval 1;timeout 0.5", "~ change check check: timeout", "VipMove web"),
         ("virtual_server", group, "+ add sync group both", "VipMove mail, VipMove web"),
         ("weight 1", "weight 2", "real server 10.1.0.1:80 of 10.0.0.100:80/tcp: weight 1 -> 2", ""),
         ("10.1.0.1", "10.1.0.2", "- remove real server 10.1.0.1:80", "Interruption 10.0.0.100:80/tcp"),
@@ -96,5 +98,45 @@ fn an_identity_changes_only_in_maintenance_with_stopped_services() {
             assert_eq!(plan.rejection.is_some(), needs_maintenance && !is_ready, "{to}: {plan:?}");
             assert!(!format!("{plan:?}").contains("hunter"), "{plan:?}");
         }
+    }
+}
+
+#[test]
+fn an_edit_that_cannot_be_tried_needs_force_only_if_a_mistake_would_endanger_a_service() {
+    let plain = PLAIN.replace("priority", "unicast_peer {;10.0.0.2;};nopreempt;priority");
+    let scripted = format!(
+        "global_defs {{;script_user root;}};{}",
+        plain.replace("probe tcp 127.0.0.1:80", "script /bin/true")
+    );
+    let services = plain.clone() + TAKEOVERS;
+    for (text, from, to, warning, needs_force) in [
+        (&plain, "10.0.0.2;", "10.0.0.22;", "split brain if 10.0.0.2 still runs web", false),
+        (&plain, "10.0.0.2;", "10.0.0.2 min_ttl 250;", "changed TTL", false),
+        (&scripted, "user root", "user nobody", "check check is new or changed", false),
+        (&services, "10.0.0.2;", "10.0.0.2;10.0.0.5;", "", false),
+        (&services, "10.0.0.2;", "10.0.0.22;", "still runs mail", true),
+        (&services, "nopreempt;priority 150", "priority 150", "", false),
+        (&services, "nopreempt;priority 90", "priority 90", "services of mail run on two nodes", true),
+        (&services, "http:", "https:", "web loses its lease if", false),
+        (&services, "mta", "smtp", "service smtp stops if it is running here", false),
+    ] {
+        for is_forced in [false, true] {
+            let plan = plan_of(text, from, to, Facts { is_forced, ..Facts::default() });
+            assert!(
+                plan.full_text().contains(warning) && plan.impacts.is_empty() == warning.is_empty(),
+                "{to}: {plan:?}"
+            );
+            assert_eq!(plan.rejection.is_some(), needs_force && !is_forced, "{to}: {plan:?}");
+        }
+    }
+}
+
+#[test]
+fn other_etcd_credentials_need_force_on_a_master_with_fencing() {
+    let (old, mut new) = (fenced(0, 150), fenced(0, 150));
+    std::sync::Arc::make_mut(new.takeovers[0].lease.as_mut().unwrap()).access.is_encrypted = true;
+    for state in [State::Master, State::Backup] {
+        let facts = Facts { states: [(old.instances[0].name.clone(), state)].into(), ..Facts::default() };
+        assert_eq!(plan(&old, &new, &facts).rejection.is_some(), state == State::Master);
     }
 }

@@ -20,7 +20,7 @@ pub struct Facts {
     pub active_takeovers: HashSet<String>,
     pub probes: ProbeResults,
     pub cluster: ClusterFacts,
-    /// Whether the reload is to be applied even if no node could hold a VIP afterwards.
+    /// Whether the reload is to be applied despite failing probes and edits that cannot be tried.
     pub is_forced: bool,
 }
 

@@ -7,13 +7,14 @@
 use std::collections::{BTreeSet, HashMap};
 
 use vrrpd_model::cluster::incompatible_keyword;
-use vrrpd_model::config::{LeaseStore, Model, StoreLoss, VrrpInstance, VrrpService, VrrpTakeover};
+use vrrpd_model::config::{LeaseStore, Model, VrrpInstance, VrrpService, VrrpTakeover};
 
 use super::edit::Edit;
 use super::facts::Facts;
 use super::keywords;
 use super::pair::Pair;
 use super::report::{Rejection, RejectionCode};
+use super::risks::has_strict_lease;
 
 /// The running instances that must be in maintenance, each with the edit that requires it.
 pub(super) type Affected<'a> = Vec<(Pair<&'a VrrpInstance>, String)>;
@@ -86,9 +87,7 @@ fn change_of_instance(
         (Pair::Kept(old, new), _, Some(after)) => (old, new, after),
         _ => return None,
     };
-    // A strict lease keeps the services on one node even if the nodes reject each other's adverts.
-    let is_guarded = after.lease.as_ref().is_some_and(|lease| lease.on_loss != StoreLoss::Vrrp);
-    let adverts = || incompatible_keyword(old, new).filter(|_| !is_guarded).map(str::to_owned);
+    let adverts = || incompatible_keyword(old, new).filter(|_| !has_strict_lease(after)).map(str::to_owned);
     match keywords::instance_identity(old, new).into_iter().next().or_else(adverts) {
         Some(setting) => Some(format!("changes instance {name} ({setting})")),
         None => change_of_takeover(before, after),

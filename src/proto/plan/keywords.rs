@@ -4,8 +4,8 @@ use std::fmt::Display;
 
 use vrrpd_model::config::virtual_server::RealServer;
 use vrrpd_model::config::{
-    GlobalDefs, Model, ProcessOptions, Scheduling, SyncGroup, Transport, VirtualServer, VrrpInstance,
-    VrrpScript, VrrpService, VrrpTakeover,
+    GlobalDefs, LeaseStore, Model, ProcessOptions, Scheduling, SyncGroup, Transport, VirtualServer,
+    VrrpInstance, VrrpScript, VrrpService, VrrpTakeover,
 };
 
 use super::edit::keeps_own_interface;
@@ -111,9 +111,19 @@ pub(super) fn takeover(old: &VrrpTakeover, new: &VrrpTakeover) -> Vec<String> {
         names.join(" ")
     };
     let keywords = differing!(VrrpTakeover, old, new, {
-        fail_limit: "fail_limit", fail_time: "fail_limit", lease: "lease", fence: "fence"
-    } except { name, members, above, below });
-    join([value("name", &old.name, &new.name), value("services", order(old), order(new))], keywords)
+        fail_limit: "fail_limit", fail_time: "fail_limit", fence: "fence"
+    } except { name, members, above, below, lease });
+    let lease = match (old.lease.as_deref(), new.lease.as_deref()) {
+        (Some(old), Some(new)) => differing!(LeaseStore, old, new, {
+            servers: "etcd", hosts: "etcd", ttl: "ttl", on_loss: "on_store_loss", access: "etcd TLS or credentials"
+        } except {}),
+        (None, None) => Vec::new(),
+        _ => vec!["lease"],
+    };
+    join(
+        [value("name", &old.name, &new.name), value("services", order(old), order(new))],
+        [lease, keywords].concat(),
+    )
 }
 
 pub(super) fn service(old: &VrrpService, new: &VrrpService) -> Vec<String> {

@@ -13,6 +13,7 @@ mod pair;
 mod planner;
 mod procedure;
 mod report;
+mod risks;
 mod servers;
 mod text;
 mod tracks;

@@ -9,7 +9,7 @@ use super::edit::Edit;
 use super::facts::Facts;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan};
-use super::{changes, election, identity, interruptions, keywords, procedure, servers, tracks};
+use super::{changes, election, identity, interruptions, keywords, procedure, risks, servers, tracks};
 
 /// Returns the checks to try for [`Facts::probes`]: those with probes that are new, changed or tracked differently.
 pub fn changed_probes(old: &Model, new: &Model) -> Vec<VrrpScript> {
@@ -43,6 +43,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     servers::add(edit.models(), &mut plan);
     interruptions::add(&edit, facts, &mut plan);
     election::add(&edit, facts, &mut plan);
+    risks::add(&edit, facts, &mut plan);
 
     let mut isolated = add_split_brains(&edit, facts, &mut plan);
     isolated.extend(affected.iter().map(|(pair, _)| *pair));

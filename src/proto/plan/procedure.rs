@@ -28,9 +28,11 @@ pub(super) fn with_maintenance<'a>(
 ) -> Vec<String> {
     let old = arguments(instances.iter().filter_map(|pair| Some(edit.old.unit_of(pair.before()?))).collect());
     let new = arguments(instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect());
+    let check =
+        if stops_master { ", and check that `vrrpd status` reports no etcd or fencing problem" } else { "" };
     let mut steps = vec![
         format!(
-            "On every backup, run `vrrpd maintenance on {old}`, apply the edit and reload. Stay in maintenance."
+            "On every backup, run `vrrpd maintenance on {old}`, apply the edit and reload. Stay in maintenance{check}."
         ),
         if stops_master {
             format!(
@@ -42,8 +44,11 @@ pub(super) fn with_maintenance<'a>(
         },
     ];
     if !new.is_empty() {
-        let nodes = if stops_master { "the former master, and then on the backups" } else { "the backups" };
-        steps.push(format!("When all nodes have the edit, run `vrrpd maintenance off {new}` on {nodes}."));
+        let first = if stops_master { "the former master, and then on " } else { "" };
+        steps.push(format!(
+            "When all nodes have the edit, run `vrrpd maintenance off {new}` on {first}each backup, but only once \
+             `vrrpd status` there names the MASTER."
+        ));
     }
     steps
 }

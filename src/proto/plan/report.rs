@@ -78,6 +78,8 @@ pub enum RejectionCode {
     NeedsMaintenance,
     /// No node could hold a VIP.
     Outage,
+    /// A mistake in the edit would run a service twice or get this node fenced.
+    NeedsForce,
 }
 
 impl Plan {

@@ -51,13 +51,13 @@ impl Estimate {
             (old.map(|old| tracks(&edit.old, old)).unwrap_or_default(), tracks(&edit.new, new));
         let base = old.map_or(0, |old| i32::from(new.priority.get()) - i32::from(old.priority.get()));
         let mut estimate = Self { min: base, max: base, ..Self::default() };
-        for removed in before.iter().filter(|one| !after.contains(one)) {
+        for removed in before.iter().filter(|one| !one.is_kept(&after, edit)) {
             let (min, max) = removed.adjustment(None);
             estimate.min -= max;
             estimate.max -= min;
             estimate.may_recover |= removed.can_fault();
         }
-        for added in after.iter().filter(|one| !before.contains(one)) {
+        for added in after.iter().filter(|one| !one.is_kept(&before, edit)) {
             let is_up = probes
                 .get(added.name)
                 .filter(|_| matches!(added.object, Object::Check(_)))
@@ -88,7 +88,15 @@ pub(super) fn changed_checks<'a>(
     new: &'a VrrpInstance,
 ) -> Vec<&'a str> {
     let before: Vec<_> = old.into_iter().flat_map(|old| checks(&edit.old, old)).collect();
-    checks(&edit.new, new).filter(|one| !before.contains(one)).map(|one| one.name).collect()
+    checks(&edit.new, new).filter(|one| !one.is_kept(&before, edit)).map(|one| one.name).collect()
+}
+
+/// Whether an unchanged test gets less time or another user.
+fn runs_differently(check: &str, edit: &Edit<'_>) -> bool {
+    let Some((old, new)) = edit.old.script(check).zip(edit.new.script(check)) else { return false };
+    let has_default_user = matches!(&new.test, Test::Run(command) if command.account.is_none());
+    new.timeout.unwrap_or(new.interval) < old.timeout.unwrap_or(old.interval)
+        || has_default_user && edit.old.model.global.script_user != edit.new.model.global.script_user
 }
 
 /// The settings without which an instance cannot send adverts, and is therefore in FAULT.
@@ -134,6 +142,12 @@ fn tracks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> Vec<Track<'a>
 impl<'a> Track<'a> {
     fn new(name: &'a str, object: Object<'a>, weight: Weight, reverse: bool) -> Self {
         Self { name, object, weight: weight.get().into(), reverse }
+    }
+
+    /// Whether the `others`, from the other configuration, include this object with the same result.
+    fn is_kept(&self, others: &[Self], edit: &Edit<'_>) -> bool {
+        others.contains(self)
+            && !(matches!(self.object, Object::Check(_)) && runs_differently(self.name, edit))
     }
 
     fn can_fault(&self) -> bool {

@@ -5,7 +5,7 @@
 //! the randomized tests, `SEED=N` repeats one run and `SEEDS=N` sets their number. The slow simulations are
 //! in `tests/simulation/soak`.
 
-mod harness;
+pub(crate) mod harness;
 
 mod agent_faults;
 mod alerts;

@@ -1,0 +1,132 @@
+//! Finds the edits that are harmless if they are correct, but that cannot be tried beforehand. If a mistake would run a
+//! service twice or get this node fenced, the reload needs `--force`.
+
+use vrrpd_model::config::{Preemption, StoreLoss, Transport, VrrpInstance, VrrpTakeover};
+
+use super::edit::Edit;
+use super::facts::Facts;
+use super::pair::Pair;
+use super::report::{ImpactKind, Plan, Rejection, RejectionCode};
+use crate::vrrp::State;
+
+pub(super) fn add(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
+    for pair in &edit.instances {
+        let Some(VrrpInstance { name, .. }) = pair.before() else { continue };
+        match *pair {
+            Pair::Kept(old, new) if !facts.maintenance.contains(name) => {
+                let mut risks = Risks {
+                    name,
+                    is_master: facts.is(name, State::Master),
+                    is_forced: facts.is_forced,
+                    plan,
+                };
+                let takeover = edit.new.takeover_of(new);
+                risks.of_peers(old, new, takeover);
+                if let Some(takeover) = takeover {
+                    risks.of_preemption(old, new, takeover);
+                    risks.of_lease(edit.old.takeover_of(old), takeover);
+                    risks.of_new_services(edit.old.takeover_of(old), takeover);
+                }
+            }
+            Pair::Removed(_) if facts.maintenance.contains(name) => {
+                let message =
+                    format!("the maintenance of {name} ends, so it may take over if it is added again");
+                plan.add_impact(ImpactKind::VipMove, name, message);
+            }
+            _ => {}
+        }
+    }
+}
+
+/// Adds the risks for one running instance to a plan.
+struct Risks<'a> {
+    name: &'a str,
+    is_master: bool,
+    is_forced: bool,
+    plan: &'a mut Plan,
+}
+
+impl Risks<'_> {
+    /// Adds a warning. With an `alternative`, it also rejects a reload that is not forced.
+    fn add(&mut self, kind: ImpactKind, warning: String, alternative: Option<&str>) {
+        if let Some(alternative) = alternative.filter(|_| !self.is_forced) {
+            let message =
+                format!("{warning}. {alternative}, or run `vrrpd reload --force` to apply it anyway");
+            self.plan.rejection.get_or_insert(Rejection { code: RejectionCode::NeedsForce, message });
+        }
+        self.plan.add_impact(kind, self.name, warning);
+    }
+
+    fn of_peers(&mut self, old: &VrrpInstance, new: &VrrpInstance, takeover: Option<&VrrpTakeover>) {
+        let (Transport::Unicast(old), Transport::Unicast(new)) = (&old.transport, &new.transport) else {
+            return;
+        };
+        let name = self.name;
+        let removed = old.peers.iter().find(|one| new.peers.iter().all(|other| other.address != one.address));
+        let warning = if let Some(peer) = removed {
+            format!(
+                "split brain if {} still runs {name}, because it is no longer a `unicast_peer`",
+                peer.address
+            )
+        } else if old.ttl != new.ttl
+            || new.check_source && !old.check_source
+            || old.peers.iter().any(|one| !new.peers.contains(one))
+        {
+            format!("split brain if the adverts of {name} do not pass the changed TTL or source checks")
+        } else {
+            return;
+        };
+        let is_unguarded =
+            takeover.is_some_and(|one| one.services().next().is_some() && !has_strict_lease(one));
+        let alternative = "Its services would then run twice. Correct the edit if it is wrong";
+        self.add(ImpactKind::SplitBrain, warning, is_unguarded.then_some(alternative));
+    }
+
+    fn of_preemption(&mut self, old: &VrrpInstance, new: &VrrpInstance, takeover: &VrrpTakeover) {
+        let begins_to_preempt = old.preemption == Preemption::Never && new.preemption != Preemption::Never;
+        if begins_to_preempt && takeover.lease.is_none() && takeover.services().next().is_some() {
+            let warning = format!(
+                "the services of {} run on two nodes whenever it preempts, because it has no lease",
+                self.name
+            );
+            self.add(ImpactKind::SplitBrain, warning, Some("Keep `nopreempt`"));
+        }
+    }
+
+    fn of_lease(&mut self, old: Option<&VrrpTakeover>, new: &VrrpTakeover) {
+        let leases = old.and_then(|old| old.lease.as_ref()).zip(new.lease.as_ref());
+        if self.is_master && leases.is_some_and(|(old, new)| old.access != new.access) {
+            let fenced = if new.fence.is_some() { ", and this node is fenced," } else { "" };
+            let warning = format!(
+                "{} loses its lease{fenced} if etcd rejects the changed TLS settings or credentials",
+                self.name
+            );
+            let alternative = "Reload a backup first, check `vrrpd status` there, and run `vrrpd switchover` before this reload";
+            self.add(ImpactKind::VipMove, warning, new.fence.as_ref().map(|_| alternative));
+        }
+    }
+
+    fn of_new_services(&mut self, old: Option<&VrrpTakeover>, new: &VrrpTakeover) {
+        let is_new = |name: &&String| old.is_none_or(|old| old.services().all(|one| one.name != **name));
+        for service in new.services().map(|one| &one.name).filter(is_new) {
+            if self.is_master {
+                let warning = format!(
+                    "the VIPs of {} may be released if the new service {service} fails to start",
+                    self.name
+                );
+                self.add(ImpactKind::VipMove, warning, None);
+            } else {
+                self.plan.add_impact(
+                    ImpactKind::ServiceStop,
+                    service,
+                    format!("service {service} stops if it is running here"),
+                );
+            }
+        }
+    }
+}
+
+/// Whether a lease keeps the services on one node even if the nodes do not receive each other's adverts.
+pub(super) fn has_strict_lease(takeover: &VrrpTakeover) -> bool {
+    takeover.lease.as_ref().is_some_and(|lease| lease.on_loss != StoreLoss::Vrrp)
+}
