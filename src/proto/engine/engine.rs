@@ -1066,6 +1066,9 @@ impl Engine {
                     instance.receive(now, datagram, out)
                 });
                 self.review_hold(now, slot, out);
+                if self.instances[slot].is_master() {
+                    self.foreign_routers.record_delivery(now, slot, datagram.source);
+                }
             }
             Recipient::OtherSocket => {}
             Recipient::None => {

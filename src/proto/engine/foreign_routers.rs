@@ -1,17 +1,22 @@
 //! Handles adverts that match none of this node's instances. They are common and harmless, unless they list
 //! one of this node's VIPs.
+//!
+//! An advert also reaches the sockets of other instances if their interfaces are on the same link, as a VMAC and its
+//! parent are. Such a copy is no conflict.
 
 use std::net::IpAddr;
 use std::time::Duration;
 
+use rustc_hash::FxHashMap;
 use tracing::{info, warn};
-use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::config::Transport;
 use vrrpd_model::units::{Instant, LogLimit, Vrid, WirePriority};
 
 use super::index::Index;
 use super::instances::Instances;
-use crate::packet::vrrp::glance;
+use crate::packet::vrrp::{glance, stated_interval};
 use crate::packet::{Datagram, in_words};
+use crate::vrrp::{Conflict, Instance};
 
 /// Minimum time between two log messages about the same virtual router.
 const LOG_INTERVAL: Duration = Duration::from_secs(3600);
@@ -34,12 +39,14 @@ enum Message {
 pub(super) struct ForeignRouters {
     log_limit: LogLimit<(Message, Vrid)>,
     inspect_limit: LogLimit<()>,
+    /// The sender and time of the last packet that each master has received, by the index of the instance.
+    delivered: FxHashMap<usize, (IpAddr, Instant)>,
 }
 
 impl Default for ForeignRouters {
     fn default() -> Self {
         let inspect_limit = LogLimit::new(Duration::ZERO).at_most(MAX_INSPECTED, WINDOW);
-        Self { log_limit: LogLimit::new(LOG_INTERVAL), inspect_limit }
+        Self { log_limit: LogLimit::new(LOG_INTERVAL), inspect_limit, delivered: FxHashMap::default() }
     }
 }
 
@@ -48,6 +55,11 @@ impl ForeignRouters {
         if let Some(suppressed) = self.log_limit.admit(now, &(Message::UnknownVrid, vrid)) {
             info!("Unknown VRID({vrid}) received from {from}. ignoring...{suppressed}");
         }
+    }
+
+    /// Records that a master has received a packet on its own socket.
+    pub(super) fn record_delivery(&mut self, now: Instant, slot: usize, from: IpAddr) {
+        self.delivered.insert(slot, (from, now));
     }
 
     /// Checks whether an advert conflicts with a VIP of this node. If so, warns and returns the VIP with its instance.
@@ -65,31 +77,55 @@ impl ForeignRouters {
         let (WirePriority::Is(priority), listing) = glance(datagram)? else { return None };
         let (slot, vip) = listing.iter().find_map(|address| Some((index.with_vip(address)?, address)))?;
         let same_vrid = index.with_vrid(vrid);
-        let misaddressed = listening_instance(instances, same_vrid, vip);
         // An instance that cannot receive is in FAULT, so another router is expected to be MASTER.
-        if !same_vrid.is_empty() && misaddressed.is_none() {
+        let slot = if same_vrid.is_empty() { slot } else { listening_instance(instances, same_vrid, vip)? };
+        let (instance, from, to) = (&instances[slot], datagram.source, datagram.destination);
+        let settings = instance.settings();
+        let may_be_copy = settings.vrid == vrid && accepts_destination(instance, to);
+        if may_be_copy && self.is_copy(now, slot, instance, datagram) {
             return None;
+        }
+        // The first copy from a new sender can be read before the original.
+        if may_be_copy && !instance.conflicts().any(|(_, what)| matches!(what, Conflict::ForeignRouter(..))) {
+            return Some((slot, vip));
         }
         let Some(suppressed) = self.log_limit.admit(now, &(Message::SharedVip, vrid)) else {
             return Some((slot, vip));
         };
-        let (from, to) = (datagram.source, datagram.destination);
-        match misaddressed {
-            Some((settings, source)) => warn!(
+        if settings.vrid != vrid {
+            warn!(
+                "VRID mismatch: {from} advertises our VIP {vip} with VRID {vrid} (ours is {}), priority \
+                 {priority} and addresses {}; nodes that share a VIP need the same \
+                 `virtual_router_id`{suppressed}",
+                settings.vrid,
+                in_words(listing.iter())
+            );
+        } else if may_be_copy {
+            warn!(
+                "Interface mismatch: {from} advertises our VIP {vip} with VRID {vrid}, but its adverts do not reach \
+                 instance `{}`; compare `interface` on both nodes{suppressed}",
+                settings.name
+            );
+        } else if let Some(source) = instance.source() {
+            warn!(
                 "Unicast mismatch: {from} advertises our VIP {vip} with VRID {vrid}, but instance `{}` does not \
                  accept adverts to {to} (its source address is {source}); make each node's `unicast_src_ip` a \
                  `unicast_peer` of the other, or use multicast on both{suppressed}",
                 settings.name
-            ),
-            None => warn!(
-                "VRID mismatch: {from} advertises our VIP {vip} with VRID {vrid} (ours is {}), priority \
-                 {priority} and addresses {}; nodes that share a VIP need the same \
-                 `virtual_router_id`{suppressed}",
-                instances[slot].settings().vrid,
-                in_words(listing.iter())
-            ),
+            );
         }
         Some((slot, vip))
+    }
+
+    /// Whether `instance` has sent an advert that arrived on another socket, or receives it too. A backup that
+    /// receives no adverts soon becomes MASTER, so nothing needs to be recorded for backups.
+    fn is_copy(&self, now: Instant, slot: usize, instance: &Instance, datagram: &Datagram<'_>) -> bool {
+        let is_recent = |(from, at): &(IpAddr, Instant)| {
+            *from == datagram.source && now.since(*at) < stated_interval(datagram) * 2
+        };
+        !instance.is_master()
+            || instance.source() == Some(datagram.source)
+            || self.delivered.get(&slot).is_some_and(is_recent)
     }
 
     fn may_inspect(&mut self, now: Instant) -> bool {
@@ -97,24 +133,24 @@ impl ForeignRouters {
     }
 }
 
-/// Finds the VRRP instance that has `vip` and an open receive socket, and returns its settings and source address.
-fn listening_instance<'a>(
-    instances: &'a Instances,
-    slots: &[usize],
-    vip: IpAddr,
-) -> Option<(&'a VrrpInstance, IpAddr)> {
-    let mut listening =
-        slots.iter().filter(|slot| instances.socket(**slot).is_some()).map(|slot| &instances[*slot]);
-    let instance = listening
-        .find(|instance| instance.settings().all_addresses().any(|own| own.prefix.address() == vip))?;
-    Some((instance.settings(), instance.source()?))
+/// Returns the index of the instance among `slots` that has `vip` and an open receive socket.
+fn listening_instance(instances: &Instances, slots: &[usize], vip: IpAddr) -> Option<usize> {
+    let mut listening = slots.iter().copied().filter(|slot| instances.socket(*slot).is_some());
+    listening.find(|slot| instances[*slot].settings().all_addresses().any(|own| own.prefix.address() == vip))
+}
+
+fn accepts_destination(instance: &Instance, destination: IpAddr) -> bool {
+    match instance.settings().transport {
+        Transport::Multicast { group } => destination == group,
+        Transport::Unicast(_) => instance.source() == Some(destination),
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use std::net::IpAddr;
 
-    use vrrpd_model::config::Model;
+    use vrrpd_model::config::{Model, VrrpInstance};
     use vrrpd_model::units::IfIndex;
     use vrrpd_model::units::{Family, IfName, MacAddr};
 
@@ -163,6 +199,18 @@ mod tests {
         handle(&mut engine, 0, Event::Start(&Default::default()));
         assert_eq!(engine.announced().count(), 2);
         engine
+    }
+
+    fn datagram<'a>(source: &str, destination: &str, payload: &'a [u8]) -> Datagram<'a> {
+        Datagram {
+            waited: Duration::ZERO,
+            source: ip(source),
+            destination: ip(destination),
+            hop_limit: Some(255),
+            claimed_len: payload.len(),
+            payload,
+            sealed: None,
+        }
     }
 
     fn claimed(interface: u32, claim: Claim) -> Event<'static> {
@@ -243,6 +291,33 @@ mod tests {
     }
 
     #[test]
+    fn an_advert_on_another_socket_is_a_mismatch_only_if_it_is_no_copy() {
+        for (case, source, group, interfaces, is_mismatch) in [
+            ("this node's own", "10.0.0.1", "224.0.0.18", &[3][..], false),
+            ("on both interfaces", "10.0.0.9", "224.0.0.18", &[3, 2], false),
+            ("on the wrong interface", "10.0.0.9", "224.0.0.18", &[3], true),
+            ("to the wrong group", "10.0.0.9", "224.0.0.19", &[2], true),
+        ] {
+            let mut engine = master();
+            let payload = &[0x31, 51, 50, 1, 0, 100, 0, 0, 10, 0, 0, 100];
+            for second in 1..6 {
+                handle(&mut engine, second, Event::Due);
+                for interface in interfaces {
+                    let (interface, to) = (IfIndex::new(*interface), ListenTo::Group(ip(group)));
+                    let listen = Listen { family: Family::V4, sealed: false, interface, to };
+                    handle(&mut engine, second, Event::Packet(listen, datagram(source, group, payload)));
+                }
+            }
+            let mut conflicts = engine.instances().flat_map(Instance::conflicts);
+            assert_eq!(
+                conflicts.any(|(_, what)| matches!(what, Conflict::ForeignRouter(..))),
+                is_mismatch,
+                "{case}"
+            );
+        }
+    }
+
+    #[test]
     fn a_foreign_virtual_router_changes_nothing_for_ours() {
         let to = ListenTo::Group(ip("224.0.0.18"));
         let listen = Listen { family: Family::V4, sealed: false, interface: IfIndex::new(2), to };
@@ -250,15 +325,7 @@ mod tests {
         for payload in
             [&[0x31, 52, 255, 1, 0, 100, 0, 0, 10, 0, 0, 100][..], &[0x31, 52, 255, 9, 0, 100, 0, 0]]
         {
-            let datagram = Datagram {
-                waited: Duration::ZERO,
-                source: ip("10.0.0.9"),
-                destination: ip("224.0.0.18"),
-                hop_limit: Some(255),
-                claimed_len: payload.len(),
-                payload,
-                sealed: None,
-            };
+            let datagram = datagram("10.0.0.9", "224.0.0.18", payload);
             assert_eq!(handle(&mut engine, 1, Event::Packet(listen, datagram)), []);
         }
     }
