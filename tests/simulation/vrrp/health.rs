@@ -247,6 +247,69 @@ fn maintenance_and_a_hold_name_the_operator() {
     }
 }
 
+const MAINTENANCE: OperatorAction = OperatorAction::EnterMaintenance { release: false, force: false };
+
+#[test]
+fn a_failure_in_maintenance_is_part_of_its_warning_until_the_maintenance_ends() {
+    let lines = "track_script {\n haproxy\n}";
+    let mut lan = pair(&(CHECK.to_owned() + SERVICES), lines);
+    command(&mut lan, "VI", MAINTENANCE);
+    lan.run_for(DETECTION);
+    let assert_mentions = |lan: &mut Lan, text: &str| {
+        lan.run_for(DETECTION);
+        let found = problems(lan, 0);
+        assert_eq!(names(&found), ["warning maintenance VI"]);
+        assert!(found[0].cause().contains(text), "{found:?}");
+    };
+    command(&mut lan, "app", OperatorAction::Service(ServiceAction::Unmanage));
+    assert_mentions(&mut lan, "Service app is unmanaged");
+    lan.reload(0, plain(200, &(CHECK.to_owned() + SERVICES), &format!("{lines}\n advert_int 2"))).unwrap();
+    assert_mentions(&mut lan, "Configuration mismatch");
+    lan.set_check(0, "haproxy", false).unwrap();
+    assert_mentions(&mut lan, "Health check haproxy failed");
+    command(&mut lan, "VI", OperatorAction::LeaveMaintenance);
+    assert_eq!(names(&problems(&lan, 0)), ["critical check_failed haproxy", "warning service_unmanaged app"]);
+}
+
+#[test]
+fn a_hold_is_no_problem_if_the_node_would_not_preempt_anyway() {
+    for lines in ["nopreempt", ""] {
+        let mut lan = pair("", lines);
+        for host in [0, 1] {
+            let action = OperatorAction::SwitchOver { release: false };
+            lan.send_command(
+                host,
+                OperatorCommand { id: 1, names: Vec::new(), action, info: Arc::default() },
+            )
+            .unwrap();
+            lan.run_for(DETECTION);
+            assert_eq!(lan.holders(address(51))[0].host, 1 - host);
+            assert_eq!(
+                problems(&lan, host).len(),
+                usize::from(lines.is_empty() && host == 0),
+                "{lines} {host}"
+            );
+        }
+    }
+}
+
+#[test]
+fn the_members_of_a_sync_group_share_one_problem() {
+    let sibling = |priority| {
+        instance("VJ", 52, "eth0", priority, "") + "vrrp_sync_group G {\n group {\n VI\n VJ\n }\n}\n"
+    };
+    for action in [None, Some(MAINTENANCE), Some(OperatorAction::SwitchOver { release: false })] {
+        let mut lan = started([200, 100].map(|priority| plain(priority, &sibling(priority), "")), 1);
+        match action {
+            Some(action) => command(&mut lan, "G", action),
+            None => lan.network.cut(0, 0, 1),
+        }
+        lan.run_for(DETECTION);
+        let found = problems(&lan, 0);
+        assert_eq!(found.iter().map(Problem::affects).collect::<Vec<_>>(), [["VI", "VJ"]], "{found:?}");
+    }
+}
+
 #[test]
 fn an_etcd_outage_is_reported_by_the_backup_and_by_the_master() {
     for (host, on_loss) in [(1, StoreLoss::Release), (0, StoreLoss::Keep)] {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd_model::config::Model;
+use vrrpd_model::config::{Model, Preemption};
 use vrrpd_model::units::Instant;
 
 use super::impairments::{Impairment, Impairments};
@@ -20,6 +20,8 @@ use crate::vrrp::{AdminState, Instance};
 
 /// A page ends once it has this many problems and names of affected instances.
 const PAGE_SIZE: usize = 512;
+/// The search for failures to mention in a `maintenance` warning ends at this number, which fills its cause.
+const MAX_FAILURES: usize = 32;
 
 /// A read-only view of the engine, from which health problems are derived.
 pub(in crate::engine) struct ProblemView<'a> {
@@ -51,11 +53,15 @@ impl ProblemView<'_> {
             }
             let before = problems.len();
             if cursor < takeovers {
-                self.add_impairments(cursor, &mut problems);
-                self.add_conflicts(cursor, &mut problems);
+                if !self.is_in_maintenance(cursor) {
+                    self.add_impairments(cursor, &mut problems);
+                    self.add_conflicts(cursor, &mut problems);
+                }
                 problems.extend(self.admin_state(cursor));
             } else if cursor < checks {
-                problems.extend(self.takeover(&self.takeovers.entries()[cursor - takeovers]));
+                let entry = &self.takeovers.entries()[cursor - takeovers];
+                let is_in_service = !entry.members().iter().any(|slot| self.is_in_maintenance(*slot));
+                problems.extend(self.takeover(entry).filter(|one| is_in_service || endangers_master(one)));
             } else if cursor < omitted {
                 problems.extend(self.disabled_check(cursor - checks));
             } else {
@@ -108,28 +114,63 @@ impl ProblemView<'_> {
     fn add_conflicts(&self, slot: usize, out: &mut Vec<Problem>) {
         let instance = &self.instances[slot];
         for (since, conflict) in instance.conflicts() {
-            let name = self.name(slot);
+            // The members of a sync group that have the same conflict share one problem.
+            let has_conflict =
+                |member: &&usize| self.instances[**member].conflicts().any(|(_, other)| other == conflict);
+            let first = *self.groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
             let problem = |code: &Code| {
-                Problem::new(*code, ObjectKind::Instance, name, since, conflict.cause(*code))
-                    .affecting([name])
+                Problem::new(*code, ObjectKind::Instance, self.name(first), since, conflict.cause(*code))
+                    .affecting([self.name(slot)])
             };
             out.extend(conflict.problem_codes(instance.is_master()).iter().map(problem));
         }
     }
 
+    fn is_in_maintenance(&self, slot: usize) -> bool {
+        self.admin.state(self.instances.id(slot)) == AdminState::Maintenance
+    }
+
+    /// Returns the warning for a maintenance or a switchover hold. The first member of a sync group reports it for all.
     fn admin_state(&self, slot: usize) -> Option<Problem> {
-        let entry = self.admin.get(self.instances.id(slot))?;
-        let (code, condition) = match entry.state {
-            AdminState::Maintenance => (Code::Maintenance, "is in maintenance"),
-            AdminState::Hold => (Code::SwitchoverHold, "does not preempt after a switchover"),
-            AdminState::Ordinary | AdminState::Yielding => return None,
+        let (members, subject) = match self.groups.with_siblings(slot) {
+            _ if self.admin.is_empty() => return None,
+            [] | [_] => (std::slice::from_ref(&slot), self.name(slot).to_owned()),
+            members if members[0] == slot => (members, format!("Sync group {}", self.groups.name(slot)?)),
+            _ => return None,
         };
-        let name = self.name(slot);
-        let cause = format!("{name} {condition} ({})", author(&entry.info));
-        Some(
-            Problem::new(code, ObjectKind::Instance, name, self.time_of(&entry.info), cause)
-                .affecting([name]),
-        )
+        let entries = members.iter().filter_map(|member| self.admin.get(self.instances.id(*member)));
+        let entry = entries.max_by_key(|entry| entry.state)?;
+        let author = author(&entry.info);
+        let (code, cause) = match entry.state {
+            AdminState::Maintenance => {
+                let mut sentences = vec![format!("{subject} is in maintenance ({author})")];
+                sentences.extend(self.failures(members).iter().map(|failure| failure.cause().to_owned()));
+                (Code::Maintenance, sentences.join(". "))
+            }
+            AdminState::Hold if members.iter().all(|member| would_preempt(&self.instances[*member])) => {
+                (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover ({author})"))
+            }
+            AdminState::Hold | AdminState::Ordinary | AdminState::Yielding => return None,
+        };
+        let problem =
+            Problem::new(code, ObjectKind::Instance, self.name(slot), self.time_of(&entry.info), cause);
+        Some(problem.affecting(self.names(members)))
+    }
+
+    /// Returns the problems that an instance or sync group would have if it were not in maintenance.
+    fn failures(&self, members: &[usize]) -> Vec<Problem> {
+        let takeover = members.iter().find_map(|slot| self.takeovers.of_member(*slot));
+        let mut problems: Vec<Problem> =
+            takeover.into_iter().flat_map(|entry| self.takeover(entry)).collect();
+        problems.retain(|problem| !endangers_master(problem));
+        for slot in members {
+            if problems.len() >= MAX_FAILURES {
+                break;
+            }
+            self.add_impairments(*slot, &mut problems);
+            self.add_conflicts(*slot, &mut problems);
+        }
+        merge(problems)
     }
 
     /// Returns when an operator gave a command, or the boot time if that was earlier.
@@ -171,6 +212,17 @@ impl ProblemView<'_> {
         }
         Some(problem.affecting(self.names(self.tracking.check_trackers(index))))
     }
+}
+
+/// Whether a problem matters even in maintenance: a service that failed to stop may now run on two nodes.
+fn endangers_master(problem: &Problem) -> bool {
+    problem.code() == Code::ServiceStopFailed
+}
+
+/// Whether an instance would take over from its master if it were not on hold.
+fn would_preempt(instance: &Instance) -> bool {
+    instance.settings().preemption != Preemption::Never
+        && instance.active_master().is_some_and(|(_, priority)| priority < instance.priority())
 }
 
 const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next restart of vrrpd. It is ignored only \

@@ -66,7 +66,7 @@ fn maintenance_survives_crashes_until_it_is_turned_off() {
         first.restart();
         lab.wait(LIMIT, "another daemon runs", || first.count_log("Startup complete") == 3);
         stays_out("another daemon runs");
-        assert_eq!(run_command(&first, &["status", "--check"]).0, Some(1), "monitoring gets a warning");
+        assert_eq!(run_command(&first, &["status", "--check"]).0, Some(2), "the VIP is on no node");
         assert!(run_ok(&first, &["why", "www"]).contains("vrrpd maintenance off www"));
         let file = first.directory().join("vrrp.pid.d/maintenance");
         let text = fs::read_to_string(&file).unwrap();
