@@ -2,7 +2,7 @@
 
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use chrono::Utc;
 use vrrpd_control::api::Node;
@@ -15,6 +15,8 @@ use crate::exit::Exit;
 
 /// How long `watch` waits before it reconnects to a daemon that has stopped.
 const RECONNECT_INTERVAL: Duration = Duration::from_secs(1);
+/// Pause between the attempts of `wait` to reach a daemon that is starting.
+const STARTUP_RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs `query` against the daemon at `socket`, and prints the result.
 pub fn run_query(query: &Query, socket: &Path) -> Exit {
@@ -99,7 +101,16 @@ fn wait(
         _ => format!("{name} to become {}", state.to_ascii_uppercase()),
     };
     let seconds = timeout.as_secs_f64();
-    let request = || client::wait(socket, name, state, timeout);
+    let started = Instant::now();
+    let remaining = || timeout.saturating_sub(started.elapsed());
+    let request = || loop {
+        match client::wait(socket, name, state, remaining()) {
+            Err(error) if may_be_starting(&error) && !remaining().is_zero() => {
+                std::thread::sleep(STARTUP_RETRY_INTERVAL.min(remaining()));
+            }
+            result => return result,
+        }
+    };
     let reply = if json {
         request()
     } else {
@@ -118,6 +129,14 @@ fn wait(
         )),
     };
     Ok(Outcome { out: table(reply, json), ..outcome })
+}
+
+/// Whether a request fails like this until the daemon has opened its socket and started its VRRP process.
+fn may_be_starting(error: &ClientError) -> bool {
+    match error {
+        ClientError::Io(cause) => matches!(cause.kind(), ErrorKind::NotFound | ErrorKind::ConnectionRefused),
+        ClientError::Rejected(status, _) => *status == 503,
+    }
 }
 
 fn metrics(socket: &Path, output: Option<&Path>) -> Outcome {

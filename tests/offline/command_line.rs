@@ -76,7 +76,7 @@ fn a_closed_pipe_is_not_an_error() {
 #[test]
 fn an_unreachable_daemon_is_status_3() {
     let directory = directory();
-    for line in ["status", "status --check", "why", "wait web master", "reload"] {
+    for line in ["status", "status --check", "why", "wait web master --timeout 0.2", "reload"] {
         let output = vrrpd(&directory, &format!("{line} -r none.pid")).output().unwrap();
         let text = String::from_utf8_lossy(&output.stdout).into_owned() + &stderr(&output);
         assert_eq!(output.status.code(), Some(3), "{line}");

@@ -72,7 +72,7 @@ pub enum Query {
     ///
     /// Exits with status 0 as soon as the condition holds, and with status 1 after the timeout. `served` means that this node is
     /// MASTER or receives adverts from one. `settled` also requires that there is no maintenance or switchover hold, and that
-    /// all notify scripts have finished.
+    /// all notify scripts have finished. The command also waits for vrrpd to start, and exits with status 3 if it does not.
     Wait {
         /// An instance or a sync group
         name: String,
