@@ -8,7 +8,7 @@ use vrrpd_config::{Request, read};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::{AdvertInterval, Instant, Priority, Seconds};
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::vrrp::{Counters, Reason, State};
+use vrrpd_proto::vrrp::{Adverts, Counters, Reason, State};
 
 use crate::state::{Description, StateCache};
 
@@ -58,5 +58,6 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         fence_error: None,
         is_notifying: false,
         lacks_vip: false,
+        adverts: Adverts::Unknown,
     }
 }

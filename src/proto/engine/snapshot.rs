@@ -17,7 +17,7 @@ use crate::takeover::fence::{FenceProblem, Fencing};
 use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Pending;
 use crate::track::{Interfaces, Quorum, ScriptMonitor};
-use crate::vrrp::{AdminState, Conflict, Counters, Fault, Instance, Reason, State};
+use crate::vrrp::{AdminState, Adverts, Conflict, Counters, Fault, Instance, Reason, State};
 
 /// A copy of the engine's state, which another thread may read while the engine continues.
 #[derive(Clone, Debug, Default)]
@@ -96,6 +96,8 @@ pub struct InstanceStatus {
     pub is_notifying: bool,
     /// Whether the kernel has rejected a VIP that has no `no_track`. Set by the engine's caller, which adds the VIPs.
     pub lacks_vip: bool,
+    /// See [`Instance::adverts`]. Set by the engine's caller, which has the current time.
+    pub adverts: Adverts,
 }
 
 impl Deref for InstanceSnapshot {
@@ -134,6 +136,7 @@ impl InstanceStatus {
             fence_error: None,
             is_notifying: false,
             lacks_vip: false,
+            adverts: Adverts::Unknown,
         }
     }
 

@@ -13,6 +13,7 @@ use vrrpd_model::units::{
 
 use super::action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
 use super::advert_cache::AdvertCache;
+use super::advert_watch::{AdvertWatch, Adverts};
 use super::alert::TakeoverAlert;
 use super::announce::Bursts;
 use super::authenticator::{Authenticator, ReplayState};
@@ -156,7 +157,7 @@ impl Instance {
     pub fn state(&self) -> State {
         match self.phase {
             Phase::Init => State::Init,
-            Phase::Fault => State::Fault,
+            Phase::Fault(_) => State::Fault,
             Phase::Backup(_) => State::Backup,
             Phase::Master(_) => State::Master,
         }
@@ -243,7 +244,7 @@ impl Instance {
     /// Returns when to call [`Self::due`]; `None` means never.
     pub fn deadline(&self) -> Option<Instant> {
         match &self.phase {
-            Phase::Init | Phase::Fault => None,
+            Phase::Init | Phase::Fault(_) => None,
             Phase::Backup(_) if !self.may_be_master() && self.master.is_none() => None,
             Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
             Phase::Backup(backup) => Some(backup.since + self.wait(backup.wait)),
@@ -274,13 +275,16 @@ impl Instance {
         }
         let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
         match self.phase {
-            Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(out),
+            Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, out),
             Phase::Master(_) if faulty => {
                 self.release_under(now, before, out);
-                self.enter_fault(out);
+                self.enter_fault(now, out);
             }
             Phase::Init if !waiting => self.leave_init(now, out),
-            Phase::Fault if !faulty && !waiting => self.leave_fault(now, out),
+            Phase::Fault(_) if !faulty && !waiting => self.leave_fault(now, out),
+            Phase::Fault(_) if !before.can_advertise() => {
+                self.phase = Phase::Fault(self.watch(None, now, self.master_interval))
+            }
             Phase::Master(_) if !self.may_be_master() => {
                 self.release_under(now, before, out);
                 self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
@@ -292,7 +296,7 @@ impl Instance {
                 }
                 self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), Wait::MasterDown));
             }
-            Phase::Init | Phase::Fault | Phase::Backup(_) => {}
+            Phase::Init | Phase::Fault(_) | Phase::Backup(_) => {}
         }
     }
 
@@ -302,7 +306,7 @@ impl Instance {
         self.end_conflicts(|_, expires_at| now >= expires_at, out);
         out.extend(self.conflicts.take_due_probe(now).map(Action::Probe));
         match self.phase {
-            Phase::Init | Phase::Fault => {}
+            Phase::Init | Phase::Fault(_) => {}
             Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
             Phase::Backup(_) if !self.is_due_to_claim(now) => self.expire_master(now),
             Phase::Backup(_) => self.claim(now, out),
@@ -506,9 +510,9 @@ impl Instance {
         self.conditions = conditions;
     }
 
-    fn enter_fault(&mut self, out: &mut Vec<Action>) {
+    fn enter_fault(&mut self, now: Instant, out: &mut Vec<Action>) {
         let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-        self.phase = Phase::Fault;
+        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master_interval));
         self.reason = Reason::Fault;
         self.master = None;
         self.log_limiter.reset();
@@ -600,8 +604,11 @@ impl Instance {
     /// timer and no state.
     pub fn receive(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         self.advert_cache.invalidate();
-        if self.is_quiet(now) || matches!(self.phase, Phase::Init | Phase::Fault) {
+        if self.is_quiet(now) || self.phase == Phase::Init || self.is_looped_back(datagram) {
             return;
+        }
+        if self.state() == State::Fault {
+            return self.receive_in_fault(now, datagram);
         }
         let from = datagram.source;
         // Valid or not, a packet that reaches the instance was not dropped by this host.
@@ -624,6 +631,47 @@ impl Instance {
                 self.record_rejected_advert(now, datagram, error, out);
             }
         }
+    }
+
+    /// Whether this instance has sent the packet itself, because `unicast_peer` lists one of this host's addresses.
+    fn is_looped_back(&self, datagram: &Datagram<'_>) -> bool {
+        let Transport::Unicast(unicast) = &self.settings.transport else { return false };
+        self.source() == Some(datagram.source)
+            && unicast.peers.iter().any(|peer| peer.address == datagram.destination)
+    }
+
+    /// Records the sender of a valid advert for [`Self::adverts`], and changes nothing else.
+    fn receive_in_fault(&mut self, now: Instant, datagram: &Datagram<'_>) {
+        if let Ok(advert) = decode(datagram, &self.demands(now, datagram.source))
+            && peer_error(&self.settings, datagram, advert.freshness).is_none()
+        {
+            let sender = match advert.priority {
+                WirePriority::Is(priority) => Some((datagram.source, priority)),
+                WirePriority::Release => None,
+            };
+            self.phase = Phase::Fault(self.watch(sender, now, advert.interval));
+        }
+    }
+
+    /// Returns whether another router is advertising as MASTER.
+    pub fn adverts(&self, now: Instant) -> Adverts {
+        match self.phase {
+            Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
+            Phase::Init | Phase::Fault(_) => Adverts::Unknown,
+            Phase::Backup(Backup { lower_master, lower_master_until: Some(until), .. }) if now < until => {
+                AdvertWatch::new(lower_master, until).at(now)
+            }
+            Phase::Backup(backup) => {
+                self.watch(self.active_master(), backup.since, self.master_interval).at(now)
+            }
+            Phase::Master(_) => Adverts::Absent,
+        }
+    }
+
+    /// The timeout is that of the lowest priority, so that every backup has had the time to take over.
+    fn watch(&self, sender: Option<Peer>, since: Instant, interval: AdvertInterval) -> AdvertWatch {
+        let timeout = master_down(Priority::clamped(1), interval, self.settings.down_timer_adverts);
+        AdvertWatch::new(sender, since.max(self.quiet_until) + timeout)
     }
 
     /// Returns the requirements for a packet from `from`.
@@ -668,7 +716,7 @@ impl Instance {
         }
         self.give_up_if_stalled(now, out);
         match self.phase {
-            Phase::Init | Phase::Fault => {}
+            Phase::Init | Phase::Fault(_) => {}
             Phase::Backup(_) => {
                 let is_accepted = self.receive_in_backup(now, datagram, advert);
                 if is_accepted && is_consistent && self.authenticator.is_stateless() {
@@ -1925,7 +1973,7 @@ impl Instance {
 
     /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
     /// time of the lowest priority.
-    fn handover_time(&self) -> Duration {
+    pub(crate) fn handover_time(&self) -> Duration {
         let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
         if !self.is_withheld {
             time

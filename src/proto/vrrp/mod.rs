@@ -6,6 +6,7 @@
 
 mod action;
 mod advert_cache;
+mod advert_watch;
 mod alert;
 mod announce;
 mod authenticator;
@@ -28,6 +29,7 @@ mod sighting;
 mod state;
 
 pub use action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
+pub use advert_watch::Adverts;
 pub use alert::TakeoverAlert;
 pub use authenticator::ReplayState;
 pub use conditions::{Fault, InstanceConditions, Path, ReleasePath};

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{Instant, Priority};
 
+use super::advert_watch::AdvertWatch;
 use super::announce::Bursts;
 
 /// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
@@ -12,7 +13,7 @@ use super::announce::Bursts;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Phase {
     Init,
-    Fault,
+    Fault(AdvertWatch),
     Backup(Backup),
     Master(Master),
 }

@@ -144,6 +144,7 @@ impl Reporter {
         let running = engine.ids().zip(engine.instances()).skip(first);
         for ((id, instance), (_, status, _)) in running.zip(&mut instances) {
             status.lacks_vip = lacks_vip(instance);
+            status.adverts = instance.adverts(kernel::now());
             status.is_notifying = has_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
