@@ -43,6 +43,14 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
                 "the running daemon is too old to support `vrrpd upgrade`; restart it to run the installed binary",
             )
         }
+        Err(ClientError::Rejected(400, _))
+            if matches!(command, ControlCommand::Switchover { to: Some(_), .. }) =>
+        {
+            Outcome::error(
+                Exit::Usage,
+                "the running daemon is too old to support `--to`; run `vrrpd upgrade` first",
+            )
+        }
         Err(error) => outcome_of(&error, &socket),
     };
     outcome.print_reply()

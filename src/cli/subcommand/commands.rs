@@ -21,6 +21,9 @@ pub(in crate::cli) enum CommandArgs {
     Switchover {
         #[command(flatten)]
         instances: Instances,
+        /// Proceed only if NODE is healthy and would win the election. Takes a name or address from `vrrpd nodes`
+        #[arg(long, value_name = "NODE", conflicts_with_all = ["back", "force"])]
+        to: Option<String>,
         /// Undo a switchover that was made on this node. With nopreempt, run switchover on the other node instead
         #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
         back: bool,
@@ -220,9 +223,17 @@ impl CommandArgs {
             Self::Service { name, action, lasts, json } => {
                 (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
             }
-            Self::Switchover { instances: Instances { names, all }, back, release, force, lasts, json } => {
+            Self::Switchover {
+                instances: Instances { names, all },
+                to,
+                back,
+                release,
+                force,
+                lasts,
+                json,
+            } => {
                 let lasts = lasts.map(u64::from);
-                (ControlCommand::Switchover { names, all, release, force, back, lasts }, json)
+                (ControlCommand::Switchover { names, all, release, force, to, back, lasts }, json)
             }
             Self::Maintenance { mode, instances, reason, lasts, until_boot, release, force, json } => {
                 let Instances { names, all } = instances;

@@ -15,9 +15,12 @@ pub fn examples(name: &str) -> &'static [&'static str] {
         "watch" => &["vrrpd watch", "vrrpd watch web --json"],
         "wait" => &["vrrpd wait web master --timeout 10s", "vrrpd wait web settled"],
         "metrics" => &["vrrpd metrics", "vrrpd metrics --output /var/lib/node_exporter/vrrpd.prom"],
-        "switchover" => {
-            &["vrrpd switchover web", "vrrpd switchover --all --for 30m", "vrrpd switchover web --back"]
-        }
+        "switchover" => &[
+            "vrrpd switchover web",
+            "vrrpd switchover web --to lb2",
+            "vrrpd switchover --all --for 30m",
+            "vrrpd switchover web --back",
+        ],
         "maintenance" => {
             &["vrrpd maintenance on web --reason upgrade --for 1.5h", "vrrpd maintenance off --all"]
         }

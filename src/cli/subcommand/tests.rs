@@ -271,6 +271,7 @@ fn commands_round_trip_through_their_requests() {
         "switchover web",
         "switchover web --release --for 2h",
         "switchover web --force",
+        "switchover web --to lb2",
         "switchover web --for 1.5h",
         "switchover --back web",
         "maintenance on web --reason kernel --for=30m",
@@ -295,7 +296,8 @@ fn commands_round_trip_through_their_requests() {
 
 #[test]
 fn a_plain_switchover_has_no_field_that_the_released_daemon_rejects() {
-    assert!(!command("switchover web").to_request().1.contains("force"));
+    let (_, body) = command("switchover web").to_request();
+    assert!(!body.contains("force") && !body.contains("\"to\""), "{body}");
 }
 
 #[test]
@@ -310,6 +312,7 @@ fn incomplete_or_contradictory_commands_are_usage_errors() {
         "fenced --all",
         "switchover web --back --for 2h",
         "switchover web --back --force",
+        "switchover web --to lb2 --force",
         "switchover web --for",
         "switchover web --for 0",
         "switchover web --for 2x",

@@ -62,6 +62,11 @@ pub enum ControlCommand {
         /// Omitted when false, because older daemons reject unknown fields.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         force: bool,
+        /// Name or address of the node that must take over. Requires `nodes`.
+        ///
+        /// Omitted when absent, because older daemons reject unknown fields.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        to: Option<String>,
         /// Undo an earlier switchover.
         #[serde(default)]
         back: bool,
@@ -155,6 +160,9 @@ impl ControlCommand {
             {
                 return Err(InvalidCommand::BackWithOptions);
             }
+            Self::Switchover { to: Some(_), back, force, .. } if *back || *force => {
+                return Err(InvalidCommand::ToWithOptions);
+            }
             Self::Switchover { names, all, .. } => (names, *all),
             Self::Maintenance { reason, .. } if reason.len() > MAX_REASON_LEN => {
                 return Err(InvalidCommand::ReasonTooLong(MAX_REASON_LEN));
@@ -187,6 +195,9 @@ impl ControlCommand {
             }
             Self::Switchover { names, back: true, .. } => {
                 format!("this node to take over {}", summary(names))
+            }
+            Self::Switchover { names, to: Some(node), .. } => {
+                format!("{} to take over {}", visible(node), summary(names))
             }
             Self::Switchover { names, .. } | Self::Maintenance { on: true, names, .. } => {
                 format!("another node to take over {}", summary(names))
@@ -296,6 +307,8 @@ pub enum InvalidCommand {
     NoNode,
     #[error("--back cannot be combined with --release, --force or --for")]
     BackWithOptions,
+    #[error("--to cannot be combined with --back or --force")]
+    ToWithOptions,
     #[error("--reason must not be longer than {0} bytes")]
     ReasonTooLong(usize),
     #[error("`maintenance off` cannot be combined with --reason, --for, --until-boot, --release or --force")]
@@ -348,6 +361,8 @@ mod tests {
             ("switchover", r#"{"all":true,"for":1e19}"#),
             ("maintenance", r#"{"on":true,"all":true,"for":-5}"#),
             ("maintenance", r#"{"on":true,"all":true,"for":0}"#),
+            ("switchover", r#"{"all":true,"to":"lb2","force":true}"#),
+            ("switchover", r#"{"all":true,"to":"lb2","back":true}"#),
             ("reload", "{"),
             ("explode", "{}"),
         ] {

@@ -1,15 +1,16 @@
 //! Judges from the other nodes' reports whether `switchover` or `maintenance` may begin, and whether it has succeeded.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::takeover::services::ServiceState;
-use vrrpd_proto::vrrp::State;
 
 use super::assessment::Assessment;
 use super::cluster::Cluster;
 use super::report::{InstanceReport, escape};
 use super::router::{Obstacle, VirtualRouter};
+use super::succession::{Forecast, Succession};
 use super::view::NodeView;
 
 /// Limit on the instances and sync groups that a refusal names.
@@ -18,23 +19,50 @@ const MAX_REFUSALS_SHOWN: usize = 20;
 /// What a command needs to know about the other nodes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HandoverQuery {
-    /// Whether another node can take over these instances and sync groups. An empty list means all.
-    Before(Vec<String>),
-    /// Whether another node has taken over these sync groups and ungrouped instances.
-    After(Vec<String>),
+    /// Whether another node can take over.
+    Before {
+        /// The instances and sync groups. An empty list means all.
+        names: Vec<String>,
+        /// The value of `--to`.
+        to: Option<String>,
+        /// Whether the command has `--release`.
+        release: bool,
+    },
+    /// Whether another node has taken over.
+    After {
+        /// The sync groups and ungrouped instances that this node has handed over.
+        moved: Vec<String>,
+        /// The value of `--to`.
+        to: Option<String>,
+        /// The source addresses of adverts whose nodes the reply must name.
+        peers: Vec<IpAddr>,
+    },
 }
 
 /// The answer to a [`HandoverQuery`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum HandoverAnswer {
-    /// No other node can take over. The text is the message for the operator.
+    /// The command must not run. The text is the message for the operator.
     Refused(String),
+    /// `--to` matches no node, or several. The text is the message for the operator.
+    UnknownNode(String),
     /// Every node has answered, and those that will win the elections are standbys.
     Verified,
     /// The reports neither rule out the handover nor show that it will go well.
     Unverified,
-    /// The progress of each takeover, in the order of [`HandoverQuery::After`].
-    Progress(Vec<Progress>),
+    /// The progress of each takeover, in the order of [`HandoverQuery::After`], and the names of the peers.
+    Progress(Vec<Progress>, PeerNames),
+}
+
+/// The names of other nodes, by the source address of their adverts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PeerNames(HashMap<IpAddr, String>);
+
+impl PeerNames {
+    /// Returns the name of the node that advertises from `address`, or else the address.
+    pub(crate) fn of(&self, address: IpAddr) -> String {
+        self.0.get(&address).cloned().unwrap_or_else(|| address.to_string())
+    }
 }
 
 /// How far another node has got with taking over an instance or sync group.
@@ -42,6 +70,8 @@ pub enum HandoverAnswer {
 pub enum Progress {
     /// The named node holds the VIPs and runs all services.
     Complete(String),
+    /// The takeover is complete, but the new master has the failures that the text describes.
+    Failing(String),
     /// The new master may be a node that does not answer.
     Unknown,
     /// A node is working on the takeover. The text says what it is waiting for.
@@ -74,32 +104,54 @@ impl HandoverQuery {
         let single = own.filter(|router| ungrouped.contains_key(router.name));
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
-        let handover = Handover { cluster: Cluster::new(views), local, count: views.len() };
+        let handover = Handover { cluster: Cluster::new(views), views, local };
+        let (Self::Before { to, .. } | Self::After { to, .. }) = self;
+        let target = to.as_deref().and_then(|name| find_node(views, name));
         match self {
-            Self::Before(names) => handover.check(&units, names),
-            Self::After(names) => {
+            Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
+            Self::Before { names, release, .. } => handover.check(&units, names, target, *release),
+            Self::After { moved, peers, .. } => {
                 let units: HashMap<&str, &Unit<'_>> = units.iter().map(|unit| (unit.name, unit)).collect();
                 let progress = |name: &String| {
-                    units.get(escape(name).as_str()).map_or(Progress::Unknown, |unit| handover.progress(unit))
+                    let unit = units.get(escape(name).as_str());
+                    unit.map_or(Progress::Unknown, |unit| handover.progress(unit, target))
                 };
-                HandoverAnswer::Progress(names.iter().map(progress).collect())
+                HandoverAnswer::Progress(moved.iter().map(progress).collect(), handover.names(peers))
             }
         }
     }
 }
 
+/// Returns the index of the node that has this name, or this address in the `nodes` line.
+fn find_node(views: &[NodeView], name: &str) -> Option<usize> {
+    only_node(views, |view| {
+        view.name() == Some(&escape(name))
+            || name.parse() == Ok(view.address)
+            || name.parse() == Ok(view.address.ip())
+    })
+}
+
+/// Returns the index of the node that `matches`, unless several do.
+fn only_node(views: &[NodeView], matches: impl Fn(&NodeView) -> bool) -> Option<usize> {
+    let mut nodes = (0..views.len()).filter(|node| matches(&views[*node]));
+    nodes.next().filter(|_| nodes.next().is_none())
+}
+
 /// The cluster as seen by the node that gives up its VIPs.
 struct Handover<'a> {
     cluster: Cluster<'a>,
+    views: &'a [NodeView],
     local: usize,
-    count: usize,
 }
 
 impl Handover<'_> {
-    fn check(&self, units: &[Unit<'_>], names: &[String]) -> HandoverAnswer {
-        if !self.cluster.is_complete() {
-            return HandoverAnswer::Unverified;
-        }
+    fn check(
+        &self,
+        units: &[Unit<'_>],
+        names: &[String],
+        target: Option<usize>,
+        release: bool,
+    ) -> HandoverAnswer {
         let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
         let is_named = |unit: &&Unit<'_>| {
             names.is_empty()
@@ -108,17 +160,28 @@ impl Handover<'_> {
         };
         let is_held = |unit: &&Unit<'_>| unit.routers.iter().any(|router| self.is_held_here(router));
         let moved: Vec<&Unit<'_>> = units.iter().filter(is_named).filter(is_held).collect();
-        let mut lines: Vec<String> = moved.iter().filter_map(|unit| self.refusal(unit)).collect();
-        if lines.is_empty() {
-            let mut routers = moved.iter().flat_map(|unit| &unit.routers);
-            let is_verified = !moved.is_empty() && routers.all(|router| self.is_successor_a_standby(router));
-            return if is_verified { HandoverAnswer::Verified } else { HandoverAnswer::Unverified };
+        let succession = Succession::new(self.views, self.local, release);
+        // `--to` runs only if it is verified, and the VRRP process has the best reply if there is nothing to move.
+        let mut is_verified = !moved.is_empty() || target.is_some();
+        let (mut lines, mut first_remedy) = (Vec::new(), None);
+        for unit in moved {
+            match succession.forecast(&unit.routers, target) {
+                Forecast::Standby => {}
+                Forecast::Unknown => is_verified = false,
+                Forecast::Refused { reason, remedy } => {
+                    lines.push(format!("{}: {reason}", unit.name));
+                    first_remedy.get_or_insert(remedy);
+                }
+            }
         }
+        let Some(remedy) = first_remedy else {
+            return if is_verified { HandoverAnswer::Verified } else { HandoverAnswer::Unverified };
+        };
         if let more @ 1.. = lines.len().saturating_sub(MAX_REFUSALS_SHOWN) {
             lines.truncate(MAX_REFUSALS_SHOWN);
             lines.push(format!("and {more} more"));
         }
-        lines.push("Nothing was changed. Repair another node, or add --force to go ahead anyway.".to_owned());
+        lines.push(format!("Nothing was changed. {remedy}."));
         HandoverAnswer::Refused(lines.join("\n"))
     }
 
@@ -126,51 +189,42 @@ impl Handover<'_> {
         router.masters().any(|(node, _)| node == self.local)
     }
 
-    /// Returns why no other node can take over `unit`, or `None` if one may. If no listed node has the instance, the
-    /// partner may be one that is not listed.
-    fn refusal(&self, unit: &Unit<'_>) -> Option<String> {
-        let has_unit = |node: &usize| unit.routers.iter().any(|router| router.instances[*node].is_some());
-        let partners = (0..self.count).filter(|node| *node != self.local).filter(has_unit);
-        let reasons = partners.map(|node| {
-            let mut obstacles = unit
-                .routers
-                .iter()
-                .filter_map(|router| Obstacle::of(router.instances[node]?, router.instances[self.local]));
-            // A node that is starting may be ready in time, and one that is MASTER too already has the VIP.
-            let lasting =
-                obstacles.find(|obstacle| !matches!(obstacle, Obstacle::State(one) if !one.is(State::Fault)));
-            Some(lasting?.describe(self.cluster.label(node)))
-        });
-        let reasons: Vec<String> = reasons.collect::<Option<_>>()?;
-        (!reasons.is_empty())
-            .then(|| format!("{}: no other node can take over: {}", unit.name, reasons.join("; ")))
+    fn unknown_node(&self, name: &str) -> HandoverAnswer {
+        let labels: Vec<&str> = (0..self.views.len()).map(|node| self.cluster.label(node)).collect();
+        HandoverAnswer::UnknownNode(format!(
+            "\"{}\" is not the name or address of exactly one node; the nodes are {}",
+            escape(name),
+            labels.join(", ")
+        ))
     }
 
-    /// Whether the backups with the highest priority, of which one wins the election, are standbys.
-    fn is_successor_a_standby(&self, router: &VirtualRouter<'_>) -> bool {
-        let candidates = || {
-            let instances = router.members().map(|(_, instance)| instance);
-            instances.filter(|one| one.is(State::Backup) && !one.maintenance && !one.abstains)
-        };
-        let Some(highest) = candidates().map(|one| one.priority).max() else { return false };
-        let mut successors = candidates().filter(|one| one.priority == highest);
-        successors.all(|one| Obstacle::of(one, router.instances[self.local]).is_none())
+    fn names(&self, peers: &[IpAddr]) -> PeerNames {
+        let named = peers.iter().filter_map(|peer| {
+            let node = only_node(self.views, |view| {
+                let mut instances = view.report().into_iter().flat_map(|report| &report.instances);
+                !view.is_local()
+                    && (view.address.ip() == *peer || instances.any(|one| one.source == Some(*peer)))
+            })?;
+            Some((*peer, self.cluster.label(node).to_owned()))
+        });
+        PeerNames(named.collect())
     }
 
     /// Returns the progress of the member of `unit` that is furthest behind.
-    fn progress(&self, unit: &Unit<'_>) -> Progress {
+    fn progress(&self, unit: &Unit<'_>, target: Option<usize>) -> Progress {
         let rank = |progress: &Progress| match progress {
             Progress::Complete(_) => 0,
             Progress::Unknown => 1,
-            Progress::Stuck(_) => 2,
+            Progress::Failing(_) => 2,
+            Progress::Stuck(_) => 3,
             // Other members may be stuck only until this one has finished.
-            Progress::Waiting(_) => 3,
+            Progress::Waiting(_) => 4,
         };
-        let members = unit.routers.iter().map(|router| self.router_progress(router));
+        let members = unit.routers.iter().map(|router| self.router_progress(router, target));
         members.max_by_key(rank).unwrap_or(Progress::Unknown)
     }
 
-    fn router_progress(&self, router: &VirtualRouter<'_>) -> Progress {
+    fn router_progress(&self, router: &VirtualRouter<'_>, target: Option<usize>) -> Progress {
         if self.is_held_here(router) {
             return Progress::Stuck("this node is MASTER".to_owned());
         }
@@ -189,6 +243,10 @@ impl Handover<'_> {
                 Progress::Stuck(format!("no node holds the VIP: {reasons}"))
             };
         };
+        if let Some(target) = target.filter(|target| *target != node) {
+            let [node, target] = [node, target].map(|node| self.cluster.label(node));
+            return Progress::Stuck(format!("{node} took over instead of {target}"));
+        }
         let node = self.cluster.label(node);
         let service = instance.services.iter().find(|service| !service.is(ServiceState::Running));
         match (&instance.waits_for, service) {
@@ -201,8 +259,14 @@ impl Handover<'_> {
                     Progress::Stuck(text)
                 }
             }
-            (None, None) if instance.holds_vip => Progress::Complete(node.to_owned()),
-            (None, None) => Progress::Stuck(format!("a VIP or route is missing on {node}")),
+            (None, None) if !instance.holds_vip => {
+                Progress::Stuck(format!("a VIP or route is missing on {node}"))
+            }
+            (None, None) if instance.failing.is_empty() => Progress::Complete(node.to_owned()),
+            (None, None) => {
+                let failing = instance.failing.iter().map(String::as_str).collect();
+                Progress::Failing(Obstacle::Failing(failing).describe(node))
+            }
         }
     }
 }

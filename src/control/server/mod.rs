@@ -11,9 +11,9 @@ mod routes;
 mod service;
 
 pub use commands::{COMMAND_SOCKET, read_command, write_outcome};
-pub use handover::{answer_handover_query, answer_reload_query, confirmed_outcome_of, handed_over};
+pub use handover::{answer_handover_query, answer_reload_query};
 pub(crate) use http::percent_encode;
 pub use listener::{serve, serve_connection, serve_privileged, serve_remote};
-pub use outcome::outcome_of;
+pub use outcome::{confirmed_outcome_of, handed_over, named_peers, outcome_of};
 pub use queries::StatusQuery;
 pub use service::ControlService;

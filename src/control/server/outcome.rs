@@ -1,5 +1,9 @@
 //! Turns the VRRP engine's result of an operator command into the message that the operator sees.
 
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{
     Abort, CurrentMaster, DegradedPeer, Failback, FailedService, OperatorReply, ServiceAction,
@@ -7,16 +11,26 @@ use vrrpd_proto::engine::{
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
 use vrrpd_proto::takeover::services::Task;
-use vrrpd_proto::vrrp::State;
+use vrrpd_proto::vrrp::{Adverts, State};
 
-use crate::api::{Outcome, RefusalReason, service_state_name};
+use crate::api::{Outcome, RefusalReason, Timestamp, service_state_name};
+use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
 
 /// The state of this node after a command that was undone incompletely.
 const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
+/// The advice after a handover that no node has answered.
+const CHECK_PEER: &str =
+    "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance";
 
 /// Converts the VRRP engine's reply to an operator command into a message and a success or failure. The
 /// command succeeds only if it did so for every instance that it named.
 pub fn outcome_of(reply: &OperatorReply) -> Outcome {
+    confirmed_outcome_of(reply, &[], &PeerNames::default())
+}
+
+/// Like [`outcome_of`], but the new masters' own reports take precedence over what this node has inferred from their
+/// adverts and announcements. `progress` is in the order of [`handed_over`].
+pub fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers: &PeerNames) -> Outcome {
     match reply {
         OperatorReply::Unknown(name, suggestion) => Outcome::Refused {
             why: RefusalReason::UnknownName,
@@ -28,23 +42,72 @@ pub fn outcome_of(reply: &OperatorReply) -> Outcome {
             format!("{name}: another command is still in progress; try again when it has finished"),
         ),
         OperatorReply::Service(reply) => service_outcome(reply),
+        OperatorReply::Ended(outcomes) if outcomes.is_empty() => {
+            Outcome::Done("Nothing to do: the command applies to no instance on this node".to_owned())
+        }
         OperatorReply::Ended(outcomes) => {
-            let text: Vec<String> = outcomes.iter().map(|(name, outcome)| message(name, outcome)).collect();
-            let text = if text.is_empty() {
-                "Nothing to do: the command applies to no instance on this node".to_owned()
-            } else {
-                text.join("\n")
-            };
-            if outcomes.iter().all(|(_, outcome)| is_done(outcome)) {
-                Outcome::Done(text)
-            } else {
-                Outcome::Failed(text)
+            let mut progress = progress.iter();
+            let (mut is_success, mut lines) = (true, Vec::new());
+            for (name, outcome) in outcomes {
+                let progress =
+                    failback_of(outcome).and_then(|_| progress.next()).unwrap_or(&Progress::Unknown);
+                is_success &= match progress {
+                    Progress::Complete(_) | Progress::Failing(_) => true,
+                    Progress::Waiting(_) | Progress::Stuck(_) => false,
+                    Progress::Unknown => is_done(outcome),
+                };
+                let peer = peer_of(outcome).map_or("another node".to_owned(), |address| peers.of(address));
+                let line = reported_message(name, outcome, &peer, progress);
+                lines.push(line.unwrap_or_else(|| message(name, outcome, &peer)));
             }
+            if is_success { Outcome::Done(lines.join("\n")) } else { Outcome::Failed(lines.join("\n")) }
         }
     }
 }
 
-pub(super) fn is_done(outcome: &TargetOutcome) -> bool {
+/// Returns the instances and sync groups that a command has moved to another node.
+pub fn handed_over(reply: &OperatorReply) -> Vec<String> {
+    let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
+    let moved = outcomes.iter().filter(|(_, outcome)| failback_of(outcome).is_some());
+    moved.map(|(name, _)| name.to_string()).collect()
+}
+
+/// Returns the addresses of the peers that the message for `reply` names.
+pub fn named_peers(reply: &OperatorReply) -> Vec<IpAddr> {
+    let OperatorReply::Ended(outcomes) = reply else { return Vec::new() };
+    let peers: BTreeSet<IpAddr> = outcomes.iter().filter_map(|(_, outcome)| peer_of(outcome)).collect();
+    peers.into_iter().collect()
+}
+
+/// Returns the way back, if `outcome` is a handover to another node.
+fn failback_of(outcome: &TargetOutcome) -> Option<Failback> {
+    match outcome {
+        TargetOutcome::HandedOver(.., failback) | TargetOutcome::Unconfirmed { failback, .. } => {
+            Some(*failback)
+        }
+        _ => None,
+    }
+}
+
+fn peer_of(outcome: &TargetOutcome) -> Option<IpAddr> {
+    match outcome {
+        TargetOutcome::NotMaster(_, Adverts::From(peer, _))
+        | TargetOutcome::InMaintenance(Adverts::From(peer, _))
+        | TargetOutcome::Rejoined(.., Adverts::From(peer, _))
+        | TargetOutcome::RejoinedInFault(Adverts::From(peer, _))
+        | TargetOutcome::StaysBackup(_, Adverts::From(peer, _))
+        | TargetOutcome::StaysInFault(Adverts::From(peer, _))
+        | TargetOutcome::HandedOver(Some((peer, _)), ..)
+        | TargetOutcome::Unconfirmed { peer, .. }
+        | TargetOutcome::InMaintenanceUnverified(peer)
+        | TargetOutcome::PeerDegraded { peer: DegradedPeer { address: peer, .. }, .. }
+        | TargetOutcome::RolledBack(Abort::PeerFailed(peer) | Abort::PeerStalled(peer), _)
+        | TargetOutcome::ForcedOut(Abort::PeerFailed(peer) | Abort::PeerStalled(peer)) => Some(*peer),
+        _ => None,
+    }
+}
+
+fn is_done(outcome: &TargetOutcome) -> bool {
     match outcome {
         TargetOutcome::Announced
         | TargetOutcome::HandedOver(..)
@@ -52,6 +115,7 @@ pub(super) fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::InMaintenanceUnverified(_)
         | TargetOutcome::ForcedOut(_)
         | TargetOutcome::Rejoined(..)
+        | TargetOutcome::RejoinedInFault(_)
         | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
         | TargetOutcome::IsMaster => true,
         TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
@@ -66,6 +130,8 @@ pub(super) fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::LeaseUnavailable(_)
         | TargetOutcome::Unmanaged(_)
         | TargetOutcome::StaysBackup(..)
+        | TargetOutcome::StaysInFault(_)
+        | TargetOutcome::SplitBrain(_)
         | TargetOutcome::Fenced(
             _,
             ConfirmationResult::Unknown(_)
@@ -80,7 +146,28 @@ pub(super) fn is_done(outcome: &TargetOutcome) -> bool {
     }
 }
 
-pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
+/// Describes a handover by the new master's report, if there is one.
+fn reported_message(name: &str, outcome: &TargetOutcome, peer: &str, progress: &Progress) -> Option<String> {
+    let text = match (progress, outcome) {
+        (Progress::Unknown, _) => return None,
+        (Progress::Complete(node), TargetOutcome::HandedOver(master, gap, _)) => {
+            handover_text(node, *master, *gap)
+        }
+        (Progress::Complete(node), _) => format!("{node} holds the VIP and runs its services"),
+        (Progress::Failing(reason) | Progress::Waiting(reason) | Progress::Stuck(reason), _) => {
+            format!("this node handed the VIP over, but {reason}. Check `vrrpd nodes`")
+        }
+    };
+    Some(format!("{name}: {text}. {}.", undo_hint(name, peer, failback_of(outcome)?)))
+}
+
+/// Describes an outcome by what this node has observed. `peer` is the name for the result of [`peer_of`].
+fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
+    let master_text = |adverts: &Adverts| match adverts {
+        Adverts::From(_, priority) => format!("{peer} is MASTER with priority {priority}"),
+        Adverts::Absent => "no other node is advertising as MASTER".to_owned(),
+        Adverts::Unknown => "it is not known whether another node is MASTER".to_owned(),
+    };
     match outcome {
         TargetOutcome::Announced => {
             format!("{name}: sent gratuitous ARP or neighbor advertisements for the VIPs")
@@ -93,26 +180,23 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
                 "{name} was stalled and is checking whether another node is MASTER; try again in a moment"
             )
         }
-        TargetOutcome::NotMaster(state, Some((from, _))) => {
-            format!("{name} is {state} on this node; run the command on the MASTER, {from}")
+        TargetOutcome::NotMaster(state, Adverts::From(..)) => {
+            format!("{name} is {state} on this node; run the command on the MASTER, {peer}")
         }
-        TargetOutcome::NotMaster(state, None) => {
+        TargetOutcome::NotMaster(state, adverts) => {
             format!(
-                "{name} is {state} on this node, and no MASTER is advertising; `vrrpd why {name}` shows the cause"
+                "{name} is {state} on this node, and {}; `vrrpd why {name}` shows the cause",
+                master_text(adverts)
             )
         }
-        TargetOutcome::HandedOver(master, gap, way_back) => {
-            let how = if gap.is_zero() {
-                "the VIP moved without interruption".to_owned()
-            } else {
-                format!("the interruption lasted {:.3} s", gap.as_secs_f64())
-            };
-            let peer = master.map_or("another node".to_owned(), |(from, _)| from.to_string());
-            format!("{name}: {}; {how}. {}.", master_text(*master), undo_hint(name, &peer, *way_back))
-        }
-        TargetOutcome::PeerDegraded { peer: DegradedPeer { address, priority, floor }, is_back } => format!(
-            "{name}: the checks on {address} are probably failing: its priority is {priority}, and this node would have \
-             {floor} if all its own checks failed. The command was undone: {}. Run `vrrpd status` on {address}, or add \
+        TargetOutcome::HandedOver(master, gap, way_back) => format!(
+            "{name}: {}. That node's health was not verified. {}.",
+            handover_text(peer, *master, *gap),
+            undo_hint(name, peer, *way_back)
+        ),
+        TargetOutcome::PeerDegraded { peer: DegradedPeer { priority, floor, .. }, is_back } => format!(
+            "{name}: the checks on {peer} are probably failing: its priority is {priority}, and this node would have \
+             {floor} if all its own checks failed. The command was undone: {}. Run `vrrpd status` on {peer}, or add \
              --force to hand over anyway.",
             if *is_back { "this node is MASTER" } else { NOT_UP }
         ),
@@ -124,7 +208,7 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
                  that handed the VIP over"
             )
         }
-        TargetOutcome::Unconfirmed { peer, priority, is_conclusive, failback: way_back } => {
+        TargetOutcome::Unconfirmed { priority, is_conclusive, failback: way_back, .. } => {
             let meaning = if *is_conclusive {
                 "They are probably running, because that node has stayed MASTER for longer than their timeouts"
             } else {
@@ -134,7 +218,7 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
                 "{name}: {peer} is MASTER with priority {priority}, but its confirmation that the services have \
                  started did not arrive. {meaning}; \
                  check `vrrpd status` there. {}.",
-                undo_hint(name, &peer.to_string(), *way_back)
+                undo_hint(name, peer, *way_back)
             )
         }
         TargetOutcome::RolledBack(abort, is_up) => {
@@ -143,15 +227,15 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
                 Abort::StopFailed(_) | Abort::StopTimedOut => {
                     "Fix the service and try again, or add --force to risk running it on both nodes"
                 }
-                Abort::NoPeer => "Check that vrrpd runs on the other node and is not in FAULT or maintenance",
+                Abort::NoPeer => CHECK_PEER,
                 Abort::PeerFailed(_) | Abort::PeerStalled(_) => "`vrrpd status` on that node shows the cause",
             };
-            format!("{name}: {}. The command was undone: {state}. {advice}.", abort_text(abort))
+            format!("{name}: {}. The command was undone: {state}. {advice}.", abort_text(abort, peer))
         }
         TargetOutcome::ForcedOut(abort) => {
             format!(
                 "{name} is in maintenance because of --force, but {}; no node is known to hold the VIP",
-                abort_text(abort)
+                abort_text(abort, peer)
             )
         }
         TargetOutcome::LeftRunning { error, .. } => {
@@ -168,16 +252,21 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
         TargetOutcome::Cancelled => {
             format!("{name}: canceled by a later command before a peer had started the services")
         }
-        TargetOutcome::InMaintenanceUnverified(peer) => {
+        TargetOutcome::InMaintenanceUnverified(_) => {
             format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")
         }
-        TargetOutcome::NoPeerTookOver(time, was_released) => {
-            let hint =
-                if *was_released { "" } else { ". A node with `nopreempt` takes over only with --release" };
+        TargetOutcome::NoPeerTookOver(time, false) => format!(
+            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
+             `nopreempt` takes over only with --release",
+            time.as_secs_f64()
+        ),
+        TargetOutcome::NoPeerTookOver(time, true) => format!(
+            "{name}: no node took over, so this node took the VIP back after an interruption of {:.1} s. {CHECK_PEER}",
+            time.as_secs_f64()
+        ),
+        TargetOutcome::SplitBrain(conflict) => {
             format!(
-                "{name}: no node took over within {:.1} s, so this node is still MASTER. Check that vrrpd runs on the other \
-                 node and is not in FAULT or maintenance{hint}",
-                time.as_secs_f64()
+                "{name}: the command was undone, and this node is MASTER. {conflict}. {SPLIT_BRAIN_REMEDY}."
             )
         }
         TargetOutcome::LeaseUnavailable(error) => format!(
@@ -192,23 +281,29 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
             "{name}: still MASTER, because etcd is unavailable and no other node can take over without it. `vrrpd \
              status` shows the cause, and `vrrpd maintenance on {name} --force` releases the VIP anyway"
         ),
-        TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(*master)),
+        TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(master)),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
-        TargetOutcome::Rejoined(ours, true, Some((from, theirs))) if theirs < ours => format!(
-            "{name} is out of maintenance; this node (priority {ours}) will take over from {from} (priority {theirs})"
+        TargetOutcome::Rejoined(ours, true, Adverts::From(_, theirs)) if theirs < ours => format!(
+            "{name} is out of maintenance; this node (priority {ours}) will take over from {peer} (priority {theirs})"
         ),
         TargetOutcome::Rejoined(ours, _, master) => {
-            format!("{name} is out of maintenance, with priority {ours}; {}", master_text(*master))
+            format!("{name} is out of maintenance, with priority {ours}; {}", master_text(master))
         }
-        TargetOutcome::StaysBackup(ours, Some((from, theirs))) => format!(
-            "{name}: {from} (priority {theirs}) is still MASTER, and this node has priority {ours}. To move the VIP \
-             here, run `vrrpd switchover {name}` on {from}"
+        TargetOutcome::StaysBackup(ours, Adverts::From(_, theirs)) => format!(
+            "{name}: {peer} (priority {theirs}) is still MASTER, and this node has priority {ours}. To move the VIP \
+             here, run `vrrpd switchover {name}` on {peer}"
         ),
-        TargetOutcome::StaysBackup(..) => {
-            format!(
-                "{name} is not MASTER, and no other node is advertising; `vrrpd why {name}` shows the cause"
-            )
+        TargetOutcome::StaysBackup(_, adverts) => {
+            format!("{name} is not MASTER, and {}; `vrrpd why {name}` shows the cause", master_text(adverts))
         }
+        TargetOutcome::StaysInFault(adverts) => format!(
+            "{name} is in FAULT and cannot take over; {}. `vrrpd why {name}` shows the cause",
+            master_text(adverts)
+        ),
+        TargetOutcome::RejoinedInFault(adverts) => format!(
+            "{name} is out of maintenance, but in FAULT; {}. `vrrpd why {name}` shows the cause",
+            master_text(adverts)
+        ),
         TargetOutcome::Fenced(node, outcome) => match outcome {
             ConfirmationResult::Done => {
                 format!("{name}: {node} is recorded as fenced; its services can now start on another node")
@@ -235,18 +330,24 @@ pub(super) fn message(name: &str, outcome: &TargetOutcome) -> String {
     }
 }
 
-fn master_text(master: CurrentMaster) -> String {
-    match master {
-        Some((address, priority)) => format!("{address} is MASTER with priority {priority}"),
-        None => "no other node is advertising as MASTER".to_owned(),
+fn handover_text(peer: &str, master: CurrentMaster, gap: Duration) -> String {
+    let priority = master.map_or_else(String::new, |(_, priority)| format!(" with priority {priority}"));
+    if gap.is_zero() {
+        format!("{peer} is MASTER{priority}; the VIP moved without interruption")
+    } else {
+        format!("{peer} is MASTER{priority}; the interruption lasted {:.3} s", gap.as_secs_f64())
     }
 }
 
-pub(super) fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
+fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
+    let maintenance =
+        |limit: &str| format!("This node stays in maintenance until {limit}`vrrpd maintenance off {name}`");
     match way_back {
-        Failback::MaintenanceOff => {
-            format!("This node stays in maintenance until `vrrpd maintenance off {name}`")
+        Failback::MaintenanceOff => maintenance(""),
+        Failback::MaintenanceOffOrAt(end) => {
+            maintenance(&Timestamp::from_unix(Duration::from_secs(end)).local("%Y-%m-%d %H:%M:%S or "))
         }
+        Failback::MaintenanceOffOrBoot => maintenance("the next reboot or "),
         Failback::SwitchoverBack => {
             format!("To move the VIP back, run `vrrpd switchover --back {name}` on this node")
         }
@@ -256,17 +357,17 @@ pub(super) fn undo_hint(name: &str, peer: &str, way_back: Failback) -> String {
     }
 }
 
-fn abort_text(abort: &Abort) -> String {
+fn abort_text(abort: &Abort, peer: &str) -> String {
     match abort {
         Abort::StopFailed(error) => stop_error_text(error.as_ref()),
         Abort::StopTimedOut => "the services did not stop within their timeouts".to_owned(),
         Abort::NoPeer => "no other node took over".to_owned(),
-        Abort::PeerStalled(peer) => {
+        Abort::PeerStalled(_) => {
             format!(
                 "{peer} advertises as MASTER, but has not announced the VIP within the timeouts of its services"
             )
         }
-        Abort::PeerFailed(peer) => {
+        Abort::PeerFailed(_) => {
             format!(
                 "{peer} took over, but released the VIP or stopped advertising before its services had started"
             )
@@ -336,5 +437,38 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             "the action did not finish within {} s; `vrrpd status` shows its state",
             limit.as_secs()
         )),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::Priority;
+
+    use super::*;
+
+    #[test]
+    fn the_new_masters_report_decides_unless_it_is_missing() {
+        let (peer, priority, failback) = ([10, 0, 0, 2].into(), Priority::DEFAULT, Failback::MaintenanceOff);
+        let moved = TargetOutcome::HandedOver(Some((peer, priority)), Duration::ZERO, failback);
+        let unconfirmed = TargetOutcome::Unconfirmed { peer, priority, is_conclusive: false, failback };
+        let stuck = Progress::Stuck("service db is retrying on lb2".to_owned());
+        for (outcome, progress, expected) in [
+            (&moved, Progress::Unknown, "Done: web: 10.0.0.2 is MASTER"),
+            (&moved, stuck, "Failed: web: this node handed the VIP over, but service db is retrying on lb2"),
+            (&unconfirmed, Progress::Unknown, "Failed: web: 10.0.0.2 is MASTER"),
+            (&unconfirmed, Progress::Complete("lb2".to_owned()), "Done: web: lb2 holds the VIP"),
+        ] {
+            let reply = OperatorReply::Ended(vec![
+                ("db".into(), TargetOutcome::InMaintenance(Adverts::Absent)),
+                ("web".into(), outcome.clone()),
+            ]);
+            assert_eq!(handed_over(&reply), ["web"]);
+            let text = match confirmed_outcome_of(&reply, &[progress], &PeerNames::default()) {
+                Outcome::Done(text) => format!("Done: {}", text.lines().last().unwrap()),
+                Outcome::Failed(text) => format!("Failed: {}", text.lines().last().unwrap()),
+                Outcome::Refused { message, .. } | Outcome::Planned { message, .. } => message,
+            };
+            assert!(text.starts_with(expected), "{text}");
+        }
     }
 }

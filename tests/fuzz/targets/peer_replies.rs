@@ -37,10 +37,15 @@ pub(super) fn run(input: &[u8]) {
     for condition in service.poll_round().conditions {
         assert_printable(&condition.sentence);
     }
-    if let HandoverAnswer::Refused(message) = HandoverQuery::Before(Vec::new()).answer(&views) {
-        assert_printable(&message);
+    for to in [None, Some(views[1].address.to_string()), Some("lb2".to_owned())] {
+        let before = HandoverQuery::Before { names: Vec::new(), to: to.clone(), release: false };
+        if let HandoverAnswer::Refused(message) | HandoverAnswer::UnknownNode(message) = before.answer(&views)
+        {
+            assert_printable(&message);
+        }
+        let moved = vec!["both".to_owned(), "db".to_owned()];
+        HandoverQuery::After { moved, to, peers: vec![views[1].address.ip()] }.answer(&views);
     }
-    HandoverQuery::After(vec!["both".to_owned(), "db".to_owned()]).answer(&views);
 
     let [nodes, page, metrics] = ["/v1/nodes", "/", "/metrics"]
         .map(|path| block_on(request(&service, format!("GET {path} HTTP/1.0\r\n\r\n").as_bytes())));

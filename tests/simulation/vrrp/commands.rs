@@ -6,9 +6,12 @@ mod with_services;
 use std::sync::Arc;
 use std::time::Duration;
 
+use vrrpd_control::outcome_of;
 use vrrpd_model::units::{IfName, Instant};
-use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
-use vrrpd_proto::vrrp::{AdminState, State};
+use vrrpd_proto::engine::{
+    Abort, CommandInfo, OperatorAction, OperatorCommand, OperatorReply, TargetOutcome,
+};
+use vrrpd_proto::vrrp::{AdminState, Adverts, State};
 use vrrpd_simulate::lan::{self, Host, HostState, Observer, Random, Step, wire};
 
 use super::harness::conf::{ms, secs};
@@ -108,6 +111,14 @@ impl Lan {
         }
         panic!("no answer to {task:?}");
     }
+
+    /// Sends an operator command to node 0, and asserts that its message contains `expected`.
+    #[track_caller]
+    fn assert_message(&mut self, task: OperatorAction, expected: &str) {
+        let reply = OperatorReply::Ended(vec![("VI".into(), self.command(0, task).0)]);
+        let text = format!("{:?}", outcome_of(&reply));
+        assert!(text.contains(expected), "{text}");
+    }
 }
 
 const SWITCH: OperatorAction = OperatorAction::SwitchOver { release: false };
@@ -194,13 +205,45 @@ fn a_node_without_peers_keeps_the_vip() {
         (vec![0], Duration::ZERO, &[][..])
     );
     let (ending, _) = lan.command(0, OperatorAction::EnterMaintenance { release: false, force: true });
-    assert_eq!(ending, TargetOutcome::InMaintenance(None));
+    assert_eq!(ending, TargetOutcome::ForcedOut(Abort::NoPeer));
     assert_eq!(lan.owners(), [0; 0]);
-    assert_eq!(lan.command(0, SWITCH).0, TargetOutcome::NotMaster(State::Backup, None));
+    lan.run_for(secs(5));
+    assert_eq!(lan.command(0, SWITCH).0, TargetOutcome::NotMaster(State::Backup, Adverts::Absent));
     let (ending, _) = lan.command(0, OperatorAction::LeaveMaintenance);
-    assert!(matches!(ending, TargetOutcome::Rejoined(_, true, None)), "{ending:?}");
+    assert!(
+        matches!(ending, TargetOutcome::Rejoined(_, true, Adverts::Absent | Adverts::Unknown)),
+        "{ending:?}"
+    );
     lan.run_for(secs(10));
     assert_eq!(lan.owners(), [0]);
+}
+
+#[test]
+fn a_node_in_fault_names_the_master_unless_its_link_is_down() {
+    for (link, expected) in [("eth1", "is MASTER with priority 100"), ("eth0", "it is not known whether")] {
+        let mut lan = Lan::settled(5, &pair("track_interface {\n eth1\n}"));
+        lan.sim.set_link(0, &IfName::new(link).unwrap(), false).unwrap();
+        lan.run_for(secs(10));
+        for task in [OperatorAction::Return, LEAVE, OperatorAction::LeaveMaintenance] {
+            lan.assert_message(task, expected);
+        }
+    }
+}
+
+#[test]
+fn a_handover_that_fails_in_a_split_brain_names_that_cause() {
+    for lines in ["", "nopreempt"] {
+        let mut lan = Lan::settled(5, &pair(lines));
+        lan.sim.network.is_tapped = true;
+        lan.sim.network.firewalls = vec![0, 1];
+        lan.run_for(secs(15));
+        lan.assert_message(LEAVE, "is also MASTER");
+        lan.assert_message(
+            OperatorAction::EnterMaintenance { release: true, force: true },
+            "it is not known whether",
+        );
+        assert_eq!(lan.owners(), [1]);
+    }
 }
 
 #[test]
@@ -239,7 +282,7 @@ fn a_node_in_maintenance_never_becomes_master() {
     lan.run_for(secs(10));
     assert!(matches!(
         lan.command(0, OperatorAction::LeaveMaintenance).0,
-        TargetOutcome::Rejoined(_, true, Some(_))
+        TargetOutcome::Rejoined(_, true, Adverts::From(..))
     ));
     lan.run_for(secs(10));
     assert_eq!(lan.owners(), [0]);

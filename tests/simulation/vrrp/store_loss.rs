@@ -7,6 +7,7 @@ use std::time::Duration;
 use vrrpd_model::config::StoreLoss;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply, TargetOutcome};
+use vrrpd_proto::vrrp::Adverts;
 use vrrpd_simulate::lan::{HostState, Random};
 
 use super::harness::conf::{ms, secs};
@@ -115,7 +116,7 @@ fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
     for (away, task, want, left) in [
         (secs(20), OperatorAction::SwitchOver { release: true }, TargetOutcome::EtcdUnreachable, vec![0]),
         (secs(20), leave(false), TargetOutcome::EtcdUnreachable, vec![0]),
-        (secs(20), leave(true), TargetOutcome::InMaintenance(None), vec![]),
+        (secs(20), leave(true), TargetOutcome::InMaintenance(Adverts::Unknown), vec![]),
         // No renewal has failed yet, but the test request for a new lease before the switchover fails.
         (
             ms(1),

@@ -81,6 +81,7 @@ impl Commands {
     }
 
     pub(crate) fn reply(&mut self, id: CommandId, outcome: Outcome) {
+        self.peer_checks.finish(id);
         self.socket.reply(id, outcome);
     }
 
@@ -96,7 +97,7 @@ impl Commands {
         tokio::select! {
             biased;
             (then, result) = self.admin_state.next_write() => self.continue_after_write(then, result),
-            step = self.peer_checks.next() => self.continue_after_poll(step),
+            step = self.peer_checks.next() => self.take_step(step),
             (id, received) = self.socket.next() => self.translate(id, received),
         }
     }
@@ -106,6 +107,7 @@ impl Commands {
         id: CommandId,
         Received { command, by, connection }: Received,
     ) -> Option<Request> {
+        let to = if let ControlCommand::Switchover { to, .. } = &command { to.clone() } else { None };
         let (names, task, remark) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload { force, dry_run: true } => return Some(Request::Preview { id, force }),
@@ -147,17 +149,20 @@ impl Commands {
             }
         };
         let command = OperatorCommand { id, names, action: task, info: Arc::new(remark) };
-        let command = self.peer_checks.before(command)?;
-        self.execute(command)
+        let step = self.peer_checks.before(command, to)?;
+        self.take_step(step)
     }
 
-    fn continue_after_poll(&mut self, step: Step) -> Option<Request> {
+    fn take_step(&mut self, step: Step) -> Option<Request> {
         match step {
             Step::Ask(id, query) => return Some(Request::Peers(id, query)),
             Step::Execute(command) => return self.execute(command),
             Step::Refuse(id, message) => {
                 info!("Command refused: {}", visible(message.lines().next().unwrap_or_default()));
                 self.reply(id, Outcome::Failed(message));
+            }
+            Step::UnknownNode(id, message) => {
+                self.reply(id, Outcome::refused(RefusalReason::UnknownName, message))
             }
             Step::Conclude(id, outcome) => self.admin_state.reply_after_write(id, outcome),
         }

@@ -1,14 +1,16 @@
 //! With `nodes`, holds `switchover` and `maintenance` back until the other nodes have been polled, and their replies
 //! until the new master has reported the takeover.
 //!
-//! The control process polls. If it does not answer, a command continues as it would without `nodes`.
+//! The control process polls. If it does not answer, a command continues as it would without `nodes`, except that
+//! `switchover --to` is refused.
 
+use std::collections::HashMap;
 use std::future::pending;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, Progress};
-use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, outcome_of};
+use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
+use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, named_peers, outcome_of};
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
 use super::socket::CommandId;
@@ -21,11 +23,17 @@ const STUCK_TIMEOUT: Duration = Duration::from_secs(5);
 /// Limit on the whole wait for the new master, which may wait indefinitely for a lease or for fencing.
 const TAKEOVER_TIMEOUT: Duration = Duration::from_secs(300);
 
+const NEEDS_NODES: &str = "--to needs a `nodes` line in `global_defs`. Nothing was changed.";
+const NOT_POLLED: &str =
+    "The other nodes could not be polled, which --to needs; check `vrrpd nodes`. Nothing was changed.";
+
 /// The commands that are waiting for the other nodes' reports.
 #[derive(Default)]
 pub(super) struct PeerChecks {
     is_enabled: bool,
     checks: Vec<Check>,
+    /// The node that `--to` names, for each such command in progress.
+    targets: HashMap<CommandId, String>,
 }
 
 /// What the supervisor must do next for a command.
@@ -36,6 +44,8 @@ pub(super) enum Step {
     Execute(OperatorCommand),
     /// Reply with this message without executing the command.
     Refuse(CommandId, String),
+    /// Reply with this message that `--to` names no node.
+    UnknownNode(CommandId, String),
     /// Reply to a command that has been executed.
     Conclude(CommandId, Outcome),
 }
@@ -71,19 +81,29 @@ impl PeerChecks {
         !self.checks.is_empty()
     }
 
-    /// Holds a command back if it moves VIPs without `--force`. Otherwise returns it.
-    pub(super) fn before(&mut self, command: OperatorCommand) -> Option<OperatorCommand> {
-        if !self.is_enabled || verified(command.action).is_none() {
-            return Some(command);
+    /// Holds a command back if it moves VIPs without `--force`. Otherwise returns its next step. `to` is the value of
+    /// `--to`.
+    pub(super) fn before(&mut self, command: OperatorCommand, to: Option<String>) -> Option<Step> {
+        if !self.is_enabled && to.is_some() {
+            return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
+        if !self.is_enabled || verified(command.action).is_none() {
+            return Some(Step::Execute(command));
+        }
+        self.targets.extend(to.map(|node| (command.id, node)));
         self.add(command.id, Stage::Before(command), Instant::now());
         None
     }
 
-    /// Holds the reply to a command back if it has moved VIPs. Otherwise returns the outcome.
+    /// Discards what is stored for a command that has been answered.
+    pub(super) fn finish(&mut self, id: CommandId) {
+        self.targets.remove(&id);
+    }
+
+    /// Holds the reply to a command back if it has moved VIPs or names a peer. Otherwise returns the outcome.
     pub(super) fn after(&mut self, id: CommandId, reply: OperatorReply) -> Option<Outcome> {
         let progress = vec![Progress::Unknown; handed_over(&reply).len()];
-        if !self.is_enabled || progress.is_empty() {
+        if !self.is_enabled || (progress.is_empty() && named_peers(&reply).is_empty()) {
             return Some(outcome_of(&reply));
         }
         let now = Instant::now();
@@ -123,7 +143,7 @@ impl PeerChecks {
             if !check.is_sent {
                 check.is_sent = true;
                 check.due = now + ControlProcess::POLL_TIMEOUT;
-                return Some(Step::Ask(check.id, check.stage.query()));
+                return Some(Step::Ask(check.id, check.stage.query(self.targets.get(&check.id).cloned())));
             }
             let check = self.checks.remove(index);
             if let Some(step) = self.advance(now, check) {
@@ -145,10 +165,16 @@ impl PeerChecks {
                 action: verified(command.action).unwrap_or(command.action),
                 ..command
             }),
+            (Stage::Before(_), Some(HandoverAnswer::UnknownNode(message))) => Step::UnknownNode(id, message),
+            (Stage::Before(_), _) if self.targets.contains_key(&id) => {
+                Step::Refuse(id, NOT_POLLED.to_owned())
+            }
             (Stage::Before(command), _) => Step::Execute(command),
             (Stage::After { reply, began, mut last_activity, mut progress }, answer) => {
-                let reported =
-                    if let Some(HandoverAnswer::Progress(all)) = answer { all } else { Vec::new() };
+                let (reported, peers) = match answer {
+                    Some(HandoverAnswer::Progress(all, peers)) => (all, peers),
+                    _ => (Vec::new(), PeerNames::default()),
+                };
                 if reported.iter().any(|one| matches!(one, Progress::Waiting(_))) {
                     last_activity = now;
                 }
@@ -159,7 +185,7 @@ impl PeerChecks {
                     *last = new;
                 }
                 let is_settled =
-                    progress.iter().all(|one| matches!(one, Progress::Complete(_) | Progress::Unknown));
+                    !progress.iter().any(|one| matches!(one, Progress::Waiting(_) | Progress::Stuck(_)));
                 if !is_settled && now - last_activity < STUCK_TIMEOUT && now - began < TAKEOVER_TIMEOUT {
                     self.add(
                         id,
@@ -168,17 +194,23 @@ impl PeerChecks {
                     );
                     return None;
                 }
-                Step::Conclude(id, confirmed_outcome_of(&reply, &progress))
+                Step::Conclude(id, confirmed_outcome_of(&reply, &progress, &peers))
             }
         })
     }
 }
 
 impl Stage {
-    fn query(&self) -> HandoverQuery {
+    fn query(&self, to: Option<String>) -> HandoverQuery {
         match self {
-            Self::Before(command) => HandoverQuery::Before(command.names.clone()),
-            Self::After { reply, .. } => HandoverQuery::After(handed_over(reply)),
+            Self::Before(OperatorCommand { names, action, .. }) => {
+                let release =
+                    matches!(verified(*action), Some(OperatorAction::VerifiedHandover { release: true, .. }));
+                HandoverQuery::Before { names: names.clone(), to, release }
+            }
+            Self::After { reply, .. } => {
+                HandoverQuery::After { moved: handed_over(reply), to, peers: named_peers(reply) }
+            }
         }
     }
 }
@@ -205,11 +237,15 @@ mod tests {
     use super::*;
 
     fn enabled() -> PeerChecks {
-        PeerChecks { is_enabled: true, checks: Vec::new() }
+        PeerChecks { is_enabled: true, ..PeerChecks::default() }
     }
 
     fn command(action: OperatorAction) -> OperatorCommand {
         OperatorCommand { id: 1, names: Vec::new(), action, info: Arc::default() }
+    }
+
+    fn answer(progress: Progress) -> HandoverAnswer {
+        HandoverAnswer::Progress(vec![progress], PeerNames::default())
     }
 
     /// Advances `now` until there is a step.
@@ -225,13 +261,25 @@ mod tests {
     #[test]
     fn a_command_is_executed_unchanged_if_the_control_process_does_not_answer() {
         let switchover = || command(OperatorAction::SwitchOver { release: false });
-        assert!(PeerChecks::default().before(switchover()).is_some());
+        assert!(PeerChecks::default().before(switchover(), None).is_some());
         let (mut checks, mut now) = (enabled(), Instant::now());
-        assert!(checks.before(command(OperatorAction::ForceSwitchOver { release: false })).is_some());
-        assert!(checks.before(switchover()).is_none());
-        assert_eq!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Before(Vec::new())));
+        assert!(checks.before(command(OperatorAction::ForceSwitchOver { release: false }), None).is_some());
+        assert!(checks.before(switchover(), None).is_none());
+        assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Before { .. })));
         assert_eq!(next(&mut checks, &mut now), Step::Execute(switchover()));
         assert!(!checks.is_busy());
+    }
+
+    #[test]
+    fn a_switchover_to_a_named_node_is_never_executed_unverified() {
+        let begin = |checks: &mut PeerChecks| {
+            checks.before(command(OperatorAction::SwitchOver { release: false }), Some("lb2".to_owned()))
+        };
+        assert_eq!(begin(&mut PeerChecks::default()), Some(Step::Refuse(1, NEEDS_NODES.to_owned())));
+        let (mut checks, mut now) = (enabled(), Instant::now());
+        assert_eq!(begin(&mut checks), None);
+        assert!(matches!(next(&mut checks, &mut now), Step::Ask(..)));
+        assert_eq!(next(&mut checks, &mut now), Step::Refuse(1, NOT_POLLED.to_owned()));
     }
 
     #[test]
@@ -247,7 +295,7 @@ mod tests {
             let mut now = began;
             let last = loop {
                 match next(&mut checks, &mut now) {
-                    Step::Ask(id, _) => checks.record(id, HandoverAnswer::Progress(vec![progress.clone()])),
+                    Step::Ask(id, _) => checks.record(id, answer(progress.clone())),
                     step => break step,
                 }
             };
@@ -267,8 +315,7 @@ mod tests {
         let mut first = Some(Progress::Stuck("the reason".to_owned()));
         let last = loop {
             match next(&mut checks, &mut now) {
-                Step::Ask(id, _) => checks
-                    .record(id, HandoverAnswer::Progress(vec![first.take().unwrap_or(Progress::Unknown)])),
+                Step::Ask(id, _) => checks.record(id, answer(first.take().unwrap_or(Progress::Unknown))),
                 step => break step,
             }
         };

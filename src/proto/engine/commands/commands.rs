@@ -14,7 +14,7 @@ use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Announcement, Handover, InstanceId};
+use crate::vrrp::{AdminState, Adverts, Announcement, Handover, InstanceId};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -221,7 +221,7 @@ impl Commands {
             OperatorAction::Return if is_master => {
                 return Progress::Ended(TargetOutcome::NothingToUndo { is_master });
             }
-            OperatorAction::Return => return Progress::Ended(unit.stays_backup()),
+            OperatorAction::Return => return Progress::Ended(unit.stays_backup(now)),
             OperatorAction::LeaveMaintenance => {
                 if unit.admin_state() != AdminState::Ordinary {
                     out.push(unit.set_state(AdminOverride::default()));
@@ -240,7 +240,7 @@ impl Commands {
             | OperatorAction::VerifiedHandover { .. }
                 if !is_master =>
             {
-                return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master()) };
+                return if is_for_all { Progress::NoOutcome } else { Progress::Ended(unit.not_master(now)) };
             }
             OperatorAction::SwitchOver { release } => {
                 SwitchoverOptions { release, force: false, is_verified: false, state: AdminState::Hold }
@@ -274,15 +274,18 @@ impl Commands {
         let outcome = match progress {
             Progress::NoOutcome => return None,
             Progress::Ended(outcome) => outcome,
-            Progress::EnteredMaintenance => match unit.current_master() {
-                Some((peer, _)) if unit.takeovers().has_services() => {
+            Progress::EnteredMaintenance => match unit.adverts(now) {
+                Adverts::From(peer, _) if unit.takeovers().has_services() => {
                     TargetOutcome::InMaintenanceUnverified(peer)
                 }
                 master => TargetOutcome::InMaintenance(master),
             },
             Progress::LeftMaintenance if unit.is_fully_up() => TargetOutcome::IsMaster,
+            Progress::LeftMaintenance if unit.is_in_fault() => {
+                TargetOutcome::RejoinedInFault(unit.adverts(now))
+            }
             Progress::LeftMaintenance => {
-                TargetOutcome::Rejoined(unit.priority(), unit.preempts(), unit.current_master())
+                TargetOutcome::Rejoined(unit.priority(), unit.preempts(), unit.adverts(now))
             }
             Progress::MayReturn => {
                 self.track(Switchover::new(now, command, target.name.clone(), unit).back(unit))?
@@ -306,7 +309,7 @@ impl Commands {
         let id = unit.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
         Some(if !instance.is_master() || instance.is_stalled(now) {
-            TargetOutcome::NotMaster(instance.state(), instance.master())
+            TargetOutcome::NotMaster(instance.state(), instance.adverts(now))
         } else if self.announced.iter().any(|(other, _)| *other == id) {
             TargetOutcome::TooSoon
         } else {

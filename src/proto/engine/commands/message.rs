@@ -12,7 +12,7 @@ use vrrpd_model::units::{Instant, Priority};
 use crate::takeover::coordinator::FailedService;
 use crate::takeover::fence::ConfirmationResult;
 use crate::takeover::services::{Failure, ServiceState};
-use crate::vrrp::{AdminState, State};
+use crate::vrrp::{AdminState, Adverts, Conflict, State};
 
 /// An operator command for instances, sync groups or services.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -159,7 +159,7 @@ pub enum TargetOutcome {
     /// The VIPs were not announced, because the last `announce` was less than a second ago.
     TooSoon,
     /// The command requires MASTER. The fields are the instance's actual state and the current master.
-    NotMaster(State, CurrentMaster),
+    NotMaster(State, Adverts),
     /// A peer holds the VIP and has started its services. The fields are that peer, the length of the outage,
     /// and how to move the VIP back.
     HandedOver(CurrentMaster, Duration, Failback),
@@ -198,6 +198,8 @@ pub enum TargetOutcome {
     /// No peer took over within the given time, so this node is MASTER. The flag is set if it had released
     /// the VIPs meanwhile.
     NoPeerTookOver(Duration, bool),
+    /// No advert from a new master was accepted, and this conflict shows that another node was MASTER already.
+    SplitBrain(Conflict),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
     EtcdUnreachable,
     /// Nothing was changed, because etcd would not grant a peer the lease. The field is the reason.
@@ -205,14 +207,18 @@ pub enum TargetOutcome {
     /// Nothing was changed, because the named service is unmanaged.
     Unmanaged(String),
     /// The instance is in maintenance mode. The field is the current master.
-    InMaintenance(CurrentMaster),
+    InMaintenance(Adverts),
     /// The instance takes part in the election again. The fields are its priority, whether it preempts, and
     /// the current master.
-    Rejoined(Priority, bool, CurrentMaster),
+    Rejoined(Priority, bool, Adverts),
+    /// The instance has left maintenance mode, but is in FAULT. The field is the current master.
+    RejoinedInFault(Adverts),
+    /// `switchover --back` cannot move the VIPs to an instance in FAULT. The field is the current master.
+    StaysInFault(Adverts),
     IsMaster,
     /// `switchover --back` left the instance in BACKUP: there was no switchover to undo, or the instance did not
     /// preempt the master in time. The fields are its priority and the current master.
-    StaysBackup(Priority, CurrentMaster),
+    StaysBackup(Priority, Adverts),
     /// The result of manually confirming that the named node has been fenced.
     Fenced(Arc<str>, ConfirmationResult),
     /// No `vrrp_takeover` block has fencing configured.
@@ -260,6 +266,10 @@ pub enum Abort {
 pub enum Failback {
     /// `maintenance off` on this node.
     MaintenanceOff,
+    /// `maintenance off`, or the end of `--for` at this time in seconds since the Unix epoch.
+    MaintenanceOffOrAt(u64),
+    /// `maintenance off`, or the next reboot.
+    MaintenanceOffOrBoot,
     /// `switchover --back` on this node, which then preempts the peer.
     SwitchoverBack,
     /// `switchover` on the peer, because this node cannot preempt it, or preempting would run the services on

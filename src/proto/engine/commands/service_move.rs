@@ -12,7 +12,7 @@ use vrrpd_model::units::Instant;
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
-use crate::vrrp::AdminState;
+use crate::vrrp::{AdminState, Instance};
 
 /// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
@@ -28,7 +28,7 @@ pub(super) struct ServiceMove {
     final_state: AdminOverride,
     /// `--force`: the switchover continues even if a service fails to stop.
     force: bool,
-    /// `--release`: `maintenance --force` ends when the services have stopped, without waiting for a peer.
+    /// `--release`: `maintenance --force` waits only for a peer that reacts to the priority 0 advert.
     release: bool,
 }
 
@@ -101,10 +101,6 @@ impl ServiceMove {
         self.force && self.final_state.state == AdminState::Maintenance
     }
 
-    fn skips_peer(&self) -> bool {
-        self.release && self.is_final()
-    }
-
     /// Advances a switchover that moves services between nodes. Returns its outcome once it has ended.
     pub(super) fn advance(
         &mut self,
@@ -116,9 +112,6 @@ impl ServiceMove {
             Phase::Stopping => {
                 self.await_stop(now, unit, out);
                 None
-            }
-            Phase::AwaitingPeer(_) if self.skips_peer() && unit.takeovers().is_stopped() => {
-                Some(TargetOutcome::InMaintenance(None))
             }
             Phase::AwaitingPeer(_) => self.await_peer(now, unit, out),
             Phase::Starting(abort) => {
@@ -158,8 +151,10 @@ impl ServiceMove {
         out.extend(unit.hand_over(self.final_state.with(state)));
         self.phase = Phase::AwaitingPeer(PeerWatch::default());
         self.released_at = Some(now);
-        self.until =
-            if self.skips_peer() && takeovers.is_stopped() { now } else { now + time_to_elect(unit) };
+        let is_clean = unit.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
+        let is_brief = self.release && self.is_final() && is_clean;
+        let brief = unit.instances().map(Instance::handover_time).max().filter(|_| is_brief);
+        self.until = now + brief.unwrap_or_else(|| time_to_elect(unit));
     }
 
     fn await_peer(
@@ -213,7 +208,7 @@ impl ServiceMove {
             return Some(TargetOutcome::RolledBack(Abort::PeerStalled(peer), false));
         }
         out.push(unit.set_state(self.final_state.clone()));
-        let failback = unit.failback(self.final_state.state);
+        let failback = unit.failback(&self.final_state);
         Some(if is_stalled {
             TargetOutcome::ForcedOut(Abort::PeerStalled(peer))
         } else if is_confirmed {

@@ -6,14 +6,16 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{AdminOverride, DegradedPeer, OperatorCommand, TargetOutcome};
+use super::message::{Abort, AdminOverride, DegradedPeer, OperatorCommand, TargetOutcome};
 use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
 use super::weights::degraded_priorities;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Announcement, DegradedPriorities, Handover, Instance, InstanceId, State};
+use crate::vrrp::{
+    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Handover, Instance, InstanceId, State,
+};
 
 /// How a command moves the VIPs away from this node.
 #[derive(Clone, Copy, Debug)]
@@ -42,6 +44,8 @@ pub(in crate::engine) struct Switchover {
     final_state: AdminOverride,
     /// `maintenance --force`: the VIPs are released even if no peer takes over.
     is_final: bool,
+    /// The evidence of a second master when the command began. Releasing the VIPs clears it from the instance.
+    split_brain: Option<Conflict>,
     /// Whether an instance that is being switched over may have changed state since the last check of its progress.
     is_touched: bool,
     /// The results of the operator's command for its other targets, by instance or sync group name.
@@ -79,6 +83,7 @@ impl Switchover {
             until: now + unit.election_timeout(),
             final_state: command.with(AdminState::Ordinary),
             is_final: false,
+            split_brain: unit.split_brain(),
             is_touched: true,
             outcomes: Vec::new(),
         }
@@ -108,7 +113,7 @@ impl Switchover {
         }
         if release && self.is_final && !takeovers.has_services() {
             out.push(unit.set_state(self.final_state.clone()));
-            return Err(TargetOutcome::InMaintenance(None));
+            return Err(TargetOutcome::InMaintenance(Adverts::Unknown));
         }
         info!("({}) handing the VIPs over to another node", self.name);
         out.extend(unit.set_handover(|instance| {
@@ -141,7 +146,7 @@ impl Switchover {
     /// outcome as the error if it ends at once.
     pub(super) fn back(mut self, unit: Unit<'_>) -> Result<Self, TargetOutcome> {
         if !unit.preempts() {
-            return Err(unit.stays_backup());
+            return Err(unit.stays_backup(self.since));
         }
         self.until = self.since + unit.return_timeout();
         Ok(self)
@@ -298,7 +303,7 @@ impl Switchover {
             TargetOutcome::HandedOver(..) => out.push(unit.set_state(self.final_state.clone())),
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
                 out.push(unit.set_state(self.final_state.clone()));
-                return Some(TargetOutcome::InMaintenance(None));
+                return Some(TargetOutcome::ForcedOut(Abort::NoPeer));
             }
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
                 out.push(unit.set_state(AdminOverride::default()))
@@ -315,7 +320,7 @@ impl Switchover {
         let is_late = now >= self.until;
         let elapsed = now.since(self.since);
         let handed_over =
-            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(self.final_state.state));
+            |outage| TargetOutcome::HandedOver(master, outage, unit.failback(&self.final_state));
         match self.stage {
             Stage::Services(_) | Stage::Reclaiming(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
@@ -324,7 +329,7 @@ impl Switchover {
             Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, true)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
-                is_late.then(|| unit.not_master())
+                is_late.then(|| unit.not_master(now))
             }
             Stage::Stopping | Stage::Yielding => {
                 (is_late || !unit.awaits_priority()).then(|| handed_over(Duration::ZERO))
@@ -335,7 +340,7 @@ impl Switchover {
                 (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
             }
             Stage::Returning if is_master => Some(TargetOutcome::IsMaster),
-            Stage::Returning => is_late.then(|| unit.stays_backup()),
+            Stage::Returning => is_late.then(|| unit.stays_backup(now)),
         }
     }
 
@@ -345,7 +350,7 @@ impl Switchover {
         if let TargetOutcome::HandedOver(.., way_back)
         | TargetOutcome::Unconfirmed { failback: way_back, .. } = outcome
         {
-            *way_back = Unit::new(view, &self.slots(view.instances)).failback(self.final_state.state);
+            *way_back = Unit::new(view, &self.slots(view.instances)).failback(&self.final_state);
         }
     }
 
@@ -355,6 +360,16 @@ impl Switchover {
 
     /// Returns the results of an operator command for all its targets, ending with this switchover's `outcome`.
     pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
+        let outcome = match (outcome, self.split_brain) {
+            (
+                TargetOutcome::NoPeerTookOver(..) | TargetOutcome::RolledBack(Abort::NoPeer, true),
+                Some(conflict),
+            ) => TargetOutcome::SplitBrain(conflict),
+            (TargetOutcome::ForcedOut(Abort::NoPeer), Some(_)) => {
+                TargetOutcome::InMaintenance(Adverts::Unknown)
+            }
+            (outcome, _) => outcome,
+        };
         self.outcomes.push((self.name, outcome));
         self.outcomes
     }

@@ -3,15 +3,16 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{Model, Preemption, VrrpInstance};
-use vrrpd_model::units::{Priority, skew};
+use vrrpd_model::units::{Instant, Priority, skew};
 
 use super::admin::AdminStates;
 use super::message::{AdminOverride, CurrentMaster, DegradedPeer, Failback, TargetOutcome};
 use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
+use crate::health::Code;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{AdminState, Handover, Instance, InstanceId, State};
+use crate::vrrp::{AdminState, Adverts, Conflict, Handover, Instance, InstanceId, State};
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
@@ -156,6 +157,31 @@ impl<'a> Unit<'a> {
             .or_else(|| self.instances().find_map(Instance::preempted_master))
     }
 
+    /// Returns the master whose adverts any of the instances receives, even in FAULT.
+    pub(super) fn adverts(self, now: Instant) -> Adverts {
+        let rank = |adverts: &Adverts| match adverts {
+            Adverts::From(..) => 0,
+            Adverts::Unknown => 1,
+            Adverts::Absent => 2,
+        };
+        let of = |instance: &Instance| match instance.adverts(now) {
+            // A backup has a conflict if it rejects another router's adverts.
+            Adverts::Absent if instance.conflicts().next().is_some() => Adverts::Unknown,
+            adverts => adverts,
+        };
+        self.instances().map(of).min_by_key(rank).unwrap_or(Adverts::Unknown)
+    }
+
+    pub(super) fn is_in_fault(self) -> bool {
+        self.instances().any(|instance| instance.state() == State::Fault)
+    }
+
+    /// Returns a conflict which shows that another node is MASTER as well as this one.
+    pub(super) fn split_brain(self) -> Option<Conflict> {
+        let mut conflicts = self.instances().flat_map(Instance::conflicts).map(|(_, conflict)| conflict);
+        conflicts.find(|conflict| conflict.problem_codes(self.is_master()).contains(&Code::SplitBrain))
+    }
+
     /// Returns the lowest effective priority among the VRRP instances that an operator command targets.
     pub(super) fn priority(self) -> Priority {
         self.instances().map(Instance::priority).min().unwrap_or(Priority::clamped(1))
@@ -211,10 +237,13 @@ impl<'a> Unit<'a> {
 
     /// Returns the command that moves the VIPs back to this node after a switchover that ended in the
     /// administrative state `state`.
-    pub(super) fn failback(self, state: AdminState) -> Failback {
+    pub(super) fn failback(self, AdminOverride { state, info, .. }: &AdminOverride) -> Failback {
         let outranks_peer = self.current_master().is_some_and(|(_, theirs)| theirs < self.priority());
         match state {
-            AdminState::Maintenance => Failback::MaintenanceOff,
+            AdminState::Maintenance if info.until_boot => Failback::MaintenanceOffOrBoot,
+            AdminState::Maintenance => {
+                info.until.map_or(Failback::MaintenanceOff, Failback::MaintenanceOffOrAt)
+            }
             _ if self.preempts() && outranks_peer && self.moves_services_by_lease() => {
                 Failback::SwitchoverBack
             }
@@ -223,15 +252,19 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the outcome of an operator command that is refused because its VRRP instances are not MASTER.
-    pub(super) fn not_master(self) -> TargetOutcome {
+    pub(super) fn not_master(self, now: Instant) -> TargetOutcome {
         let states = self.instances().map(Instance::state);
         let state = states.reduce(|first, next| if first == State::Fault { first } else { next });
-        TargetOutcome::NotMaster(state.unwrap_or(State::Init), self.current_master())
+        TargetOutcome::NotMaster(state.unwrap_or(State::Init), self.adverts(now))
     }
 
-    /// Returns the outcome of a `switchover --back` command after which this node's VRRP instances are still BACKUP.
-    pub(super) fn stays_backup(self) -> TargetOutcome {
-        TargetOutcome::StaysBackup(self.priority(), self.current_master())
+    /// Returns the outcome of a `switchover --back` command after which this node's VRRP instances are not MASTER.
+    pub(super) fn stays_backup(self, now: Instant) -> TargetOutcome {
+        if self.is_in_fault() {
+            TargetOutcome::StaysInFault(self.adverts(now))
+        } else {
+            TargetOutcome::StaysBackup(self.priority(), self.adverts(now))
+        }
     }
 
     fn settings(self) -> impl Iterator<Item = &'a VrrpInstance> {

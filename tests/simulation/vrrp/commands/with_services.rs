@@ -433,11 +433,11 @@ fn the_recommended_command_brings_the_vip_back() {
 }
 
 #[test]
-fn forced_maintenance_with_release_returns_when_the_services_have_stopped() {
+fn forced_maintenance_with_release_waits_only_briefly_if_no_peer_reacts() {
     for (case, layout) in LAYOUTS {
         let mut cluster = Cluster::new(1, layout);
         let reply = cluster.run(0, OperatorAction::EnterMaintenance { release: true, force: true });
-        assert!(reply.succeeded && reply.took < secs(1), "{case}: {reply:?}");
+        assert!(reply.succeeded && reply.took < secs(4), "{case}: {reply:?}");
         assert_eq!(cluster.lan.hosts()[0].services().count(), 0, "{case}");
         assert!(cluster.lan.holders(address(51)).is_empty(), "{case}");
     }

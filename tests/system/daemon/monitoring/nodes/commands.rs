@@ -38,7 +38,7 @@ fn a_handover_to_a_node_in_fault_is_refused_unless_it_is_forced() {
     assert_eq!(first.host().count_removals(VIP), 0);
     assert_command(&first, "switchover --back web", 1, "no switchover to undo");
 
-    assert_command(&second, "maintenance on web", 0, "web is in maintenance");
+    assert_command(&second, "maintenance on web", 0, "web is in maintenance; lb1 is MASTER");
     wait_for_view(&site, &first, "lb2 is in maintenance");
     assert_command(&first, "switchover web", 1, "no other node can take over: lb2 is in maintenance");
     assert_command(&first, "maintenance on web --force --release", 0, "web is in maintenance");
@@ -61,7 +61,7 @@ fn a_weighted_check_prevents_a_handover_only_if_it_passes_on_this_node() {
     // Without `nodes`, the priority 80 of the new master would be taken as a reason to undo the command.
     site.set_check(1, false);
     wait_for_view(&site, &first, "MASTER 90");
-    assert_command(&first, "switchover web", 0, "10.0.0.2 is MASTER with priority 80");
+    assert_command(&first, "switchover web", 0, "handed the VIP over, but check haproxy is failing on lb2");
     assert!(second.has_address(VIP));
 }
 
@@ -88,7 +88,7 @@ fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
 fn a_handover_returns_when_the_services_run_on_the_new_master() {
     let site = Site::new(2);
     let [first, _second] = start_pair_with_service(&site, "sleep 2; touch $file");
-    assert_command(&first, "maintenance on web", 0, "10.0.0.2 is MASTER");
+    assert_command(&first, "maintenance on web", 0, "lb2 is MASTER");
     assert!(site.file("running", 2).exists());
 }
 
@@ -104,6 +104,40 @@ fn a_handover_to_an_unknown_node_proceeds_as_without_nodes() {
     let site = Site::new(2);
     let [first, second] = start_pair(&site, |_, text| text);
     second.host().unplug_second();
-    assert_command(&first, "switchover web", 0, "10.0.0.2 is MASTER with priority 140");
+    assert_command(&first, "switchover web", 0, "That node's health was not verified");
     site.lab.wait(LIMIT, "lb2 holds the VIP", || second.has_address(VIP));
+}
+
+#[test]
+fn a_handover_is_judged_by_the_node_that_would_win_the_election() {
+    let site = Site::new(3);
+    let [first, second, third] = [1, 2, 3].map(|number| {
+        site.start(number, &site.configuration(number, "", "").replace("haproxy\n}", "haproxy weight -5\n}"))
+    });
+    site.set_check(2, false);
+    wait_for_view(&site, &first, "check haproxy is failing on lb2");
+    assert_command(
+        &first,
+        "maintenance on web",
+        1,
+        "lb2 is next in the election, but check haproxy is failing",
+    );
+    assert_command(&first, "switchover web --to lb3", 1, "lb2 has the same or a higher priority");
+    assert_command(&first, "switchover web --to lb4", 2, "the nodes are lb1, lb2, lb3");
+    assert_eq!(first.host().count_removals(VIP), 0);
+
+    assert_command(&second, "maintenance on web", 0, "web is in maintenance");
+    assert_command(&first, "switchover web --to lb3", 0, "lb3 is MASTER with priority 130");
+    assert!(third.has_address(VIP));
+    assert_command(&third, "maintenance on web --release --for 2h", 0, " or `vrrpd maintenance off web`");
+}
+
+#[test]
+fn a_node_with_nopreempt_does_not_release_the_vip_for_a_peer_that_has_stopped() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text.replace("advert_int", "nopreempt\nadvert_int"));
+    drop(second);
+    assert_command(&first, "maintenance on web", 1, "lb2 no longer answers");
+    assert_eq!(first.host().count_removals(VIP), 0);
+    assert_command(&first, "maintenance on web --release", 1, "took the VIP back after an interruption");
 }

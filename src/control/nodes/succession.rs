@@ -1,0 +1,184 @@
+//! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
+
+use std::collections::{BTreeSet, HashSet};
+
+use vrrpd_proto::vrrp::State;
+
+use super::cluster::Cluster;
+use super::router::{Obstacle, VirtualRouter};
+use super::view::NodeView;
+
+/// The virtual routers that move together: those of a sync group, or a single one.
+type Routers<'a> = [&'a VirtualRouter<'a>];
+
+/// How to take a node out of a split brain. The remaining master does not notice, so it announces nothing by itself.
+pub(crate) const SPLIT_BRAIN_REMEDY: &str = "Run `vrrpd doctor` to find the cause. To leave the VIP to the other node, \
+    run `vrrpd maintenance on` with --force --release here, and then `vrrpd announce --all` there";
+
+/// The expected result of a handover.
+pub(super) enum Forecast {
+    /// A standby takes over.
+    Standby,
+    /// The reports do not show which node takes over, if any.
+    Unknown,
+    Refused {
+        reason: String,
+        remedy: &'static str,
+    },
+}
+
+/// The other nodes as candidates for this node's VIPs.
+pub(super) struct Succession<'a> {
+    cluster: Cluster<'a>,
+    views: &'a [NodeView],
+    local: usize,
+    /// Whether the command has `--release`.
+    release: bool,
+    /// The instances with `nopreempt`, each as the index of its node and its name.
+    nopreempt: HashSet<(usize, &'a str)>,
+}
+
+impl<'a> Succession<'a> {
+    pub(super) fn new(views: &'a [NodeView], local: usize, release: bool) -> Self {
+        let mut nopreempt = HashSet::new();
+        for (node, view) in views.iter().enumerate() {
+            let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
+            nopreempt.extend(instances.filter(|one| !one.preempts()).map(|one| (node, one.name.as_str())));
+        }
+        Self { cluster: Cluster::new(views), views, local, release, nopreempt }
+    }
+
+    /// Judges a handover of `routers` to any node, or to the node `target`.
+    pub(super) fn forecast(&self, routers: &Routers<'_>, target: Option<usize>) -> Forecast {
+        let mut masters = routers.iter().flat_map(|router| router.masters());
+        if let Some((node, _)) = masters.find(|(node, _)| *node != self.local) {
+            let reason = format!("split brain: {} is also MASTER", self.cluster.label(node));
+            return Forecast::Refused { reason, remedy: SPLIT_BRAIN_REMEDY };
+        }
+        target.map_or_else(|| self.for_any_node(routers), |target| self.for_target(routers, target))
+    }
+
+    fn for_any_node(&self, routers: &Routers<'_>) -> Forecast {
+        let obstacle = |node: usize| {
+            let mut obstacles = routers
+                .iter()
+                .filter_map(|router| Obstacle::of(router.instances[node]?, router.instances[self.local]));
+            // A node that is starting may be ready in time.
+            let lasting =
+                obstacles.find(|obstacle| !matches!(obstacle, Obstacle::State(one) if !one.is(State::Fault)));
+            Some(lasting?.describe(self.cluster.label(node)))
+        };
+        let all_obstacles: Option<Vec<String>> = self.partners(routers).map(obstacle).collect();
+        // If no listed node has the instance, the partner may be one that is not listed.
+        if let Some(reasons) =
+            all_obstacles.as_ref().filter(|all| !all.is_empty() && self.cluster.is_complete())
+        {
+            let reason = format!("no other node can take over: {}", reasons.join("; "));
+            return Forecast::Refused {
+                reason,
+                remedy: "Repair another node, or add --force to go ahead anyway",
+            };
+        }
+        let winners = self.winners(routers);
+        if let Some((node, why)) = winners.iter().find_map(|node| Some((*node, obstacle(*node)?))) {
+            return Forecast::Refused {
+                reason: format!("{} is next in the election, but {why}", self.cluster.label(node)),
+                remedy: "Repair that node or put it into maintenance, or add --force to go ahead anyway",
+            };
+        }
+        let Some(unknown) = self.unknown().next() else {
+            return if winners.is_empty() { Forecast::Unknown } else { Forecast::Standby };
+        };
+        // A node that has never answered may run keepalived.
+        let have_stopped = self.unknown().all(|node| self.views[node].name().is_some());
+        if all_obstacles.is_some() && have_stopped && !self.release && self.must_release(routers) {
+            return Forecast::Refused {
+                reason: format!(
+                    "{} no longer answers, and this node would have to release the VIP to see whether it takes over",
+                    self.cluster.label(unknown)
+                ),
+                remedy: "Start vrrpd on that node, or add --release to try anyway",
+            };
+        }
+        Forecast::Unknown
+    }
+
+    fn for_target(&self, routers: &Routers<'_>, target: usize) -> Forecast {
+        let name = self.cluster.label(target);
+        let obstacle = routers.iter().find_map(|router| match router.instances[target] {
+            Some(instance) => Some(Obstacle::of(instance, None)?.describe(name)),
+            None if self.views[target].report().is_none() => Some(format!("{name} does not answer")),
+            None => Some(format!("{name} has no instance with the VRID and VIPs of {}", router.name)),
+        });
+        let winners = self.winners(routers);
+        let rival = winners.iter().find(|node| **node != target).map(|node| self.cluster.label(*node));
+        let (why, remedy) = if target == self.local {
+            ("it is this node".to_owned(), "Name another node")
+        } else if let Some(obstacle) = obstacle {
+            (obstacle, "`vrrpd status` on that node shows the details")
+        } else if let Some(node) = self.unknown().next() {
+            let why = format!("{} does not answer, and might win the election", self.cluster.label(node));
+            (why, "Omit --to to let the election decide")
+        } else if let Some(rival) = rival {
+            if self.highest(routers, |_| true) == BTreeSet::from([target]) {
+                (format!("it has `nopreempt`, so {rival} would take over"), "Add --release")
+            } else {
+                let why = format!("{rival} has the same or a higher priority");
+                (why, "Put that node into maintenance first")
+            }
+        } else {
+            return Forecast::Standby;
+        };
+        Forecast::Refused { reason: format!("cannot move to {name}: {why}"), remedy }
+    }
+
+    /// Returns the known nodes of which one wins the election.
+    fn winners(&self, routers: &Routers<'_>) -> BTreeSet<usize> {
+        let mut winners = self.highest(routers, |_| true);
+        if !self.release && !self.must_release(routers) {
+            // A node with `nopreempt` ignores a lowered priority unless it is on hold, which its report does not show.
+            winners.extend(self.highest(routers, |node| self.preempts(routers, node)));
+        }
+        winners
+    }
+
+    /// Returns the nodes with the highest priority for any of `routers`, among the electable ones that `include` accepts.
+    fn highest(&self, routers: &Routers<'_>, include: impl Fn(usize) -> bool) -> BTreeSet<usize> {
+        let is_electable = |node: usize| {
+            let mut instances = routers.iter().filter_map(|router| router.instances[node]);
+            instances.all(|one| one.is(State::Backup) && !one.maintenance && !one.abstains)
+        };
+        let nodes: Vec<usize> =
+            self.partners(routers).filter(|node| is_electable(*node) && include(*node)).collect();
+        let mut highest = BTreeSet::new();
+        for router in routers {
+            let candidates = || router.members().filter(|(node, _)| nodes.contains(node));
+            let priority = candidates().map(|(_, one)| one.priority).max();
+            highest
+                .extend(candidates().filter(|(_, one)| Some(one.priority) == priority).map(|(node, _)| node));
+        }
+        highest
+    }
+
+    /// Whether this node gives up the VIPs before a peer has taken over, even without `--release`.
+    fn must_release(&self, routers: &Routers<'_>) -> bool {
+        let mut own = routers.iter().filter_map(|router| router.instances[self.local]);
+        !self.preempts(routers, self.local)
+            || own.any(|one| one.priority == u8::MAX || !one.services.is_empty())
+    }
+
+    fn preempts(&self, routers: &Routers<'_>, node: usize) -> bool {
+        let mut instances = routers.iter().filter_map(|router| router.instances[node]);
+        instances.all(|one| !self.nopreempt.contains(&(node, one.name.as_str())))
+    }
+
+    /// Iterates over the other nodes that report any of `routers`.
+    fn partners(&self, routers: &Routers<'_>) -> impl Iterator<Item = usize> {
+        let others = (0..self.views.len()).filter(|node| *node != self.local);
+        others.filter(|node| routers.iter().any(|router| router.instances[*node].is_some()))
+    }
+
+    fn unknown(&self) -> impl Iterator<Item = usize> {
+        (0..self.views.len()).filter(|node| self.views[*node].report().is_none())
+    }
+}
