@@ -12,7 +12,7 @@ use crate::cli::Options;
 use crate::daemon::process::directory::create_directory;
 
 const DIRECTORY: &str = "/var/lib/vrrpd";
-const NAME: &str = "history";
+pub(super) const NAME: &str = "history";
 /// Limit on the characters of a pid file's path that become part of the history file's name.
 const MAX_SUFFIX_LEN: usize = 120;
 /// Size above which a file cannot have been written by vrrpd, in bytes.

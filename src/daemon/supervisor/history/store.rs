@@ -22,6 +22,7 @@ use vrrpd_proto::balancer::ServerTransition;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_sys::{kernel, os};
 
+use super::expiry;
 use super::file::{self, WriteError};
 use super::format::{self, Entry};
 
@@ -255,13 +256,23 @@ impl Writer {
             if is_stopping {
                 return;
             } else if !has_work {
-                self.shared.has_work.notified().await;
+                self.wait_for_work().await;
             } else if !pause.is_zero() {
                 tokio::select! {
                     () = sleep(pause) => {}
                     () = self.shared.is_stopping.notified() => {}
                 }
             }
+        }
+    }
+
+    /// Waits for a change, or until the file must be rewritten so that it does not expire.
+    async fn wait_for_work(&self) {
+        let is_idle = timeout(expiry::REFRESH_INTERVAL, self.shared.has_work.notified()).await.is_err();
+        if is_idle && expiry::can_expire(&self.shared.path) {
+            let mut state = self.shared.lock();
+            state.is_dirty = true;
+            state.pending = None;
         }
     }
 
@@ -350,6 +361,7 @@ fn save(
     let written = appended.map_or_else(
         || {
             let length = file::replace(path, &format::encode(all(), unix_at_zero))?;
+            expiry::remove_expired(path);
             Ok(Written { length, limit: 2 * length + SLACK })
         },
         Ok,
