@@ -54,8 +54,12 @@ const LEGACY: &[c_long] = &[];
 
 /// Blocked calls that are not reported, because libraries try them in normal operation and then fall back to others.
 /// `clone3` cannot be allowed: its flags are in memory, which a filter cannot read.
-pub(super) const UNREPORTED: &[c_long] =
-    &[SYS_clone3, SYS_openat2, SYS_name_to_handle_at, SYS_pidfd_open, SYS_get_mempolicy, SYS_mseal];
+#[rustfmt::skip]
+pub(super) const UNREPORTED: &[c_long] = &[
+    SYS_clone3, SYS_openat2, SYS_name_to_handle_at, SYS_pidfd_open, SYS_get_mempolicy, SYS_mseal,
+    // nss-resolve of systemd 262 tries to use extended attributes.
+    SYS_fgetxattr, SYS_fsetxattr,
+];
 
 /// Descriptor flags, duplicates, locks and seals. `F_SETOWN` is missing because it directs signals to other processes.
 #[rustfmt::skip]
