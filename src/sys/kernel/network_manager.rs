@@ -87,7 +87,7 @@ impl fmt::Display for Remover {
             ),
             Culprit::HiddenManager => write!(f, "a network manager of the host reconfigures {interface}"),
             Culprit::Dhcpcd => {
-                write!(f, "dhcpcd manages {interface}; add `denyinterfaces {interface}` to dhcpcd.conf")
+                write!(f, "dhcpcd manages {interface}; find out why it reconfigures the interface")
             }
             Culprit::Process(name, pid) => {
                 write!(f, "the last removal from {interface} was by {name} (PID {pid})")
