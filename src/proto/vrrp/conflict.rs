@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{MacAddr, Priority, Vrid};
 
 use crate::health::Code;
-use crate::packet::DecodeError;
+use crate::packet::{DecodeError, TrailerError};
 
 /// A lasting conflict between an instance and another host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -50,6 +50,10 @@ pub enum Difference {
     Interval,
     /// The two routers advertise different lists of VIPs.
     Addresses,
+    /// The `auth_hmac` timestamps are outside `time_window`. The key is not checked then.
+    Clock,
+    /// The `auth_hmac` key is right, but the timestamps are not later than one that was accepted before.
+    Timestamps,
 }
 
 impl Difference {
@@ -57,6 +61,8 @@ impl Difference {
     pub(super) fn of(error: DecodeError) -> Option<Self> {
         match error {
             DecodeError::Version { .. } => Some(Self::Version),
+            DecodeError::Trailer(TrailerError::Stale(_)) => Some(Self::Clock),
+            DecodeError::Trailer(TrailerError::Replayed) => Some(Self::Timestamps),
             DecodeError::AuthenticationType(_)
             | DecodeError::AuthenticationMismatch { .. }
             | DecodeError::Password
@@ -134,7 +140,7 @@ impl Conflict {
     }
 
     /// Returns the address of the other router, if the conflict was seen in its adverts.
-    pub(super) fn router(self) -> Option<IpAddr> {
+    pub fn router(self) -> Option<IpAddr> {
         match self {
             Self::SecondMaster(from, _)
             | Self::ForeignRouter(from, ..)
@@ -208,6 +214,10 @@ impl fmt::Display for Conflict {
                     }
                     Difference::Interval => ("a different advert interval (`advert_int`)", REJECTED),
                     Difference::Addresses => ("a different list of VIPs", ""),
+                    Difference::Clock => ("a clock offset above the `time_window` of `auth_hmac`", REJECTED),
+                    Difference::Timestamps => {
+                        ("a clock that was set back, or a host replays its adverts", REJECTED)
+                    }
                 };
                 write!(f, "Configuration mismatch: {from} has {setting}{consequence}")
             }
@@ -217,3 +227,19 @@ impl fmt::Display for Conflict {
 
 /// The consequence of a configuration mismatch that keeps the election from working.
 const REJECTED: &str = "; its adverts are rejected, which causes split brain";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_rejected_timestamp_is_not_blamed_on_the_key() {
+        for (error, blames_key) in
+            [(TrailerError::Hash, true), (TrailerError::Stale(30), false), (TrailerError::Replayed, false)]
+        {
+            let difference = Difference::of(DecodeError::Trailer(error)).unwrap();
+            let text = Conflict::Disagreement([192, 0, 2, 2].into(), difference).to_string();
+            assert_eq!((text.contains("key"), text.contains("clock")), (blames_key, !blames_key), "{text}");
+        }
+    }
+}
