@@ -34,6 +34,7 @@ mod subcommand;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use allow_comments::allowed_lints;
 pub use check::{check_cluster, check_config, config_test};
 pub use command::run_command;
 pub use completion::Completion;

@@ -1,6 +1,7 @@
 //! The positions of a configuration's statements, for attaching lint warnings to the source.
 
 use std::path::Path;
+use std::sync::Arc;
 
 use super::incremental::KnownBlocks;
 use super::problem::{Problem, Problems, warning};
@@ -50,6 +51,15 @@ impl Outline {
             inside.map_or(block.position, |(_, position)| *position)
         });
         warning(&self.lines, position, code, text)
+    }
+
+    /// Iterates over the lines to which [`Self::warning`] can point: the block's name, the file and the line number.
+    pub fn places(&self) -> impl Iterator<Item = (&str, &Arc<Path>, u32)> {
+        self.blocks.iter().flat_map(|block| {
+            let positions = block.keywords.iter().map(|(_, position)| *position).chain([block.position]);
+            let lines = positions.filter_map(|position| self.lines.physical(position));
+            lines.map(|line| (block.name.as_str(), line.file, line.number))
+        })
     }
 
     /// Returns the paths of the configuration files that were read.

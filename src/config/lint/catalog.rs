@@ -59,6 +59,15 @@ pub static ALL: &[Lint] = &[
         remedy: "Set `timeout` below `interval` times `fall`, or omit it, so that it defaults to `interval`.",
     },
     Lint {
+        code: "checks-differ",
+        title: "a node tracks fewer health checks than another",
+        why: "A node that does not track a check keeps the VIPs while its service is down. The entries of \
+              `track_script`, `track_process` and `track_file` are counted, including those of the sync group. Their \
+              names may differ.",
+        example: "a.conf: vrrp_instance web { ... }\nb.conf: vrrp_instance web { track_script { haproxy } ... }",
+        remedy: "Track the same checks on every node.",
+    },
+    Lint {
         code: "checksum-differs",
         title: "split brain: a node rejects another node's VRRPv3 checksum",
         why: "With `old_unicast_checksum` a node sends the checksum of keepalived 1.3.6. A node with \

@@ -180,6 +180,24 @@ fn the_same_multicast_source_is_a_warning_unless_it_must_break_a_tie() {
 }
 
 #[test]
+fn a_node_that_tracks_fewer_checks_is_reported_whatever_their_names() {
+    let blocks = "vrrp_script one {\nscript /bin/true\n}\nvrrp_script two {\nscript /bin/true\n}\n\
+                  vrrp_track_process three {\nprocess haproxy\n}\n";
+    for (first, second, expected) in [
+        ("", "track_script {;one;}", Some((0, "b tracks `one` and a does not"))),
+        ("track_script {;one;two;}", "track_script {;one;}", Some((1, "a tracks `two` and b does not"))),
+        ("track_process {;three;}", "", Some((1, "a tracks `three` and b does not"))),
+        ("track_script {;one;}", "track_script {;two;}", None),
+        ("track_script {;one;}", "track_process {;three;}", None),
+    ] {
+        let found =
+            cluster(&[node(150, first), node(100, second)].map(|text| format!("{blocks}{text}"))).findings;
+        let found = found.iter().map(|(node, one)| (*node, one.text.split(',').next().unwrap()));
+        assert_eq!(Vec::from_iter(found), Vec::from_iter(expected));
+    }
+}
+
+#[test]
 fn excluded_vips_are_compared() {
     let excluded = "virtual_ipaddress_excluded {;10.0.0.77/24;}";
     assert_eq!(cluster(&[node(150, excluded), node(100, excluded)]).findings, []);

@@ -208,6 +208,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     }
     // These lints have their own tests: here, in `cluster_tests` and in `cli`.
     let elsewhere = [
+        "checks-differ",
         "checksum-differs",
         "lease-differs",
         "multicast-differs",

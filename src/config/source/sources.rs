@@ -23,6 +23,11 @@ pub struct Sources {
 }
 
 impl Sources {
+    /// Iterates over the paths of the files.
+    pub fn files(&self) -> impl Iterator<Item = &Path> {
+        self.files.keys().map(Path::new)
+    }
+
     /// Whether a file has another content now, or a pattern matches other files. It may block.
     pub fn is_edited(&self) -> bool {
         let differs = |(path, (metadata, content)): (&OsString, &(u64, u64))| {

@@ -90,6 +90,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         bfd_interfaces: draft.bfd_interfaces,
         virtual_server_groups,
         virtual_servers: Vec::new(),
+        allowed_lints: Default::default(),
     });
     ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
 }

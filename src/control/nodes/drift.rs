@@ -11,8 +11,8 @@ use super::router::VirtualRouter;
 /// Limit on the description of a difference, which may list any number of addresses.
 const MAX_TEXT_LEN: usize = 600;
 
-/// Returns the finding for an inconsistency between two nodes of `cluster`, unless it is not a difference. `router` is
-/// the virtual router that it concerns, if any.
+/// Returns the finding for an inconsistency between two nodes of `cluster`, unless it is allowed or is not a
+/// difference. `router` is the virtual router that it concerns, if any.
 pub(super) fn finding(
     cluster: &Cluster<'_>,
     found: &Inconsistency,
@@ -20,6 +20,7 @@ pub(super) fn finding(
     router: Option<&VirtualRouter<'_>>,
 ) -> Option<Finding> {
     match found.effect {
+        _ if found.is_allowed => return None,
         Effect::PoorPriorities => return None,
         // The partner may be the node that does not answer.
         Effect::NoPartner if !cluster.is_complete() => return None,

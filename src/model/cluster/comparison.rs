@@ -7,7 +7,7 @@ use super::inconsistency::{Effect, Inconsistency};
 use super::routers::{self, ContestedVip, NodeInstance, Router};
 use super::settings::Node;
 use super::split_brain::{self, Mismatch, Side};
-use super::{election, leases, node_wide, tolerated};
+use super::{allowed, checks, election, leases, node_wide, tolerated};
 
 /// The virtual routers of a cluster, and the inconsistencies between its nodes.
 #[derive(Debug)]
@@ -40,6 +40,7 @@ impl<'s> Comparison<'s> {
             tolerated::shared_vrid(nodes, same_vrid, &mut found);
             for router in same_vrid {
                 tolerated::compare(nodes, router, &mut found);
+                checks::compare(nodes, router, &mut found);
                 election::check_priorities(nodes, &election::ranking(router), &mut found);
             }
         }
@@ -47,6 +48,7 @@ impl<'s> Comparison<'s> {
         groups::compare(nodes, &mut found);
         node_wide::compare_servers(nodes, &mut found);
         node_wide::compare_node_lists(nodes, &mut found);
+        allowed::mark(nodes, &routers, &mut found);
         Self { nodes: nodes.to_vec(), routers, contested, found, split_groups, split_brains }
     }
 

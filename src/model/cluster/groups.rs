@@ -28,6 +28,7 @@ fn inconsistency(
         keyword: "group",
         effect,
         may_be_nat: false,
+        is_allowed: false,
         text,
         summary: None,
     }

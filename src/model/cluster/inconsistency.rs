@@ -24,6 +24,8 @@ pub struct Inconsistency {
     pub effect: Effect,
     /// Whether NAT or a secondary address may explain it, which the configurations do not show.
     pub may_be_nat: bool,
+    /// Whether one of the two nodes reports a `# vrrpd: allow` comment for it.
+    pub is_allowed: bool,
     /// Describes the inconsistency and its remedy. It never contains a secret.
     pub text: String,
     /// A shorter description for `vrrpd nodes`, which otherwise shows `text`.
@@ -88,6 +90,7 @@ impl Inconsistency {
             keyword,
             effect: Effect::Difference,
             may_be_nat: false,
+            is_allowed: false,
             text,
             summary: None,
         }

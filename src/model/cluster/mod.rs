@@ -1,6 +1,8 @@
 //! Compares the configurations of the nodes of a cluster. `vrrpd check --cluster` applies these rules to files, and
 //! `vrrpd nodes` to the settings that running daemons report.
 
+mod allowed;
+mod checks;
 mod comparison;
 mod election;
 mod groups;

@@ -25,6 +25,7 @@ pub(super) fn check_partners(
                 keyword: "virtual_ipaddress",
                 effect: Effect::NoPartner,
                 may_be_nat: false,
+                is_allowed: false,
                 text: format!(
                     "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
                 ),
@@ -66,6 +67,7 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
                 keyword: "real_server",
                 effect: Effect::Difference,
                 may_be_nat: false,
+                is_allowed: false,
                 text: format!("virtual server {name} {text}"),
                 summary: Some(summary),
             });
@@ -94,6 +96,7 @@ pub(super) fn compare_node_lists(nodes: &[Node<'_>], found: &mut Vec<Inconsisten
                 keyword: "nodes",
                 effect: Effect::Difference,
                 may_be_nat: false,
+                is_allowed: false,
                 text: format!(
                     "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
                 ),

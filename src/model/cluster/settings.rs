@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 
 use super::priority_range::PriorityRange;
 use crate::config::{
-    Authentication, HmacMode, Model, Preemption, StoreLoss, Transport, VirtualAddress, VirtualServer,
-    VrrpInstance,
+    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, Transport, VirtualAddress,
+    VirtualServer, VrrpInstance,
 };
 use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, stable_hash};
 
@@ -35,6 +35,9 @@ pub struct NodeSettings {
     pub virtual_servers: Option<Vec<ServerSettings>>,
     /// The addresses in the `nodes` line.
     pub nodes: Vec<SocketAddr>,
+    /// The differences that the operator has marked as intended. The text is only compared, never shown.
+    #[serde(skip_serializing_if = "is_default")]
+    pub allowed_lints: AllowedLints,
 }
 
 /// The settings of a `vrrp_instance`. See [`VrrpInstance`] for the fields of the same name.
@@ -70,6 +73,9 @@ pub struct InstanceSettings {
     pub(super) excluded: Vec<IpAddr>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) lease: Option<LeaseSettings>,
+    /// The names of the tracked scripts, processes and files; `None` from a version that does not report them.
+    #[serde(default)]
+    pub(super) checks: Option<Vec<String>>,
     /// The password or the HMAC keys, as far as they are to be compared. Empty unless the caller fills it in, and never
     /// serialized.
     #[serde(skip)]
@@ -154,13 +160,15 @@ impl NodeSettings {
                 .collect(),
             virtual_servers: Some(model.virtual_servers.iter().map(ServerSettings::of).collect()),
             nodes: model.global.nodes.clone(),
+            allowed_lints: model.allowed_lints.clone(),
         }
     }
 
     /// Iterates over all free text, so that the text received from another node can be bounded and escaped.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let instances = self.instances.iter_mut().flat_map(|one| {
-            std::iter::once(&mut one.name).chain(one.lease.as_mut().map(|lease| &mut lease.name))
+            let lease = one.lease.as_mut().map(|lease| &mut lease.name);
+            std::iter::once(&mut one.name).chain(lease).chain(one.checks.iter_mut().flatten())
         });
         let groups = self.sync_groups.iter_mut();
         let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
@@ -176,6 +184,8 @@ impl NodeSettings {
 impl InstanceSettings {
     pub(super) fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
         let addresses = |vips: &[VirtualAddress]| vips.iter().map(|vip| vip.prefix.address()).collect();
+        let scripts = instance.track_scripts.iter().map(|one| &one.name);
+        let others = instance.track_processes.iter().chain(&instance.track_files).map(|one| &one.name);
         Self {
             name: instance.name.clone(),
             vrid: instance.vrid,
@@ -204,6 +214,7 @@ impl InstanceSettings {
             addresses: addresses(&instance.addresses),
             excluded: addresses(&instance.excluded),
             lease,
+            checks: Some(scripts.chain(others).cloned().collect()),
             secrets: Authentication::None,
         }
     }

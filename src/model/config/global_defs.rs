@@ -76,6 +76,8 @@ pub struct GlobalDefs {
     pub control_group: Option<ControlGroup>,
     /// `publish_script_output`: show script output and URL queries to every client, not only to operators.
     pub publish_script_output: bool,
+    /// `warn_on_notify_failure`: a failed notify script is a health problem. On by default.
+    pub warn_on_notify_failure: bool,
     /// `seccomp`: restrict the system calls of the processes that parse network input. On by default.
     pub seccomp: bool,
     /// Settings of the Prometheus endpoint.
@@ -137,6 +139,7 @@ impl Default for GlobalDefs {
             control: true,
             control_group: None,
             publish_script_output: false,
+            warn_on_notify_failure: true,
             seccomp: true,
             metrics: Metrics::default(),
             nodes: Vec::new(),

@@ -42,7 +42,7 @@ pub use global_defs::{
     ControlGroup, DynamicInterfaces, FirewallTable, GlobalDefs, MessageBus, ReloadOptions,
 };
 pub use metrics::{MetricNames, Metrics};
-pub use model::{Model, Statics};
+pub use model::{AllowedLints, Model, Statics};
 pub use netlink_buffers::{NetlinkBuffers, ReceiveBuffer};
 pub use notify::{Fifo, Mail, MailServer};
 pub use own_interface::{IpvlanMode, NameWish, OwnInterface, OwnKind};

@@ -12,6 +12,9 @@ use super::{
 };
 use crate::units::IfName;
 
+/// Maps a lint code to the names of the blocks for which it is suppressed.
+pub type AllowedLints = BTreeMap<String, BTreeSet<String>>;
+
 /// A validated configuration.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
@@ -59,6 +62,9 @@ pub struct Model {
     pub virtual_server_groups: Vec<VirtualServerGroup>,
     /// `virtual_server` blocks, in file order.
     pub virtual_servers: Vec<VirtualServer>,
+    /// The names of the top-level blocks that have a `# vrrpd: allow` comment, by lint code. Only a daemon with `nodes`
+    /// fills this in.
+    pub allowed_lints: AllowedLints,
 }
 
 impl Model {

@@ -156,7 +156,7 @@ pub(super) fn real_server(old: &RealServer, new: &RealServer) -> Vec<String> {
 pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     let top_level = differing!(Model, old, new, {
         link_delays: "interface_up_down_delays", linkbeats: "linkbeat_interfaces", announce_limits: "garp_group",
-        bfd_interfaces: "interfaces of BFD sessions"
+        bfd_interfaces: "interfaces of BFD sessions", allowed_lints: "`vrrpd: allow` comments"
     } except {
         global, scripts, omitted_scripts, formerly_ignored_checks, checks_without_script, track_files, track_processes,
         instances, sync_groups, takeovers, statics, bfd_instances, virtual_server_groups, virtual_servers
@@ -169,7 +169,8 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
         use_pid_dir: "use_pid_dir", process: "process settings", dumps: "dump files", firewall: "nftables",
         netlink: "netlink buffers", reload: "reload_*", balancing: "lvs_* or SSL", control: "control",
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
-        metrics: "metrics", nodes: "nodes", snmp: "SNMP settings", message_bus: "D-Bus settings"
+        metrics: "metrics", nodes: "nodes", snmp: "SNMP settings", message_bus: "D-Bus settings",
+        warn_on_notify_failure: "warn_on_notify_failure"
     } except { place, startup_delay });
     join([], [global, top_level].concat())
 }

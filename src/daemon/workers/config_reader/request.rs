@@ -22,7 +22,7 @@ use vrrpd_sys::{kernel, os};
 
 use super::command_line::CommandLine;
 use super::result::{Message, ReadResult, Refusal, Rejection};
-use crate::cli::{MessageFormat, Options, render_problems};
+use crate::cli::{MessageFormat, Options, allowed_lints, render_problems};
 use crate::daemon::ipc::config_errors::ConfigErrors;
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::privileges::Privileges;
@@ -187,6 +187,9 @@ impl ReadRequest {
             Err(refusal) => (Model { global, ..Model::default() }, Vec::new(), Some(refusal)),
         };
         let mut model = self.command_line.apply_overrides(model);
+        if refusal.is_none() && !model.global.nodes.is_empty() {
+            model.allowed_lints = allowed_lints(&self.command_line.request(), &sources);
+        }
         messages.extend(resolve_control_group(&mut model.global).map(Message::warning));
         ReadResult::new(model, servers, refusal, messages, errors, sources)
     }

@@ -4,5 +4,6 @@ mod site;
 
 mod alerts;
 mod commands;
+mod drift;
 mod polling;
 mod views;

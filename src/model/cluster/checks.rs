@@ -1,0 +1,58 @@
+//! Finds an instance that lacks a health check which another node has.
+
+use std::collections::BTreeSet;
+
+use super::inconsistency::{Inconsistency, list};
+use super::routers::Router;
+use super::settings::Node;
+
+/// Limit on the names in a message.
+const MAX_LISTED: usize = 8;
+
+/// Compares each instance of a virtual router with the one that tracks the most checks. Only their number must agree,
+/// because nodes may give the same check different names.
+pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<Inconsistency>) {
+    let known = router
+        .members()
+        .iter()
+        .filter_map(|&member| Some((member, member.1.checks.as_ref()?.iter().collect::<BTreeSet<_>>())));
+    let Some(((other, _), most)) = known.clone().max_by_key(|(_, checks)| checks.len()) else { return };
+    for (member, checks) in known.filter(|(_, checks)| checks.len() < most.len()) {
+        let (has, lacks) = (nodes[other].name, nodes[member.0].name);
+        let missing = list(most.difference(&checks).take(MAX_LISTED).map(|name| format!("`{name}`")));
+        let summary = format!("{has} tracks {missing} and {lacks} does not");
+        let text = format!(
+            "{summary}, so {lacks} keeps the VIPs when that fails; track the same checks on all nodes"
+        );
+        let difference = Inconsistency::of_instance(member, other, "checks-differ", "track_script", text);
+        found.push(Inconsistency { summary: Some(summary), ..difference });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::cluster::{Comparison, InstanceSettings, Node, NodeSettings};
+    use crate::config::VrrpInstance;
+    use crate::units::{AdvertInterval, Centiseconds, Vrid};
+
+    #[test]
+    fn a_version_that_reports_no_checks_is_not_compared() {
+        let interval = AdvertInterval::V3(Centiseconds::new(100).unwrap());
+        let instance =
+            InstanceSettings::of(&VrrpInstance::with_defaults("web", Vrid::new(51).unwrap(), interval), None);
+        let with = |checks| NodeSettings {
+            instances: vec![InstanceSettings {
+                checks,
+                addresses: vec![[192, 0, 2, 1].into()],
+                ..instance.clone()
+            }],
+            ..NodeSettings::default()
+        };
+        for (checks, differs) in [(Some(Vec::new()), true), (None, false)] {
+            let settings = [with(Some(vec!["haproxy".to_owned()])), with(checks)];
+            let comparison =
+                Comparison::new(&settings.each_ref().map(|settings| Node { name: "", settings }));
+            assert_eq!(comparison.inconsistencies().iter().any(|one| one.code == "checks-differ"), differs);
+        }
+    }
+}
