@@ -94,7 +94,11 @@ fn run_command_line(name: cli::ProgramName, args: impl Iterator<Item = OsString>
         Action::ConfigTest { log } => cli::config_test(options, *options_status, log.as_deref()),
         Action::CheckConfig { files } => cli::check_config(options, files),
         Action::CheckCluster { nodes } => cli::check_cluster(options, nodes),
-        Action::Doctor(request) => cli::run_doctor(request, options, &daemon::control_socket(options)),
+        Action::Doctor(request) => cli::run_doctor(
+            request,
+            &request.options(options, daemon::running_options(options)),
+            &daemon::control_socket(options),
+        ),
         Action::Alive => daemon::alive(options).print(),
         Action::Query(query) => cli::run_query(query, &daemon::control_socket(options)),
         Action::Command { command, json } => {

@@ -1,5 +1,6 @@
 //! Finds a running daemon, for `--alive` (container liveness probes) and for the subcommands.
 
+use std::fs;
 use std::path::PathBuf;
 
 use nix::sys::signal::kill;
@@ -7,6 +8,7 @@ use nix::unistd::Pid;
 
 use super::process::pid_file;
 use super::process::pid_paths::PidPaths;
+use super::process::procfs::Stat;
 use super::workers::config_reader::CommandLine;
 use crate::cli::{Options, Outcome};
 
@@ -31,6 +33,24 @@ pub fn alive(options: &Options) -> Outcome {
 /// Returns the path of the running daemon's read-only control socket.
 pub fn control_socket(options: &Options) -> PathBuf {
     PidPaths::of_running(options, &CommandLine::global_defs(options)).control_socket()
+}
+
+/// Returns the options with which the running daemon was started, with an absolute path for `-f`.
+pub fn running_options(options: &Options) -> Option<Options> {
+    let paths = PidPaths::of_running(options, &CommandLine::global_defs(options));
+    // The VRRP pid file also selects the control socket, and its process has the daemon's command line.
+    let process = Stat::running(pid_file::locked_pid(&paths.worker)?)?.id;
+    let mut running = Options::of_other_process(process.arguments().into_iter().skip(1))?;
+    if running.file.is_relative() {
+        // A daemon in the background has changed to `/`.
+        let directory = if running.dont_fork {
+            fs::read_link(format!("/proc/{}/cwd", process.pid)).ok()
+        } else {
+            process.variable("PWD").map(PathBuf::from)
+        };
+        running.file = directory?.join(&running.file);
+    }
+    Some(running)
 }
 
 /// Whether the process exists, even if the caller lacks permission to signal it.

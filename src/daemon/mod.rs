@@ -12,7 +12,7 @@ mod supervisor;
 mod systemd;
 mod workers;
 
-pub use alive::{alive, control_socket};
+pub use alive::{alive, control_socket, running_options};
 pub use main_process::reload_main_process;
 pub use process::confinement::confine_command;
 pub use process::role::has_role;

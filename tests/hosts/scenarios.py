@@ -9,8 +9,8 @@ import re
 import subprocess
 
 from machine import REPOSITORY, VIP, Failure, expect, host, main
-from node import Node
-from pair import PORT, Pair, start_daemon
+from node import Node, wait_for
+from pair import PORT, VIPS, Pair, configuration, responder, start_daemon
 
 
 def from_manual(page, pattern):
@@ -92,12 +92,16 @@ def network_manager_connection_up(nodes):
     pair.fails_over()
 
 
+def start_firewalld(node):
+    add_addresses(node)
+    start_dbus(node)
+    node.start("firewalld", "firewalld --nofork --nopid --log-target console")
+    node.wait_for("firewall-cmd --state")
+
+
 def firewalld(nodes):
     for node in nodes:
-        add_addresses(node)
-        start_dbus(node)
-        node.start("firewalld", "firewalld --nofork --nopid --log-target console")
-        node.wait_for("firewall-cmd --state")
+        start_firewalld(node)
         node.run(f"firewall-cmd --permanent --add-port={PORT}/tcp")
         node.run(from_manual("guides/failover.md", r"((^firewall-cmd .*\n)+)"))
     pair = Pair(nodes)
@@ -107,6 +111,30 @@ def firewalld(nodes):
     pair.backup.run("firewall-cmd --remove-protocol=vrrp")
     start_daemon(pair.backup)
     pair.backup.wait_for(f"ip address | grep -F {VIP}/")
+
+
+def firewalld_vmac(nodes):
+    """Follows the advice of `vrrpd doctor` for VMACs whose parent is not in the default zone."""
+    node = nodes[0]
+    start_firewalld(node)
+    for option in "--change-interface=eth0", "--add-protocol=vrrp", f"--add-port={PORT}/tcp":
+        node.run(f"firewall-cmd --permanent --zone=internal {option}")
+    node.run("firewall-cmd --reload")
+    node.write("/etc/keepalived/keepalived.conf", configuration(100, "use_vmac"))
+    node.start("server", f"busybox nc -ll -p {PORT} -e echo {node.name}")
+    start_daemon(node)
+    node.wait_for("vrrpd wait ipv4 master; vrrpd wait ipv6 master")
+    host("ip neighbour flush dev lan")
+    expect("firewalld blocks the VIPs", [responder(vip) for vip in VIPS], [None, None])
+
+    report = node.call("vrrpd doctor").stdout
+    for command in re.findall("try: (.*--change-interface.*)", report):
+        node.run(f"{command}; {command} --permanent")
+    for setting, file in re.findall(r"set (IPv6_rpfilter=\w+) in (\S+),", report):
+        node.run(f"sed -i 's/^IPv6_rpfilter=.*/{setting}/' {file}")
+    node.run("firewall-cmd --reload")
+    wait_for("the client reaches the VIPs", lambda: all(responder(vip) == node.name for vip in VIPS))
+    expect("the doctor finds nothing more", node.call("vrrpd doctor").returncode, 0)
 
 
 def start_container(node):
@@ -135,7 +163,7 @@ def podman_vmac(nodes):
 
 
 SCENARIOS = [networkd_restart, networkd_reconfigure, networkd_keep_configuration, network_manager_reapply,
-             network_manager_connection_up, firewalld, podman, podman_vmac]
+             network_manager_connection_up, firewalld, firewalld_vmac, podman, podman_vmac]
 
 
 def test(work, vrrpd):

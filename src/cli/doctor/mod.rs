@@ -4,6 +4,7 @@ mod allow;
 mod json;
 mod migration;
 mod progress;
+mod running;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -20,7 +21,7 @@ use vrrpd_proto::doctor::{
     Check, Code, Examination, FileFinding, Observation, Plan, Report, Severity, Shell, Skipped,
 };
 use vrrpd_proto::track::Interfaces;
-use vrrpd_sys::doctor::{interfaces, observe};
+use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
 
 use self::progress::Progress;
@@ -64,7 +65,7 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
             migration =
                 migration::find(&source, &model, running.as_ref(), options.name.is_installed_as_keepalived());
         }
-        examine(request, &model, migration)
+        examine(request, &model, migration, socket)
     };
     let mut report = match load(request, options, &source).and_then(diagnose) {
         Ok(report) => report,
@@ -108,7 +109,12 @@ fn load(request: &DoctorRequest, options: &Options, source: &Request<'_>) -> Res
     Ok(model)
 }
 
-fn examine(request: &DoctorRequest, model: &Model, differences: Vec<FileFinding>) -> Result<Report, Error> {
+fn examine(
+    request: &DoctorRequest,
+    model: &Model,
+    differences: Vec<FileFinding>,
+    socket: &Path,
+) -> Result<Report, Error> {
     let place = &model.global.place;
     if let Some(name) = &place.net_namespace {
         enter_network_namespace(name).map_err(|error| Error::Namespace(name.clone(), error))?;
@@ -126,6 +132,12 @@ fn examine(request: &DoctorRequest, model: &Model, differences: Vec<FileFinding>
     let mut observation = observe(&plan, &before, duration, &mut |elapsed| progress.show(elapsed));
     progress.erase();
     examination.exclude_changed(&interfaces().map_err(Error::Interfaces)?);
+    if let Ok(reply) = client::status(socket, &[]) {
+        observation.daemon = running::views(model, reply.value);
+    }
+    if observation.firewall.has_firewalld() && !model.own_interfaces().is_empty() {
+        observation.firewalld = Some(read_firewalld());
+    }
 
     let shell = Shell { namespace: place.net_namespace.as_deref(), has_program };
     let mut ipvs_shell = shell;

@@ -10,13 +10,14 @@ use vrrpd_model::text::nearest;
 use vrrpd_model::units::{IfName, parse_duration};
 use vrrpd_proto::doctor::Code;
 
+use crate::cli::Options;
 use crate::cli::flags::Flags;
 
 const MAX_DURATION: Duration = Duration::from_secs(3600);
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct DoctorArgs {
-    /// Configuration file [default: /etc/keepalived/keepalived.conf]
+    /// Configuration file [default: that of the running daemon, or /etc/keepalived/keepalived.conf]
     #[arg(short = 'f', long = "use-file", value_name = "FILE", value_hint = ValueHint::FilePath)]
     file: Option<OsString>,
     /// Node name that selects the @ID lines [default: the host name up to its first dot]
@@ -46,10 +47,30 @@ pub(in crate::cli) struct DoctorArgs {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DoctorRequest {
     pub(in crate::cli) reads_configuration: bool,
+    /// Whether no option selects the configuration, so that the running daemon's options do.
+    follows_daemon: bool,
     pub(in crate::cli) interface: Option<IfName>,
     pub(in crate::cli) duration: Option<Duration>,
     pub(in crate::cli) json: bool,
     pub(in crate::cli) allowed: Vec<Code>,
+}
+
+impl DoctorRequest {
+    /// Combines the options that were `given` with those that select the configuration of the `running` daemon.
+    pub(crate) fn options(&self, given: &Options, running: Option<Options>) -> Options {
+        let given = given.clone();
+        match running.filter(|_| self.follows_daemon) {
+            Some(Options { file, config_id, namespace, vrrp_only, without_vrrp, .. }) => Options {
+                file,
+                config_id,
+                namespace: given.namespace.or(namespace),
+                vrrp_only,
+                without_vrrp,
+                ..given
+            },
+            None => given,
+        }
+    }
 }
 
 impl DoctorArgs {
@@ -63,6 +84,7 @@ impl DoctorArgs {
         };
         let request = DoctorRequest {
             reads_configuration: self.interface.is_none() || flags.file.is_some(),
+            follows_daemon: self.interface.is_none() && flags.file.is_none() && flags.config_id.is_none(),
             interface: self.interface,
             duration: self.duration,
             json: self.json,

@@ -31,6 +31,10 @@ pub enum Code {
     StrayAddress,
     VridCollision,
     ForwardingOff,
+    VipBlocked,
+    VmacFiltered,
+    NotServed,
+    SysctlUnset,
     Migration(Difference),
 }
 
@@ -43,7 +47,7 @@ pub(super) struct Definition {
 }
 
 impl Code {
-    const OF_NETWORK: [Self; 8] = [
+    const OF_NETWORK: [Self; 12] = [
         Self::AdvertsDropped,
         Self::ReversePath,
         Self::AdvertsWouldBeDropped,
@@ -52,6 +56,10 @@ impl Code {
         Self::StrayAddress,
         Self::VridCollision,
         Self::ForwardingOff,
+        Self::VipBlocked,
+        Self::VmacFiltered,
+        Self::NotServed,
+        Self::SysctlUnset,
     ];
 
     pub fn all() -> impl Iterator<Item = Self> + Clone {
@@ -68,7 +76,7 @@ impl Code {
     }
 
     pub fn severity(self) -> Severity {
-        if matches!(self, Self::AdvertsWouldBeDropped | Self::Migration(_)) {
+        if matches!(self, Self::AdvertsWouldBeDropped | Self::VmacFiltered | Self::Migration(_)) {
             Severity::Warning
         } else {
             Severity::Error
@@ -125,8 +133,8 @@ impl Code {
                 title: "this host blocks outgoing adverts",
                 explanation: "The firewall rejected a multicast test packet for VRID 0, which never leaves the host. While this \
                               node is MASTER, its peers receive nothing and become MASTER too. A rule that accepts only a \
-                              unicast peer's address rejects the test packet too, so on a unicast node without the VIP this \
-                              is a warning, unless an output chain drops everything.",
+                              unicast peer's address rejects the test packet too, so on a unicast node this is a warning \
+                              unless there is other evidence.",
                 remedy: "Accept outgoing IP protocol 112 (51 with `auth_type AH`) in this host's firewall.",
             },
             Self::DuplicateAddress => Definition {
@@ -164,6 +172,37 @@ impl Code {
                               forwarding the kernel drops them, although all health checks pass.",
                 remedy: "Set `net.ipv4.ip_forward` or `net.ipv6.conf.all.forwarding` to 1 on every node, and add the setting to \
                          /etc/sysctl.d/.",
+            },
+            Self::VipBlocked => Definition {
+                name: "vip-blocked",
+                title: "vrrpd drops the traffic of a service on the VIP",
+                explanation: "With `vrrp_strict` or `no_accept`, a master drops all packets that are addressed to its VIPs. That \
+                              suits only a gateway, but this host has a service that listens on a VIP. If the service listens \
+                              on all addresses, this is a warning, or only a note on a host that forwards packets.",
+                remedy: "Remove `vrrp_strict`, `strict_mode` and `no_accept` on all nodes, and reload.",
+            },
+            Self::VmacFiltered => Definition {
+                name: "vmac-filtered",
+                title: "firewalld filters the traffic to a VIP on a VMAC",
+                explanation: "Packets for the VIP arrive on the VMAC. firewalld puts it in the default zone, not in that of its \
+                              parent. Its strict IPv6 reverse-path filter also drops them, because the route to the client \
+                              uses the parent.",
+                remedy: "Add the VMAC to its parent's zone. For IPv6, set `IPv6_rpfilter=loose` in \
+                         /etc/firewalld/firewalld.conf, or `no` if firewalld lacks that value, and reload firewalld.",
+            },
+            Self::NotServed => Definition {
+                name: "not-served",
+                title: "the running daemon reports an outage of the VIPs",
+                explanation: "No fault was found in this host's network, but the daemon's verdict on the VIPs is critical, for \
+                              example because all nodes are in FAULT.",
+                remedy: "Run `vrrpd status`, which lists the causes.",
+            },
+            Self::SysctlUnset => Definition {
+                name: "sysctl-unset",
+                title: "the running daemon cannot set a sysctl",
+                explanation: "A VMAC or ipvlan needs the sysctl. A master may work without it, and then drop adverts as a \
+                              backup. The severity is that of the daemon's problem `sysctl_failed`.",
+                remedy: crate::health::Code::SysctlFailed.remedy(),
             },
         }
     }

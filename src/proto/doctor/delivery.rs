@@ -54,10 +54,16 @@ impl Delivery<'_> {
             // The test packet of a unicast instance has another destination than its adverts.
             if !self.target.is_multicast() && !self.hint().blocks_all_output() {
                 finding.message += ", unless a rule accepts only packets to the peer's address";
-                if !holds_vip {
+                let is_confirmed = self.observation.can_send(&self.target.settings.name) == Some(false);
+                // A running peer that receives no adverts from the holder would be advertising.
+                if !is_confirmed && (!holds_vip || self.traffic.peers.is_empty()) {
                     finding.severity = Severity::Warning;
-                    let limit = "this node does not hold the VIP, so only a multicast test packet was tried";
-                    finding.notes.push(limit.to_owned());
+                    let reason = if holds_vip {
+                        "the peers may be switched off"
+                    } else {
+                        "this node does not hold the VIP"
+                    };
+                    finding.notes.push(format!("{reason}, so only a multicast test packet was tried"));
                 }
             }
             finding

@@ -15,7 +15,9 @@ use super::observation::{Check, Observation, Skipped};
 use super::plan::{Destination, Endpoint, Plan};
 use super::report::{InstanceReport, Report, Unchecked};
 use super::routers::Members;
+use super::services::Services;
 use super::shell::Shell;
+use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
 use crate::packet::in_words;
@@ -46,6 +48,8 @@ struct Evidence<'a> {
     observation: &'a Observation,
     members: Members,
     vips: VipContext,
+    services: Services<'a>,
+    subnets: Subnets,
     shell: Shell<'a>,
 }
 
@@ -115,10 +119,12 @@ impl<'a> Examination<'a> {
             observation,
             members: Members::of(examined.iter().flatten().map(|(_, traffic)| traffic)),
             vips: VipContext::new(self.interfaces, observation, owned),
+            services: Services::new(self.model, observation),
+            subnets: Subnets::new(self.model, self.interfaces),
             shell,
         };
         for (settings, entry) in self.model.instances.iter().zip(&examined) {
-            let instance = match entry {
+            let mut instance = match entry {
                 Ok((target, traffic)) => {
                     self.diagnose_instance(target, traffic, &evidence, &mut report.unchecked)
                 }
@@ -127,6 +133,9 @@ impl<'a> Examination<'a> {
                     empty_report(settings)
                 }
             };
+            if let Some(view) = observation.daemon.get(&settings.name) {
+                view.add_to(&mut instance.findings);
+            }
             report.instances.push(instance);
         }
         self.diagnose_forwarding(observation, forwarding_shell, &mut report);
@@ -185,13 +194,34 @@ impl<'a> Examination<'a> {
         notes.extend(target.missing_upper().map(untested_upper));
         notes.extend(addresses.networkd_notes());
         let is_checked = is_captured && failed.is_empty() && skipped.len() == skipped_before && !is_silent;
-        InstanceReport {
+        let mut report = InstanceReport {
             is_checked,
             master: traffic.master(),
             findings,
             notes,
             ..empty_report(target.settings)
+        };
+        self.diagnose_access(target, evidence, holds_vip, &mut report);
+        report
+    }
+
+    /// Adds what keeps clients from reaching the VIPs although the election works.
+    fn diagnose_access(
+        &self,
+        target: &Target<'_>,
+        evidence: &Evidence<'_>,
+        holds_vip: bool,
+        report: &mut InstanceReport,
+    ) {
+        let Evidence { observation, services, subnets, shell, .. } = evidence;
+        services.add_blocked(target, subnets, &mut report.findings, &mut report.notes);
+        if let Some(firewalld) = &observation.firewalld {
+            report.findings.extend(firewalld.findings(target, self.interfaces, *shell));
+            report.notes.extend(firewalld.note(target));
         }
+        // On a backup, the service may bind to the VIP after a failover.
+        report.notes.extend(services.unreachable_note(target, subnets).filter(|_| holds_vip));
+        report.notes.extend(subnets.note(target));
     }
 
     fn diagnose_forwarding(&self, observation: &Observation, shell: Shell<'_>, report: &mut Report) {

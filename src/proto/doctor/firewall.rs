@@ -15,7 +15,7 @@ use super::shell::{Shell, quote};
 
 /// The tables that iptables-nft creates with chains of type `filter`.
 const IPTABLES_TABLES: [&str; 4] = ["filter", "mangle", "raw", "security"];
-const FIREWALLD_TABLE: &str = "firewalld";
+pub(super) const FIREWALLD_TABLE: &str = "firewalld";
 /// The kernel's limit on the length of table and chain names.
 const MAX_NAME: usize = 255;
 

@@ -6,16 +6,20 @@
 mod addresses;
 mod adverts;
 mod code;
+mod daemon;
 mod delivery;
 mod difference;
 mod examination;
 mod firewall;
+mod firewalld;
 mod forwarding;
 mod observation;
 mod plan;
 mod report;
 mod routers;
+mod services;
 mod shell;
+mod subnets;
 mod target;
 #[cfg(test)]
 mod tests;
@@ -23,13 +27,15 @@ mod traffic;
 
 pub use adverts::{AdvertLog, Flow, FlowKey};
 pub use code::{Code, Severity};
+pub use daemon::DaemonView;
 pub use difference::Difference;
 pub use examination::Examination;
+pub use firewalld::{Firewalld, Zones};
 pub use observation::{
-    Chain, Check, EndpointTests, Firewall, Hook, LegacyChain, Observation, PeerTest, ProbeRound, ReversePath,
-    Skipped, TableFamily, TestResult,
+    Chain, Check, EndpointTests, Firewall, Hook, LegacyChain, Listener, Observation, PeerTest, ProbeRound,
+    ReversePath, Skipped, TableFamily, TestResult,
 };
 pub use plan::{Destination, Endpoint, Plan, VipProbe};
 pub use report::{FileFinding, Finding, InstanceReport, Report, Router, ServerFinding, Unchecked};
 pub use shell::Shell;
-pub(crate) use shell::quote;
+pub use shell::quote;

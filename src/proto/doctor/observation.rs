@@ -1,12 +1,15 @@
 //! Everything that one run of `vrrpd doctor` observed, without interpretation.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::{Family, IfIndex, MacAddr};
 
 use super::adverts::AdvertLog;
+use super::daemon::DaemonView;
+use super::firewall::FIREWALLD_TABLE;
+use super::firewalld::Firewalld;
 use super::plan::{Endpoint, VipProbe};
 
 /// The result of carrying out a [`super::Plan`]. Times count from the start of the run.
@@ -36,8 +39,30 @@ pub struct Observation {
     pub forwarding: BTreeMap<Family, bool>,
     /// The `.network` file of each interface that systemd-networkd manages without `KeepConfiguration=`.
     pub networkd_files: BTreeMap<IfIndex, String>,
+    /// The TCP and UDP sockets that wait for clients.
+    pub listeners: BTreeSet<Listener>,
+    /// The settings of firewalld, if it is active and the configuration has a VMAC.
+    pub firewalld: Option<Firewalld>,
+    /// What a running vrrpd reports at the end of the run, by instance name.
+    pub daemon: BTreeMap<String, DaemonView>,
     /// What could not be checked.
     pub skipped: Vec<Skipped>,
+}
+
+impl Observation {
+    /// Returns [`DaemonView::can_send`] of an instance, or `None` without a daemon.
+    pub(super) fn can_send(&self, instance: &str) -> Option<bool> {
+        self.daemon.get(instance)?.can_send
+    }
+}
+
+/// A listening TCP socket or an unconnected UDP socket.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Listener {
+    pub address: IpAddr,
+    pub port: u16,
+    /// `tcp` or `udp`.
+    pub protocol: &'static str,
 }
 
 /// What became of the test packets for one [`Endpoint`]. They are for VRID 0 and never leave the host.
@@ -105,6 +130,13 @@ pub struct Firewall {
     pub legacy_chains: Vec<LegacyChain>,
     /// The families for which ufw's chains exist.
     pub ufw: Vec<Family>,
+}
+
+impl Firewall {
+    /// Whether firewalld manages a table in this network namespace.
+    pub fn has_firewalld(&self) -> bool {
+        self.chains.iter().any(|chain| chain.table == FIREWALLD_TABLE)
+    }
 }
 
 /// An nftables base chain.

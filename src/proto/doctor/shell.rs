@@ -31,7 +31,7 @@ impl Shell<'_> {
 }
 
 /// Quotes one word if it needs that. Returns `None` if it cannot be printed unchanged.
-pub(crate) fn quote(word: &str) -> Option<Cow<'_, str>> {
+pub fn quote(word: &str) -> Option<Cow<'_, str>> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-./:=".contains(c);
     if !word.is_empty() && word.chars().all(is_plain) {
         return Some(word.into());

@@ -111,7 +111,7 @@ fn base<'i>(
 }
 
 /// Finds the VMAC or ipvlan that a running daemon has created. That daemon may have chosen another name.
-fn existing(own: &OwnInterface, parent: IfIndex, interfaces: &Interfaces) -> Option<IfIndex> {
+pub(super) fn existing(own: &OwnInterface, parent: IfIndex, interfaces: &Interfaces) -> Option<IfIndex> {
     let is_it = |link: &&Link| {
         let stacking = link.stacking.filter(|stacking| link.up && stacking.parent == Some(parent));
         stacking.is_some_and(|stacking| match own.kind {

@@ -351,17 +351,25 @@ fn a_chain_with_policy_drop_does_not_hide_the_others_of_its_hook() {
 }
 
 #[test]
-fn a_blocked_test_packet_is_only_a_warning_on_a_unicast_backup() {
+fn a_blocked_test_packet_is_inconclusive_on_a_unicast_node() {
     let blocked = |host: Host| {
         host.test_result(TestResult::SendBlocked).chain(TableFamily::Inet, "f", "out", Hook::Output, true)
     };
     let backup = || blocked(Host::new().unicast().peer_advertises(Some(ETH0)));
+    let master = |can_send| {
+        let mut host = blocked(Host::new().unicast().holding(ETH0));
+        host.observation.daemon.insert("web".to_owned(), DaemonView { can_send, ..DaemonView::default() });
+        host
+    };
+    assert_eq!(master(Some(true)).codes(), [""; 0]);
     let mut without_rules = backup();
     without_rules.observation.firewall.chains[0].has_rules = false;
     for (case, host, severity, is_qualified) in [
         ("unicast backup", backup(), Severity::Warning, true),
         ("chain without rules", without_rules, Severity::Error, false),
-        ("unicast master", blocked(Host::new().unicast().holding(ETH0)), Severity::Error, true),
+        ("unicast master whose peer may be off", master(None), Severity::Warning, true),
+        ("unicast master that fails to send", master(Some(false)), Severity::Error, true),
+        ("two unicast masters", backup().holding(ETH0), Severity::Error, true),
         ("multicast backup", blocked(Host::new().peer_advertises(Some(ETH0))), Severity::Error, false),
     ] {
         assert_eq!((host.codes(), host.report().count(severity)), (vec!["cannot-send"], 1), "{case}");
@@ -519,5 +527,62 @@ fn the_run_lasts_three_intervals_within_limits() {
         host.instance.advert_interval = interval(centiseconds);
         let model = Model { instances: vec![host.instance.into()], ..Model::default() };
         assert_eq!(Examination::new(&model, &host.interfaces, None).default_duration().as_secs(), seconds);
+    }
+}
+
+#[test]
+fn a_service_that_clients_cannot_reach_is_a_finding_unless_that_may_be_intended() {
+    let any = "0.0.0.0";
+    for (case, accepts, forwards, addresses, port, severity, notes) in [
+        ("web server", true, false, &[any][..], 80, None, 0),
+        ("sshd on the node's address", true, false, &[OWN], 22, None, 0),
+        ("web server on the node's address", true, false, &[OWN], 80, None, 1),
+        ("web server on both addresses", true, false, &[OWN, VIP], 80, None, 0),
+        ("blocked web server", false, false, &["::"], 80, Some(Severity::Warning), 0),
+        ("blocked web server on the VIP", false, true, &[VIP], 80, Some(Severity::Error), 0),
+        ("gateway with sshd", false, true, &[any], 22, None, 0),
+        ("gateway with BIND", false, true, &[OWN, VIP], 53, None, 1),
+    ] {
+        let mut host = Host::new().master(ETH0);
+        host.instance.accept = accepts;
+        host.observation.forwarding.insert(Family::V4, forwards);
+        host.observation.listeners =
+            addresses.iter().map(|one| Listener { address: ip(one), port, protocol: "tcp" }).collect();
+        let web = &host.report().instances[0];
+        assert_eq!(
+            (web.findings.first().map(|one| one.severity), web.notes.len()),
+            (severity, notes),
+            "{case}"
+        );
+    }
+}
+
+#[test]
+fn a_vip_outside_every_subnet_is_only_a_note() {
+    let mut host = Host::new();
+    host.instance.addresses.push(VirtualAddress::plain(Prefix::host(ip("198.51.100.7"))));
+    host.add_address(ETH0, "198.51.100.7");
+    let web = &host.report().instances[0];
+    assert!(web.findings.is_empty() && web.notes[0].contains("contains 198.51.100.7;"), "{web:?}");
+}
+
+#[test]
+fn the_zone_of_a_vmac_must_allow_what_that_of_its_parent_does() {
+    let repair = ["firewall-cmd --zone=internal --change-interface=renamed.51"];
+    for (members, public, expected) in [
+        ("eth0", "services: ssh", &repair[..]),
+        ("eth0", "ports: 80/tcp", &[]),
+        ("eth0", "target: ACCEPT", &[]),
+        ("eth0 renamed+", "", &[]),
+        ("eth1", "", &[]),
+    ] {
+        let listing = format!(
+            "internal (active)\n  interfaces: {members}\n  services: mdns ssh\n  ports: 80/tcp\n\npublic\n  {public}\n"
+        );
+        let mut host = Host::new().with_vmac().master(VMAC);
+        host.observation.firewalld =
+            Some(Firewalld { zones: Some(Zones::parse("public\n", &listing)), has_strict_rpfilter: true });
+        let findings = host.report().instances.remove(0).findings;
+        assert_eq!(Vec::from_iter(findings.iter().map(|one| one.commands.concat())), expected, "{listing}");
     }
 }

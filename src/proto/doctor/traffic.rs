@@ -37,7 +37,10 @@ impl<'a> Traffic<'a> {
         let own = sent.filter(|(_, flow)| is_same_router(target, flow)).collect();
         let mut traffic = Self { own, ..Self::default() };
         let test = observation.tests.get(endpoint).and_then(|tests| tests.own);
-        traffic.is_send_blocked = traffic.own.is_empty() && test == Some(TestResult::SendBlocked);
+        // Adverts for a unicast peer that is switched off pass the firewall, but never reach the link.
+        let is_sending = !target.is_multicast() && observation.can_send(&settings.name) == Some(true);
+        traffic.is_send_blocked =
+            traffic.own.is_empty() && !is_sending && test == Some(TestResult::SendBlocked);
         for (key, flow) in observation.arrived.with_vrid(settings.vrid).filter(is_on_link) {
             // Some links reflect a node's own adverts, and the kernel is right to drop those.
             let is_reflected = endpoint.source == Some(key.source)

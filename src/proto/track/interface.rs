@@ -143,6 +143,11 @@ impl Interfaces {
         self.addresses.contains(index, address)
     }
 
+    /// Iterates over the addresses of an interface, each with its prefix length.
+    pub fn addresses_on(&self, index: IfIndex) -> impl Iterator<Item = (IpAddr, u8)> {
+        self.addresses.on(index).map(|found| (found.address, found.prefix_len))
+    }
+
     pub fn has_ipv6_address(&self, index: IfIndex) -> bool {
         self.addresses.on(index).any(|found| found.address.is_ipv6())
     }

@@ -6,8 +6,10 @@ mod capture;
 mod conntrack;
 mod delivery;
 mod firewall;
+mod firewalld;
 mod groups;
 mod iptables;
+mod listeners;
 mod networkd;
 mod routes;
 mod run;
@@ -24,6 +26,7 @@ use vrrpd_model::units::Family;
 use vrrpd_proto::doctor::{Check, Observation, Plan};
 use vrrpd_proto::track::Interfaces;
 
+pub use self::firewalld::read_firewalld;
 use self::groups::Groups;
 use self::run::Run;
 use self::skips::Skips;
@@ -70,6 +73,7 @@ pub fn observe(
         }
         observation.firewall = firewall::read(plan, interfaces, &mut skips);
         observation.forwarding = forwarding();
+        observation.listeners = listeners::read();
         observation.networkd_files = networkd::files_without_keep_configuration(interfaces);
     }
     observation.skipped = skips.into_list();

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod adverts;
+mod clients;
 mod healthy;
 mod migration;
 mod side_effects;

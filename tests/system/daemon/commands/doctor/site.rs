@@ -159,6 +159,14 @@ impl Report {
         Self { status: output.status.code(), json }
     }
 
+    /// Runs `vrrpd doctor` beside the daemon of `node`, without naming a configuration file.
+    pub(super) fn beside(node: &Node) -> Self {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+        command.arg("-r").arg(node.directory().join("vrrp.pid"));
+        command.args(["doctor", "--json", "--for", "1s"]).stdout(Stdio::piped());
+        Self::of(node.host().namespace().inside(|| command.spawn()).unwrap())
+    }
+
     pub(super) fn codes(&self) -> Vec<&str> {
         self.findings().map(|finding| finding["code"].as_str().unwrap()).collect()
     }

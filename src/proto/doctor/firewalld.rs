@@ -1,0 +1,149 @@
+//! Finds the VIPs on a VMAC that firewalld treats differently from the addresses of its parent.
+
+use std::collections::BTreeSet;
+
+use vrrpd_model::config::OwnInterface;
+use vrrpd_model::units::{Family, IfName, is_link_local};
+
+use super::code::Code;
+use super::report::{Finding, MAX_LISTED};
+use super::shell::Shell;
+use super::target::{self, Target};
+use crate::track::Interfaces;
+
+/// The services that the predefined zones allow for the host itself.
+const HOST_SERVICES: [&str; 5] = ["ssh", "mdns", "samba-client", "dhcpv6-client", "cockpit"];
+/// Stands for the target ACCEPT among what a zone allows.
+const EVERYTHING: &str = "all traffic";
+
+/// The settings of firewalld that affect a VMAC.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Firewalld {
+    /// `None` if `firewall-cmd` has failed.
+    pub zones: Option<Zones>,
+    /// Whether `IPv6_rpfilter` is strict.
+    pub has_strict_rpfilter: bool,
+}
+
+/// The zones of the running firewalld.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Zones {
+    default: String,
+    all: Vec<Zone>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+struct Zone {
+    name: String,
+    /// Interface names. A final `+` matches any suffix.
+    interfaces: Vec<String>,
+    /// The services, ports and accepting rich rules.
+    allowed: BTreeSet<String>,
+}
+
+impl Zones {
+    /// Parses the output of `firewall-cmd` for `--get-default-zone` and for `--list-all-zones`.
+    pub fn parse(default: &str, listing: &str) -> Self {
+        let mut all: Vec<Zone> = Vec::new();
+        for line in listing.lines() {
+            let mut words = line.split_whitespace().map(str::to_owned);
+            let Some(first) = words.next() else { continue };
+            if !line.starts_with(char::is_whitespace) {
+                all.push(Zone { name: first, ..Zone::default() });
+            } else if let Some(zone) = all.last_mut() {
+                match first.as_str() {
+                    "interfaces:" => zone.interfaces.extend(words),
+                    "services:" | "ports:" => {
+                        zone.allowed.extend(words.filter(|word| !HOST_SERVICES.contains(&word.as_str())))
+                    }
+                    "target:" if line.ends_with("ACCEPT") => zone.allowed.extend([EVERYTHING.to_owned()]),
+                    "rule" if line.contains(" accept") => zone.allowed.extend([line.trim().to_owned()]),
+                    _ => {}
+                }
+            }
+        }
+        Self { default: default.trim().to_owned(), all }
+    }
+
+    fn of(&self, interface: &IfName) -> Option<&Zone> {
+        let name = interface.as_str();
+        let listing = |is_match: &dyn Fn(&String) -> bool| {
+            self.all.iter().find(|zone| zone.interfaces.iter().any(is_match))
+        };
+        listing(&|listed| listed == name)
+            .or_else(|| {
+                listing(&|listed| listed.strip_suffix('+').is_some_and(|start| name.starts_with(start)))
+            })
+            .or_else(|| self.all.iter().find(|zone| zone.name == self.default))
+    }
+
+    /// Reports what the zone of `parent` allows and that of `vmac` does not.
+    fn finding(&self, vmac: &IfName, parent: &IfName, shell: Shell<'_>) -> Option<Finding> {
+        let (actual, wanted) = (self.of(vmac)?, self.of(parent)?);
+        let missing: Vec<&str> =
+            wanted.allowed.difference(&actual.allowed).take(MAX_LISTED).map(String::as_str).collect();
+        if missing.is_empty() || actual.allowed.contains(EVERYTHING) {
+            return None;
+        }
+        let (actual, wanted, missing) = (&actual.name, &wanted.name, missing.join(", "));
+        let message = format!(
+            "VMAC {vmac} is in firewalld's zone {actual}, but only {parent}'s zone {wanted} allows {missing}"
+        );
+        let words = ["firewall-cmd", &format!("--zone={wanted}"), &format!("--change-interface={vmac}")];
+        Some(Finding {
+            notes: vec!["repeat the command with --permanent to keep the setting".to_owned()],
+            commands: Vec::from_iter(shell.command(&words)),
+            ..Finding::new(Code::VmacFiltered, message)
+        })
+    }
+}
+
+impl Firewalld {
+    /// Returns the findings for the VMACs that hold the VIPs of an instance.
+    pub(super) fn findings(
+        &self,
+        target: &Target<'_>,
+        interfaces: &Interfaces,
+        shell: Shell<'_>,
+    ) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for own in vmacs_with_vips(target) {
+            let Some(parent) = interfaces.by_name(&own.parent) else { continue };
+            let link =
+                target::existing(own, parent.index, interfaces).and_then(|index| interfaces.by_index(index));
+            let name = link.map_or(&own.name, |link| &link.name);
+            findings.extend(self.zones.as_ref().and_then(|zones| zones.finding(name, &parent.name, shell)));
+            // Without such an address, the route to the clients uses the VMAC.
+            let has_route = interfaces
+                .addresses_on(parent.index)
+                .any(|(address, _)| address.is_ipv6() && !is_link_local(address));
+            if self.has_strict_rpfilter && own.family == Family::V6 && has_route {
+                findings.push(rpfilter_finding(name, &parent.name));
+            }
+        }
+        findings
+    }
+
+    /// Returns a note if the zone of a VMAC could not be checked.
+    pub(super) fn note(&self, target: &Target<'_>) -> Option<String> {
+        let OwnInterface { name, parent, .. } =
+            vmacs_with_vips(target).next().filter(|_| self.zones.is_none())?;
+        Some(format!("firewall-cmd cannot list the zones; check that VMAC {name} is in the zone of {parent}"))
+    }
+}
+
+fn vmacs_with_vips<'a>(target: &Target<'a>) -> impl Iterator<Item = &'a OwnInterface> {
+    let settings = target.settings;
+    settings
+        .own_interfaces()
+        .filter(move |own| settings.all_addresses().any(|vip| settings.device_of(vip) == Some(&own.name)))
+}
+
+fn rpfilter_finding(vmac: &IfName, parent: &IfName) -> Finding {
+    let message = format!(
+        "firewalld drops IPv6 packets that arrive on VMAC {vmac} from clients whose route uses {parent}"
+    );
+    let note = "set IPv6_rpfilter=loose in /etc/firewalld/firewalld.conf, or `no` if firewalld lacks that value, and run \
+                `firewall-cmd --reload`";
+    Finding { notes: vec![note.to_owned()], ..Finding::new(Code::VmacFiltered, message) }
+}

@@ -1,0 +1,61 @@
+//! Compares the VIPs with the addresses that this host has in every state.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
+
+use vrrpd_model::config::{Model, Prefix};
+use vrrpd_model::units::{Family, IfIndex, is_link_local};
+
+use super::plan::VipProbe;
+use super::target::Target;
+use crate::packet::in_words;
+use crate::track::Interfaces;
+
+/// The addresses of each interface and family, without VIPs and link-local addresses.
+pub(super) struct Subnets(BTreeMap<(IfIndex, Family), Vec<Prefix>>);
+
+impl Subnets {
+    pub(super) fn new(model: &Model, interfaces: &Interfaces) -> Self {
+        let vips = model.instances.iter().flat_map(|instance| instance.all_addresses());
+        let vips: BTreeSet<IpAddr> = vips.map(|vip| vip.prefix.address()).collect();
+        let mut subnets = BTreeMap::<_, Vec<Prefix>>::new();
+        for link in interfaces.all().into_iter().filter(|link| !link.loopback) {
+            for (address, length) in interfaces.addresses_on(link.index) {
+                if !vips.contains(&address) && !is_link_local(address) {
+                    subnets
+                        .entry((link.index, Family::of(address)))
+                        .or_default()
+                        .extend(Prefix::new(address, length));
+                }
+            }
+        }
+        Self(subnets)
+    }
+
+    /// Iterates over this node's addresses on the interfaces of an instance's VIPs.
+    pub(super) fn own_addresses(&self, target: &Target<'_>) -> impl Iterator<Item = IpAddr> {
+        target.vips.iter().flat_map(|vip| self.beside(vip)).map(|own| own.address())
+    }
+
+    /// Returns a note about the VIPs outside the subnets of their interface. That is right for a routed VIP.
+    pub(super) fn note(&self, target: &Target<'_>) -> Option<String> {
+        let is_outside = |vip: &&VipProbe| {
+            let covers = |own: &Prefix| {
+                Prefix::new(vip.address, own.length()).map(Prefix::subnet) == Some(own.subnet())
+            };
+            let own = self.beside(vip);
+            !own.is_empty() && !is_link_local(vip.address) && !own.iter().any(covers)
+        };
+        let outside: Vec<IpAddr> = target.vips.iter().filter(is_outside).map(|vip| vip.address).collect();
+        (!outside.is_empty()).then(|| {
+            format!(
+                "no subnet of the interface contains {}; unless clients have a route for that, correct the address or its `dev`",
+                in_words(outside.into_iter())
+            )
+        })
+    }
+
+    fn beside(&self, vip: &VipProbe) -> &[Prefix] {
+        self.0.get(&(vip.interface, Family::of(vip.address))).map_or(&[], Vec::as_slice)
+    }
+}
