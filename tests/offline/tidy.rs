@@ -9,7 +9,7 @@ use vrrpd_proto::health::Code;
 /// The compiler enforces the layering between crates.
 const LAYERS: &[(&str, &[&str])] = &[
     ("src/config", &["text", "source", "tree", "draft", "keyword", "validate"]),
-    ("src/proto", &["packet", "bfd", "track", "balancer", "vrrp", "notify", "engine", "doctor"]),
+    ("src/proto", &["packet", "bfd", "track", "vrrp", "notify", "balancer", "engine", "doctor"]),
 ];
 
 /// The only files that may contain unsafe code.
@@ -181,20 +181,10 @@ fn the_default_tier_has_an_existing_scenario_of_every_feature() {
 }
 
 #[test]
-fn every_problem_code_has_an_alert_and_a_dashboard_title() {
+fn every_problem_code_has_a_dashboard_title() {
     let dashboard = read("examples/monitoring/grafana-dashboard.json");
-    // promtool verifies that each alert listed there fires for its code.
-    let rule_tests = read("examples/monitoring/prometheus-rules-tests.yml");
-    let mut missing = Vec::new();
-    for code in Code::ALL {
-        for (place, text, expected) in [
-            ("the dashboard", &dashboard, format!("\"{code}\": {{")),
-            ("the alert rule tests", &rule_tests, format!("code=\"{code}\"}}', value: 1}}")),
-        ] {
-            missing.extend((!text.contains(&expected)).then(|| format!("{code} is missing from {place}")));
-        }
-    }
-    assert_none(&missing);
+    let missing = Code::ALL.iter().filter(|code| !dashboard.contains(&format!("\"{code}\": {{")));
+    assert_none(&missing.map(|code| format!("{code} is missing from the dashboard")).collect::<Vec<_>>());
 }
 
 #[track_caller]

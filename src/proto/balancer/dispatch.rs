@@ -26,6 +26,7 @@ use super::{
 };
 use crate::bfd;
 use crate::health::Problem;
+use crate::notify::ScriptFailure;
 
 /// Maximum number of virtual and real servers that are examined for one page of health problems.
 const SERVERS_PER_PAGE: usize = 16_384;
@@ -201,6 +202,11 @@ impl Balancer {
             cursor.advance(view.add_item(item, &mut problems));
         }
         (problems, Some(cursor))
+    }
+
+    /// Returns the problem of a failed notify script, unless its server is gone or has changed its state.
+    pub fn script_problem(&self, script: &NotifyScript, failure: &ScriptFailure) -> Option<Problem> {
+        self.pools.iter().find_map(|pool| pool.script_problem(script, failure))
     }
 
     /// The state of all virtual servers, for dump files.

@@ -65,6 +65,7 @@ pub enum Code {
     ConfigDrift,
     SyscallBlocked,
     SysctlFailed,
+    NotifyFailed,
 }
 
 /// The fixed properties of a [`Code`].
@@ -93,6 +94,7 @@ impl Code {
         Self::VipMissing,
         Self::SysctlFailed,
         Self::ResetUnavailable,
+        Self::NotifyFailed,
         Self::Maintenance,
         Self::SwitchoverHold,
         Self::EtcdUnavailable,
@@ -227,7 +229,7 @@ impl Code {
                 Critical,
                 "Configuration mismatch",
                 "Compare the nodes' configurations with `vrrpd check --cluster`, correct the difference \
-                 and reload.",
+                 and reload. For a clock offset, synchronize the clocks instead.",
             ),
             Self::VipMissing => (
                 "vip_missing",
@@ -248,6 +250,13 @@ impl Code {
                 "TCP connections cannot be reset",
                 "Use a kernel with `CONFIG_INET_DIAG_DESTROY`, or remove `reset_connections`. Failover is not \
                  affected.",
+            ),
+            Self::NotifyFailed => (
+                "notify_failed",
+                Warning,
+                "Notify script failed",
+                "Repair the script and run it by hand, because vrrpd does not repeat it; `vrrpd reload` then clears this \
+                 warning. If its exit status is meaningless, set `warn_on_notify_failure off` in `global_defs`.",
             ),
             Self::Maintenance => (
                 "maintenance",
@@ -351,8 +360,8 @@ impl Code {
                 "reload_rejected",
                 Warning,
                 "Reload rejected",
-                "Correct the errors that `vrrpd -t` lists, then run `vrrpd reload`. The previous \
-                 configuration is still running.",
+                "Correct the cause or undo the edit, then run `vrrpd reload`, which prints any remaining reason. The \
+                 previous configuration is still running.",
             ),
             Self::ProcessRestarting => (
                 "process_restarting",
@@ -390,8 +399,9 @@ impl Code {
                 "syscall_blocked",
                 Warning,
                 "System call blocked",
-                "After an update of a system library, set `seccomp off` in `global_defs`, run `vrrpd reload`, and \
-                 report the call number as a bug. Otherwise, check the host for an intrusion.",
+                "The usual cause is a system library or NSS module that is newer than vrrpd, so report the call number as \
+                 a bug. If something fails, set `seccomp off` in `global_defs` and run `vrrpd reload`, but not for `execve` \
+                 or `ptrace`, which no library needs.",
             ),
         };
         Definition { name, severity, title, remedy }

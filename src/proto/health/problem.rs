@@ -33,6 +33,7 @@ pub enum ObjectKind {
     File,
     /// One of vrrpd's own processes: `vrrp`, `checker`, `check_client`, `bfd`, `control` or `etcd`.
     Process,
+    SyncGroup,
 }
 
 impl ObjectKind {
@@ -52,6 +53,7 @@ impl ObjectKind {
             Self::RealServer => "real_server",
             Self::File => "file",
             Self::Process => "process",
+            Self::SyncGroup => "sync_group",
         }
     }
 }

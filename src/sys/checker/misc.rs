@@ -70,7 +70,7 @@ pub(super) async fn check(
     let deadline = Deadline::after(timeout);
     let group = Group::default();
     let guard = KillOnDrop(group.clone());
-    let (stderr, child_end) = StderrCapture::for_check();
+    let (stderr, child_end) = StderrCapture::for_script();
     let start = async {
         let permission = programs.permission(command).await?;
         let args = command.argv.iter().skip(1).cloned().collect();

@@ -1,6 +1,7 @@
 //! Notifications about state changes: notify scripts (`notify*`), FIFOs and email alerts. They are delivered
 //! in the order of the changes.
 
+mod failures;
 mod fifo;
 mod instance_queue;
 mod mail;

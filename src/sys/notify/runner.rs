@@ -10,12 +10,14 @@ use tokio::time::timeout;
 use tracing::warn;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
-use vrrpd_proto::notify::{Call, calls};
+use vrrpd_proto::notify::{Call, ScriptFailure, calls};
+use vrrpd_proto::track::RunResult;
 use vrrpd_proto::vrrp::{Notice, NoticeKind};
 
+use super::failures::{Failures, Period};
 use super::instance_queue::{InstanceQueue, StartReason};
 use super::queue::{Queue, RunId, Step};
-use crate::script::{Group, ScriptPermissions, Starter, TaskEvent, Tasks};
+use crate::script::{Group, NotifyRun, ScriptPermissions, Starter, TaskEvent, Tasks};
 
 /// Runs the notify scripts of all instances.
 ///
@@ -23,19 +25,32 @@ use crate::script::{Group, ScriptPermissions, Starter, TaskEvent, Tasks};
 #[derive(Debug, Default)]
 pub struct NotifyRunner {
     permissions: ScriptPermissions,
-    queue: Queue<Call>,
+    queue: Queue<Job>,
     /// Notify scripts that are ready to start, each with the time at which it became ready.
-    ready: VecDeque<(Instant, RunId, InstanceId, Call)>,
+    ready: VecDeque<(Instant, RunId, InstanceId, Job)>,
     /// For each instance, the number of its notify scripts that are ready to start.
     ready_of: HashMap<InstanceId, usize>,
-    groups: HashMap<RunId, (Group, Call)>,
+    groups: HashMap<RunId, (Group, Job)>,
+    failures: Failures,
     starter: Starter,
     /// The notify scripts that have just been started and may still be using the CPU.
     starting: HashSet<RunId>,
     /// One task per running notify script. It reports when the script has exited or has run long enough for another to
     /// start.
-    tasks: Tasks<Settled, RunId>,
+    tasks: Tasks<Settled, Exited>,
 }
+
+/// A notify script that is queued or running.
+#[derive(Debug)]
+struct Job {
+    call: Call,
+    period: Period,
+    /// Whether a peer can trigger the script at will, so that its failures must not flood the log.
+    is_repetitive: bool,
+}
+
+/// A notify script that has ended. It has no result if it was adopted or never started.
+type Exited = (RunId, Option<RunResult>);
 
 /// A notify script that has run long enough for another to start.
 #[derive(Debug)]
@@ -48,7 +63,7 @@ struct Settled {
 /// Reports that a notify script has exited, or has run long enough for another to start. Pass it to
 /// [`NotifyRunner::ended`].
 #[derive(Debug)]
-pub struct NotifyRunEvent(TaskEvent<Settled, RunId>);
+pub struct NotifyRunEvent(TaskEvent<Settled, Exited>);
 
 impl NotifyRunEvent {
     /// Returns the instance and the PID of the script, if it is still running.
@@ -62,7 +77,7 @@ impl NotifyRunEvent {
 
 impl NotifyRunner {
     /// How long after its start a notify script delays those of the next state change.
-    pub const WAIT_TIMEOUT: Duration = InstanceQueue::<Call>::WAIT_TIMEOUT;
+    pub const WAIT_TIMEOUT: Duration = InstanceQueue::<Job>::WAIT_TIMEOUT;
     /// Maximum number of notify scripts that are starting at once, so that adverts stay on time when a
     /// thousand instances become MASTER. It also limits how many scripts a worker crash can lose, since the
     /// next worker assumes that they ran.
@@ -83,9 +98,15 @@ impl NotifyRunner {
         Self { permissions, ..Self::default() }
     }
 
-    /// Applies the script permissions of a new configuration. Running scripts continue.
-    pub fn set_permissions(&mut self, permissions: ScriptPermissions) {
+    /// Applies the script permissions of a new configuration, and forgets earlier failures. Running scripts continue.
+    pub fn reconfigure(&mut self, permissions: ScriptPermissions) {
         self.permissions = permissions;
+        self.failures.clear();
+    }
+
+    /// Returns the first script of an instance or sync group that has failed since its last state change or reload.
+    pub fn failure(&self, instance: InstanceId) -> Option<&ScriptFailure> {
+        self.failures.get(instance)
     }
 
     /// Queues the notify scripts for an event of an instance, with the optional environment `variable`. They
@@ -97,21 +118,29 @@ impl NotifyRunner {
         notice: &Notice,
         variable: Option<(String, String)>,
     ) {
-        let mut calls = calls(notice);
-        for call in &mut calls {
-            call.variables.extend(variable.clone());
+        if matches!(notice.kind, NoticeKind::Entered(_)) {
+            self.failures.end_period(instance);
         }
-        calls.retain(|call| self.permissions.get(&call.command).is_ok());
+        let is_repetitive = notice.kind == NoticeKind::HeardLowerPriority;
+        let mut jobs = Vec::new();
+        for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
+            call.variables.extend(variable.clone());
+            jobs.push(Job { call, period: self.failures.period(instance), is_repetitive });
+        }
         match notice.kind {
-            NoticeKind::Entered(_) | NoticeKind::Deleted => self.queue.state(now, instance, calls),
-            NoticeKind::Stopped => self.queue.stop(now, instance, calls),
+            NoticeKind::Entered(_) => self.queue.state(now, instance, jobs),
+            NoticeKind::Deleted => {
+                self.failures.end_period(instance);
+                self.queue.state(now, instance, jobs);
+            }
+            NoticeKind::Stopped => self.queue.stop(now, instance, jobs),
             NoticeKind::HeardLowerPriority => {
-                if let Some(call) = calls.pop() {
-                    self.queue.lower_priority_advert(instance, call);
+                if let Some(job) = jobs.pop() {
+                    self.queue.lower_priority_advert(instance, job);
                 }
             }
             NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
-                self.queue.state(now, alerts_of(instance), calls);
+                self.queue.state(now, alerts_of(instance), jobs);
             }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
         }
@@ -124,7 +153,7 @@ impl NotifyRunner {
         let id = self.queue.adopt(instance, started);
         self.tasks.spawn(async move {
             exit.await;
-            id
+            (id, None)
         });
     }
 
@@ -150,13 +179,13 @@ impl NotifyRunner {
             if !self.has_room() {
                 return;
             }
-            let Some((_, id, instance, call)) = self.ready.pop_front() else { return };
+            let Some((_, id, instance, job)) = self.ready.pop_front() else { return };
             self.decrement_ready(instance);
             if !self.has_unstarted(instance) {
                 on_last(instance);
             }
-            if !self.start(id, instance, call) {
-                self.ended(now, NotifyRunEvent(TaskEvent::Finished(id)));
+            if !self.start(id, instance, job) {
+                self.ended(now, NotifyRunEvent(TaskEvent::Finished((id, None))));
             }
         }
     }
@@ -173,18 +202,27 @@ impl NotifyRunner {
 
     /// Records that a notify script has exited or has run for a while, which may allow queued scripts to start.
     pub fn ended(&mut self, now: Instant, ended: NotifyRunEvent) {
-        let (TaskEvent::Progress(Settled { id, .. }) | TaskEvent::Finished(id)) = ended.0;
+        let (TaskEvent::Progress(Settled { id, .. }) | TaskEvent::Finished((id, _))) = ended.0;
         self.starting.remove(&id);
-        if let TaskEvent::Finished(_) = ended.0 {
-            self.groups.remove(&id);
+        if let TaskEvent::Finished((_, result)) = ended.0 {
+            if let Some(((_, job), result)) = self.groups.remove(&id).zip(result) {
+                self.record_result(&job, &result);
+            }
             self.queue.ended(now, id);
             self.take_steps(now, "");
         }
     }
 
+    fn record_result(&mut self, Job { call, period, is_repetitive }: &Job, result: &RunResult) {
+        let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
+        if self.failures.record(*period, failure) || !is_repetitive {
+            warn!(instance = &*call.instance, "Notify script {} {result}", call.command.argv.join(" "));
+        }
+    }
+
     /// Returns the longest time that a shutdown may wait for notify scripts.
     pub fn longest_stop(child_wait_time: Duration) -> Duration {
-        child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Call>::STOP_WAIT_TIMEOUT
+        child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Job>::STOP_WAIT_TIMEOUT
     }
 
     /// Begins the shutdown and returns how long to wait for notify scripts. That is longer if some are still queued, so
@@ -222,7 +260,7 @@ impl NotifyRunner {
 
     /// Kills every running script with its children, and logs each script that is killed or was never started.
     pub fn kill_all(&self) {
-        for (group, call) in self.groups.values() {
+        for (group, Job { call, .. }) in self.groups.values() {
             let script = call.command.argv.join(" ");
             warn!(
                 instance = &*call.instance,
@@ -230,7 +268,7 @@ impl NotifyRunner {
             );
             group.end(Signal::SIGKILL);
         }
-        for (.., call) in &self.ready {
+        for (.., Job { call, .. }) in &self.ready {
             let script = call.command.argv.join(" ");
             warn!(
                 instance = &*call.instance,
@@ -244,7 +282,8 @@ impl NotifyRunner {
     fn take_steps(&mut self, now: Instant, name: &str) {
         for step in self.queue.take_steps() {
             match step {
-                Step::Start(id, instance, reason, call) => {
+                Step::Start(id, instance, reason, job) => {
+                    let call = &job.call;
                     if reason == StartReason::Overlapping {
                         let script = call.command.argv.join(" ");
                         warn!(
@@ -253,7 +292,7 @@ impl NotifyRunner {
                         );
                     }
                     *self.ready_of.entry(instance).or_default() += 1;
-                    self.ready.push_back((now, id, instance, call));
+                    self.ready.push_back((now, id, instance, job));
                 }
                 Step::Dropped(states) => warn!(
                     instance = name,
@@ -273,18 +312,19 @@ impl NotifyRunner {
     }
 
     /// Spawns a script in the background. Returns `false` if it is not permitted to run.
-    fn start(&mut self, id: RunId, owner: InstanceId, call: Call) -> bool {
+    fn start(&mut self, id: RunId, owner: InstanceId, job: Job) -> bool {
+        let call = &job.call;
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
         let args = configured.chain(&call.appended).cloned().collect();
         let (group, permission, starter) = (Group::default(), permission.clone(), self.starter.clone());
         let (script, instance, variables) =
             (call.command.argv.join(" "), call.instance.clone(), call.variables.clone());
-        self.groups.insert(id, (group.clone(), call));
+        self.groups.insert(id, (group.clone(), job));
         self.starting.insert(id);
         let settle = self.tasks.reporter();
         self.tasks.spawn(async move {
-            let mut starts = pin!(starter.start_retrying(group, permission, args, variables));
+            let mut starts = pin!(NotifyRun::start(&starter, group, permission, args, variables));
             let started = match timeout(Self::SPAWN_TIMEOUT, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {
@@ -292,17 +332,20 @@ impl NotifyRunner {
                     starts.await
                 }
             };
-            match started {
-                Ok(mut leader) => {
-                    if timeout(Self::BUSY_TIME, leader.ended()).await.is_err() {
-                        settle(Settled { id, process: Some((owner, leader.pid())) });
-                        // The exit status of a notify script is ignored.
-                        drop(leader.ended().await);
-                    }
+            let run = match started {
+                Ok(run) => run,
+                Err(error) => {
+                    warn!(instance = &*instance, "Script {script} cannot be started: {error}");
+                    return (id, None);
                 }
-                Err(error) => warn!(instance = &*instance, "Script {script} cannot be started: {error}"),
+            };
+            let process = Some((owner, run.pid()));
+            let mut ends = pin!(run.ended());
+            if let Ok(result) = timeout(Self::BUSY_TIME, &mut ends).await {
+                return (id, Some(result));
             }
-            id
+            settle(Settled { id, process });
+            (id, Some(ends.await))
         });
         true
     }

@@ -93,7 +93,7 @@ impl Runner {
             let (starter, group, name) = (self.starter.clone(), group.clone(), script.name.clone());
             let report_start = self.tasks.reporter();
             self.tasks.spawn(async move {
-                let (stderr, child_end) = StderrCapture::for_check();
+                let (stderr, child_end) = StderrCapture::for_script();
                 launch.stderr = child_end;
                 let mut leader = match starter.start(group, launch).await {
                     Ok(leader) => leader,

@@ -44,25 +44,19 @@ impl Starter {
         started.await
     }
 
-    /// Starts a script that runs only once, such as a notify script. Retries while the host lacks the resources.
-    ///
-    /// # Errors
-    /// The script cannot be started for another reason.
-    pub async fn start_retrying(
+    /// Calls `start` for a script that runs only once, such as a notify script. Retries while the host lacks the
+    /// resources.
+    pub(crate) async fn retry<T, F: Future<Output = io::Result<T>>>(
         &self,
-        group: Group,
-        permission: ScriptPermission,
-        args: Vec<String>,
-        variables: Vec<(String, String)>,
-    ) -> io::Result<Leader> {
-        let launch =
-            || Launch { variables: variables.clone(), ..Launch::new(permission.clone(), args.clone()) };
-        retry(&self.retrying, &permission, || self.start(group.clone(), launch())).await
+        permission: &ScriptPermission,
+        start: impl Fn() -> F,
+    ) -> io::Result<T> {
+        retry(&self.retrying, permission, start).await
     }
 }
 
-/// Starts a script like [`Starter::start_retrying`], but leaves no idle pool thread behind, so that the caller can fork
-/// afterwards.
+/// Starts a script, and retries while the host lacks the resources. It leaves no idle pool thread behind, so that the
+/// caller can fork afterwards.
 ///
 /// # Errors
 /// The script cannot be started, and not for lack of resources.
@@ -85,11 +79,11 @@ pub async fn start_without_pool(
 }
 
 /// Calls `start` again for as long as the host lacks the resources, and holds `queue` from the first failure on.
-async fn retry<F: Future<Output = io::Result<Leader>>>(
+async fn retry<T, F: Future<Output = io::Result<T>>>(
     queue: &Mutex<()>,
     permission: &ScriptPermission,
     start: impl Fn() -> F,
-) -> io::Result<Leader> {
+) -> io::Result<T> {
     let is_queued = queue.try_lock().is_err();
     let mut place = if is_queued { Some(queue.lock().await) } else { None };
     loop {

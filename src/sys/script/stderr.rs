@@ -1,4 +1,4 @@
-//! Captures the standard error of a health check or an agent, and keeps one line to explain a failure.
+//! Captures the standard error of a script or an agent, and keeps one line to explain a failure.
 //!
 //! Both may start a service, which inherits that stream. Writes must therefore keep succeeding after the child has exited,
 //! and after vrrpd has been killed, upgraded or stopped: every pipe that still has a writer passes to a [`Drain`].
@@ -66,8 +66,8 @@ pub(crate) struct StderrCapture<E> {
 }
 
 impl StderrCapture<HeadAndTail> {
-    /// Returns the capture and the standard error for a `vrrp_script` or a `MISC_CHECK`.
-    pub(crate) fn for_check() -> (Self, Option<File>) {
+    /// Returns the capture and the standard error for a `vrrp_script`, a `MISC_CHECK` or a notify script.
+    pub(crate) fn for_script() -> (Self, Option<File>) {
         let (pipe, child_end) =
             PERMITS.try_acquire().ok().and_then(|permit| Pipe::open(Some(permit)).ok()).unzip();
         (Self { pipe, excerpt: HeadAndTail::default() }, child_end)

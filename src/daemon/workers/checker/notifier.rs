@@ -3,6 +3,7 @@
 use std::mem::take;
 use std::time::Duration;
 
+use vrrpd_model::config::GlobalDefs;
 use vrrpd_proto::balancer::{Balancer, NotifiedUpdate};
 use vrrpd_sys::notify::FifoWriters;
 use vrrpd_sys::script::ScriptPermissions;
@@ -31,8 +32,13 @@ pub(super) struct Notifier {
 }
 
 impl Notifier {
-    pub(super) fn configure(&mut self, permissions: ScriptPermissions, fifos: &[String]) {
-        self.scripts.set_permissions(permissions);
+    pub(super) fn configure(
+        &mut self,
+        permissions: ScriptPermissions,
+        global: &GlobalDefs,
+        fifos: &[String],
+    ) {
+        self.scripts.configure(permissions, global);
         self.fifos.reopen(fifos);
     }
 

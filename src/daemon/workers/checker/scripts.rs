@@ -8,11 +8,15 @@ use nix::sys::signal::Signal;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
+use vrrpd_model::config::GlobalDefs;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
+use vrrpd_proto::balancer::{Balancer, NotifyId, NotifyQueue, NotifyScript, NotifySubject};
+use vrrpd_proto::health::Problem;
+use vrrpd_proto::notify::ScriptFailure;
+use vrrpd_proto::track::RunResult;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::NotifyRunner;
-use vrrpd_sys::script::{Group, Leader, ScriptPermissions, Starter};
+use vrrpd_sys::script::{Group, NotifyRun, ScriptPermissions, Starter};
 
 use crate::daemon::ipc::checker_resume::{Resume, ResumeUpdate, RunningScript};
 use crate::daemon::process::procfs::{ProcessId, Stat};
@@ -24,6 +28,8 @@ const STOP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 const ORPHAN_POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// How long a process that is being replaced waits for the scripts that it is spawning.
 const SPAWN_TIMEOUT: Duration = Duration::from_secs(1);
+/// Limit on the failed scripts that are reported as health problems. Thousands of real servers may share one script.
+const MAX_PROBLEMS: usize = 100;
 
 /// The running and the queued notify scripts of real servers and quorums.
 #[derive(Default)]
@@ -31,8 +37,13 @@ pub(super) struct Scripts {
     permissions: ScriptPermissions,
     starter: Starter,
     queue: NotifyQueue,
-    spawns: JoinSet<(NotifyId, io::Result<Leader>)>,
-    exits: JoinSet<NotifyId>,
+    spawns: JoinSet<(NotifyId, io::Result<NotifyRun>)>,
+    /// A script of an earlier checker process has no result.
+    exits: JoinSet<(NotifyId, Option<RunResult>)>,
+    /// The scripts whose last run has failed, by server and [`NotifyScript::is_up`].
+    failures: HashMap<(NotifySubject, bool), (NotifyScript, ScriptFailure)>,
+    /// The value of `warn_on_notify_failure`.
+    warns: bool,
     running: HashMap<NotifyId, Running>,
     /// The changes that have not been sent to the supervisor yet.
     updates: Vec<ResumeUpdate>,
@@ -50,9 +61,19 @@ struct Running {
 }
 
 impl Scripts {
-    /// Applies the script permissions of a new configuration. Running scripts are not affected.
-    pub(super) fn set_permissions(&mut self, permissions: ScriptPermissions) {
+    /// Applies a new configuration, and forgets earlier failures. Running scripts are not affected.
+    pub(super) fn configure(&mut self, permissions: ScriptPermissions, global: &GlobalDefs) {
         self.permissions = permissions;
+        self.warns = global.warn_on_notify_failure;
+        self.failures.clear();
+    }
+
+    /// Returns the problems of the servers whose script for their current state has failed.
+    pub(super) fn problems(&self, balancer: &Balancer) -> impl Iterator<Item = Problem> {
+        self.failures
+            .values()
+            .filter_map(|(script, failure)| balancer.script_problem(script, failure))
+            .take(MAX_PROBLEMS)
     }
 
     /// Takes over the running and the queued scripts of the previous checker process.
@@ -70,7 +91,7 @@ impl Scripts {
                 while is_awaited() {
                     sleep(ORPHAN_POLL_INTERVAL).await;
                 }
-                id
+                (id, None)
             });
         }
         for script in resume.queued() {
@@ -94,6 +115,7 @@ impl Scripts {
 
     /// Queues a notify script, and starts it unless it must wait for earlier ones.
     pub(super) fn run(&mut self, script: NotifyScript) {
+        self.failures.remove(&(script.subject, script.is_up));
         self.updates.push(ResumeUpdate::Queued(script.clone()));
         if let Some(replaced) = self.queue.push(script) {
             info!("Script {} is superseded by a newer state change - not run", command_line(&replaced));
@@ -125,35 +147,36 @@ impl Scripts {
             self.running
                 .insert(id, Running { script, group: group.clone(), process: None, since: kernel::now() });
             self.spawns.spawn(async move {
-                (id, starter.start_retrying(group, permission, args, Vec::new()).await)
+                (id, NotifyRun::start(&starter, group, permission, args, Vec::new()).await)
             });
         }
     }
 
-    fn record_spawn(&mut self, id: NotifyId, result: io::Result<Leader>) {
+    fn record_spawn(&mut self, id: NotifyId, result: io::Result<NotifyRun>) {
         let Some(Running { script, process, since, .. }) = self.running.get_mut(&id) else { return };
         self.updates.push(ResumeUpdate::Dequeued(script.clone()));
-        let mut leader = match result {
-            Ok(leader) => leader,
+        let run = match result {
+            Ok(run) => run,
             Err(error) => {
                 warn!("Script {} cannot be started: {error}", command_line(script));
-                return self.record_exit(id);
+                return self.record_exit(id, None);
             }
         };
-        *process = Stat::running(leader.pid()).map(|stat| stat.id);
+        *process = Stat::running(run.pid()).map(|stat| stat.id);
         let running = process.map(|process| RunningScript { script: script.clone(), process, since: *since });
         self.updates.extend(running.map(ResumeUpdate::Running));
-        self.exits.spawn(async move {
-            // The exit status is not used.
-            drop(leader.ended().await);
-            id
-        });
+        self.exits.spawn(async move { (id, Some(run.ended().await)) });
     }
 
-    fn record_exit(&mut self, id: NotifyId) {
-        if let Some(running) = self.running.remove(&id) {
-            self.updates.extend(running.process.map(ResumeUpdate::Ended));
-            self.queue.ended(id);
+    fn record_exit(&mut self, id: NotifyId, result: Option<RunResult>) {
+        let Some(Running { script, process, .. }) = self.running.remove(&id) else { return };
+        self.updates.extend(process.map(ResumeUpdate::Ended));
+        self.queue.ended(id);
+        let Some(result) = result else { return };
+        let Some(failure) = ScriptFailure::of(&script.command, result.clone()) else { return };
+        warn!("Notify script {} {result}", command_line(&script));
+        if self.warns {
+            self.failures.insert((script.subject, script.is_up), (script, failure));
         }
     }
 
@@ -175,7 +198,7 @@ impl Scripts {
         tokio::select! {
             biased;
             Some(Ok((id, result))) = self.spawns.join_next() => self.record_spawn(id, result),
-            Some(Ok(id)) = self.exits.join_next() => self.record_exit(id),
+            Some(Ok((id, result))) = self.exits.join_next() => self.record_exit(id, result),
             () = sleep_until(self.queue.deadline()) => {}
         }
         self.start();

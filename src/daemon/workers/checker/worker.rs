@@ -258,8 +258,8 @@ impl Worker {
             stopped: false,
         };
         worker.traffic.configure(&model.global.snmp);
+        worker.notifier.configure(permissions, &model.global, &fifos);
         drop(model);
-        worker.notifier.configure(permissions, &fifos);
         let is_unrecorded = start.resume.is_none();
         if let Some(resume) = start.resume {
             worker.notifier.resume(&resume);
@@ -434,6 +434,7 @@ impl Worker {
         if is_first_page {
             problems.extend(self.probes.problem(now).into_iter().chain(self.prober.problem(now)));
             problems.extend(ipvs_unavailable(&self.ipvs_error).into_iter().chain(self.settings.problems()));
+            problems.extend(self.notifier.scripts().problems(&self.balancer));
         }
         self.sender.report(&FromChecker::Problems { first, problems, next });
     }
@@ -472,7 +473,7 @@ impl Worker {
         let (permissions, fifos) = (config.permissions.clone(), config.fifos.clone());
         let model = if changed.is_some() { config.model.into_without_servers() } else { config.into_model() };
         self.traffic.configure(&model.global.snmp);
-        self.notifier.configure(permissions, &fifos);
+        self.notifier.configure(permissions, &model.global, &fifos);
         self.monitor.set_receive_buffer(&model.global.balancing.netlink);
         let (files, file_values) = FileWatch::start(&model.track_files);
         self.files = files;

@@ -25,7 +25,7 @@ use super::connection_reset::ConnectionReset;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
 use super::job::{Slice, address_key};
-use super::{rejected, unmet_sysctls};
+use super::{failed_scripts, rejected, unmet_sysctls};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, select_fifos};
 use crate::daemon::process::confinement::Confinement;
@@ -128,7 +128,7 @@ impl Executor {
         permissions: ScriptPermissions,
         fifos: &[String],
     ) {
-        self.notify_scripts.set_permissions(permissions.clone());
+        self.notify_scripts.reconfigure(permissions.clone());
         self.scripts.set_permissions(permissions);
         self.firewall.reconfigure(&model.global.firewall);
         self.etcd.cache().clear_clusters();
@@ -570,10 +570,12 @@ impl Executor {
         self.own_interfaces.changed_settings().map(FromVrrp::Settings).into_iter().chain(mails)
     }
 
-    /// Returns the health problems of VIPs, routes, rules, sysctls and connection resets that the kernel has rejected.
+    /// Returns the health problems of failed notify scripts, and of VIPs, routes, rules, sysctls and connection resets
+    /// that the kernel has rejected.
     pub(super) fn problems(&self, now: Instant, engine: &Engine) -> Vec<Problem> {
         let mut problems = rejected::problems(now, engine, &self.addresses, &self.routing);
         problems.extend(unmet_sysctls::problems(engine, self.own_interfaces.unmet_settings()));
+        problems.extend(failed_scripts::problems(engine, &self.notify_scripts));
         problems.extend(self.resets.problem(engine.model()));
         problems
     }

@@ -9,6 +9,7 @@ mod connection_reset;
 mod driver;
 mod etcd_clients;
 mod executor;
+mod failed_scripts;
 mod job;
 mod orphans;
 mod outbox;

@@ -6,15 +6,40 @@ use vrrpd_model::units::Instant;
 
 use super::status::{SERVICE_MISSING, SORRY_SERVER_MISSING};
 use super::{Pool, Real};
+use crate::balancer::NotifyScript;
 use crate::balancer::check::Check;
 use crate::balancer::check_plan::Subject;
 use crate::balancer::history::ServerState;
 use crate::balancer::plan::Member;
 use crate::balancer::table::Table;
 use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE};
+use crate::notify::ScriptFailure;
 
 /// How long a real server with `alpha` may wait for its first health check before it counts as down.
 const FIRST_CHECK_GRACE: Duration = Duration::from_secs(10);
+
+impl Pool {
+    /// Returns the problem of a failed `script`, if that reports the current state of this virtual server or of one of its
+    /// real servers.
+    pub(in crate::balancer) fn script_problem(
+        &self,
+        script: &NotifyScript,
+        failure: &ScriptFailure,
+    ) -> Option<Problem> {
+        if script.subject.pool != self.id {
+            return None;
+        }
+        let (is_up, problem) = match script.subject.real {
+            None => (self.has_quorum, failure.problem(ObjectKind::VirtualServer, self.plan.title())),
+            Some(address) => {
+                let is_subject = |real: &Real| (real.plan.member.address, real.plan.member.port) == address;
+                let index = self.reals.iter().position(is_subject)?;
+                (self.reals[index].is_alive, failure.problem(ObjectKind::RealServer, self.name_of(index)))
+            }
+        };
+        (is_up == script.is_up).then(|| problem.affecting([self.plan.title()]))
+    }
+}
 
 /// One virtual server with the state of the IPVS table, from which its health problems are derived.
 pub(in crate::balancer) struct ProblemView<'b> {

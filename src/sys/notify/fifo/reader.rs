@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{info, warn};
 use vrrpd_model::config::Command;
 
-use crate::script::{Group, ScriptPermission, ScriptPermissions, Starter};
+use crate::script::{Group, Launch, ScriptPermission, ScriptPermissions, Starter};
 
 /// The handle of a running FIFO reader script.
 #[derive(Debug)]
@@ -71,12 +71,8 @@ impl Script {
             (&mut stop_request).await
         };
         let (starter, group) = (Starter::default(), Group::default());
-        let start = starter.start_retrying(
-            group.clone(),
-            self.permission.clone(),
-            self.arguments.clone(),
-            Vec::new(),
-        );
+        let launch = || Launch::new(self.permission.clone(), self.arguments.clone());
+        let start = starter.retry(&self.permission, || starter.start(group.clone(), launch()));
         let started = tokio::select! {
             biased;
             started = start => started,

@@ -52,6 +52,7 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("global_defs", "publish_script_output"),
         ("global_defs", "seccomp"),
         ("global_defs", "set_supplementary_groups"),
+        ("global_defs", "warn_on_notify_failure"),
         ("virtual_server/real_server/SSL_GET", "sni_name"),
         ("vrrp_instance", "notify_alert"),
         ("vrrp_instance", "reset_connections"),

@@ -1,5 +1,6 @@
 //! Notify scripts, FIFOs and email alerts.
 
+mod failures;
 pub(crate) mod fifos;
 mod order;
 mod scripts;

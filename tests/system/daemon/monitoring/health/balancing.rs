@@ -24,7 +24,7 @@ mod exclusive {
             // The default timeout is `delay_loop`, in which a busy guest may not even start the script.
             let check =
                 format!("MISC_CHECK {{\nmisc_path \"{} {host}\"\nmisc_timeout 30\n}}", check.display());
-            format!("real_server 10.0.0.{host} 80 {{\n{check}\n}}\n")
+            format!("real_server 10.0.0.{host} 80 {{\nnotify_down /bin/false\n{check}\n}}\n")
         };
         let virtual_server = |port: u16, servers: &str| {
             format!(
@@ -38,6 +38,7 @@ mod exclusive {
         let flags = ["check.7", "check.8"].map(|name| directory.path().join(name));
         fs::write(&flags[0], "").unwrap();
         site.assert_reports(1, warning(Code::RealServerDown, "10.0.0.7:80", "MISC_CHECK"));
+        site.assert_reports(1, warning(Code::NotifyFailed, "10.0.0.7:80", "exited with status 1"));
         fs::write(&flags[1], "").unwrap();
         site.assert_reports(1, critical(Code::QuorumLost, VIRTUAL_SERVER, "quorum"));
         for flag in flags {
