@@ -10,6 +10,7 @@ mod reply;
 mod selector;
 mod services;
 mod status;
+mod vip;
 mod virtual_servers;
 mod wait;
 
@@ -32,6 +33,7 @@ pub use status::{
     NodeExplanation, PendingService, Reload, Weight,
 };
 pub(crate) use status::{Unavailable, takeovers};
+pub use vip::{VipStatus, VipVerdict};
 pub use virtual_servers::{
     CheckResult, Quorum, RealServer, ServerExplanation, ServerOverride, SorryServer, VirtualServer,
 };

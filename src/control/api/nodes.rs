@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use super::common::Timestamp;
 use super::health::Verdict;
+use super::vip::VipStatus;
 
 /// All nodes, as this node last saw them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -15,6 +16,9 @@ pub struct ClusterStatus {
     pub schema: u8,
     /// The severity of the worst finding.
     pub verdict: Verdict,
+    /// The verdict on the VIPs of each of `instances`.
+    #[serde(default)]
+    pub vips: Vec<VipStatus>,
     /// The nodes in the order of the `nodes` line.
     pub nodes: Vec<ClusterNode>,
     /// The virtual routers that any node runs, those of this node first.

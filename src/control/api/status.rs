@@ -14,6 +14,7 @@ use super::health::{Health, Problem};
 use super::monitors::Monitors;
 use super::reply::{ApiError, ErrorBody, SCHEMA};
 use super::services::Takeover;
+use super::vip::VipStatus;
 use super::virtual_servers::{ServerExplanation, VirtualServer};
 
 /// The reply to `vrrpd status`: a node with its instances and virtual servers.
@@ -25,12 +26,15 @@ pub struct Node {
     pub node: String,
     /// The version of the running daemon.
     pub version: String,
+    /// The verdict on the VIPs of each instance.
+    #[serde(default)]
+    pub vips: Vec<VipStatus>,
     /// The verdict and the current problems.
     ///
     /// `None` only from a daemon that predates the health model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub health: Option<Health>,
-    /// Why the status of the instances is unavailable. The reply then has only the fields above.
+    /// Why the status of the instances is unavailable. The reply then has only the fields above, except `vips`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<ApiError>,
     /// The result of the last reload, or `None` if there has been none.
@@ -257,6 +261,9 @@ pub struct Weight {
 pub struct InstanceExplanation {
     /// Version of the JSON schema.
     pub schema: u8,
+    /// The verdict on the VIPs of the instance, as the only element.
+    #[serde(default)]
+    pub vips: Vec<VipStatus>,
     /// The problems that affect the instance or the whole node.
     ///
     /// `None` only from a daemon that predates the health model.

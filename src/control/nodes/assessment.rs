@@ -9,13 +9,17 @@ use super::drift;
 use super::finding::Finding;
 use super::report::{InstanceReport, NodeReport};
 use super::router::VirtualRouter;
+use super::verdict::{SharedVip, assess};
 use super::view::NodeView;
+use crate::api::VipStatus;
 
 /// The virtual routers of a cluster and what is wrong with them.
 #[derive(Debug)]
 pub struct Assessment<'a> {
     /// The virtual routers of this node in configuration order, followed by those that only other nodes have.
     pub routers: Vec<VirtualRouter<'a>>,
+    /// The verdict on each of `routers`.
+    pub vips: Vec<VipStatus>,
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
 }
@@ -33,7 +37,7 @@ impl<'a> Assessment<'a> {
         let table = Table::new(views, &known, &comparison);
 
         let mut findings: Vec<Finding> = cluster.unknown_nodes().collect();
-        let mut held_elsewhere = HashSet::new();
+        let mut shared = HashMap::new();
         for &ContestedVip { vip, first, second } in comparison.contested_vips() {
             let position = |(node, one): NodeInstance<'_>| table.position(known[node].0, &one.name);
             let (Some(first), Some(second)) = (position(first), position(second)) else { continue };
@@ -41,15 +45,20 @@ impl<'a> Assessment<'a> {
                 .iter()
                 .filter_map(|position| table.routers[*position].masters().next())
                 .collect();
-            if !masters.is_empty() {
-                held_elsewhere.extend([first, second]);
+            let split_brain = cluster.split_brain(&vip.to_string(), &masters).map(SharedVip::SplitBrain);
+            for position in [first, second] {
+                if let Some(split_brain) = &split_brain {
+                    shared.insert(position, split_brain.clone());
+                } else if let Some(master) = masters.first() {
+                    shared.entry(position).or_insert(SharedVip::HeldBy(*master));
+                }
             }
-            findings.extend(cluster.split_brain(&vip.to_string(), &masters));
         }
         // Virtual routers with one name but different VRIDs can yield the same sentence. This node's comes first.
-        let mut sentences = HashSet::new();
+        let (mut sentences, mut vips) = (HashSet::new(), Vec::new());
         for (position, router) in table.routers.iter().enumerate() {
-            let found = cluster.assess(router, held_elsewhere.contains(&position));
+            let (vip, found) = assess(&cluster, router, shared.get(&position));
+            vips.push(vip);
             findings.extend(found.into_iter().filter(|finding| sentences.insert(finding.text.clone())));
         }
         let located = comparison.inconsistencies().iter().map(|found| {
@@ -69,7 +78,7 @@ impl<'a> Assessment<'a> {
             }
         }
         findings.sort_by_key(|finding| finding.kind);
-        Self { routers: table.routers, findings }
+        Self { routers: table.routers, vips, findings }
     }
 }
 

@@ -25,8 +25,12 @@ pub struct Finding {
 pub enum FindingKind {
     /// A VIP is on several nodes.
     SplitBrain,
-    /// Every node has answered, and none holds the VIP.
+    /// No node holds the VIP.
     NoMaster,
+    /// A check has been failing on the master, and no failover has followed.
+    ServiceDown,
+    /// Something else that the master tracks is failing, or a failover may still follow.
+    MasterFailing,
     /// No other node could take over from the master.
     NoStandby,
     /// The running configurations differ in a way that `vrrpd check --cluster` reports.
@@ -45,6 +49,7 @@ impl FindingKind {
         match self {
             Self::SplitBrain => "split_brain",
             Self::NoMaster => "no_master",
+            Self::ServiceDown | Self::MasterFailing => "master_failing",
             Self::NoStandby => "no_standby",
             Self::ConfigDrift => "config_drift",
             Self::UnknownNode => "unknown_node",
@@ -54,6 +59,10 @@ impl FindingKind {
     }
 
     pub fn severity(self) -> Severity {
-        if matches!(self, Self::SplitBrain | Self::NoMaster) { Severity::Critical } else { Severity::Warning }
+        if matches!(self, Self::SplitBrain | Self::NoMaster | Self::ServiceDown) {
+            Severity::Critical
+        } else {
+            Severity::Warning
+        }
     }
 }

@@ -8,6 +8,7 @@ use vrrpd_proto::takeover::services::ServiceState;
 
 use super::assessment::Assessment;
 use super::cluster::Cluster;
+use super::holder::Holder;
 use super::report::{InstanceReport, escape};
 use super::router::{Obstacle, VirtualRouter};
 use super::succession::{Forecast, Succession};
@@ -232,7 +233,8 @@ impl Handover<'_> {
         let master = router.masters().next();
         let is_waiting = |(_, instance): &(usize, &InstanceReport)| instance.waits_for.is_some();
         let Some((node, instance)) = master.or_else(|| peers.find(is_waiting)) else {
-            if !self.cluster.is_complete() {
+            if !self.cluster.is_complete() || matches!(Holder::of(router, &self.cluster), Holder::Address(_))
+            {
                 return Progress::Unknown;
             }
             let reasons =

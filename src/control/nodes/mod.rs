@@ -7,20 +7,25 @@ mod cluster;
 mod drift;
 mod finding;
 mod handover;
+mod holder;
 mod overview;
 mod overview_cache;
 mod reload;
 mod report;
 mod router;
+mod succession;
 #[cfg(test)]
 mod tests;
+mod verdict;
 mod view;
 
 pub use assessment::Assessment;
 pub use finding::{Finding, FindingKind};
-pub use handover::{HandoverAnswer, HandoverQuery, Progress};
+pub use handover::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
 pub(crate) use overview_cache::OverviewCache;
 pub use reload::ReloadQuery;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
+pub(crate) use succession::SPLIT_BRAIN_REMEDY;
+pub(crate) use verdict::local_verdicts;
 pub use view::{Contact, NodeView};

@@ -7,7 +7,7 @@ use super::finding::Finding;
 use super::router::VirtualRouter;
 use super::view::{Contact, NodeView};
 use crate::api::{
-    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode,
+    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode, VipStatus,
 };
 
 /// Limit on the virtual routers that only other nodes have. Their replies could otherwise add hundreds of thousands.
@@ -17,7 +17,7 @@ const MAX_EXTRA_FINDINGS: usize = 1000;
 
 /// Assesses the nodes and describes the result.
 pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
-    let Assessment { mut routers, findings: all_findings } = Assessment::of(views);
+    let Assessment { mut routers, vips, findings: all_findings } = Assessment::of(views);
     let total = routers.len() + all_findings.len();
     let own =
         routers.iter().filter(|router| router.members().any(|(node, _)| views[node].is_local())).count();
@@ -42,7 +42,12 @@ pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
     });
     let nodes = nodes.collect();
     let verdict = findings.iter().map(|finding| finding.severity).max().unwrap_or_default();
-    ClusterStatus { schema: SCHEMA, verdict, nodes, instances, findings, omitted }
+    let vips = vips
+        .into_iter()
+        .zip(&instances)
+        .map(|(vip, one)| VipStatus { name: one.name.clone(), ..vip })
+        .collect();
+    ClusterStatus { schema: SCHEMA, verdict, vips, nodes, instances, findings, omitted }
 }
 
 /// Names the virtual routers. If a name is taken, as after a change of the VRID on one node, that of the node is appended.

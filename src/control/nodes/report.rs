@@ -1,6 +1,8 @@
 //! The JSON of `GET /v1/node`. Nodes of different versions read each other's reports, so fields are only added and have a
 //! default, and states are strings.
 
+use std::net::IpAddr;
+
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::visible_within;
@@ -55,6 +57,21 @@ pub struct InstanceReport {
     /// Whether adverts for the instance reach the interface but are dropped by the host.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub adverts_blocked: bool,
+    /// The source address of the instance's adverts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<IpAddr>,
+    /// The source address of the other router whose adverts the instance receives.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub master: Option<IpAddr>,
+    /// Whether the instance can receive adverts, none arrive, and it does not hold the VIPs either.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub no_master: bool,
+    /// The IP or MAC address of a host that has a VIP of this master too, as adverts, ARP or neighbor discovery show.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub second_holder: Option<String>,
+    /// Whether a check or tracked process has been failing for longer than a failover takes.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub service_down: bool,
     /// What is failing, with or without a weight, such as `check haproxy` or `service db`. Nodes compare these strings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub failing: Vec<String>,
@@ -120,6 +137,7 @@ impl InstanceReport {
             .into_iter()
             .chain(&mut self.failing)
             .chain(&mut self.waits_for)
+            .chain(&mut self.second_holder)
             .chain(services)
     }
 }

@@ -25,12 +25,16 @@ fn block((name, vrid, vips): (&str, u8, &str), lines: &str) -> String {
 }
 
 /// Returns the report of node `number`. `state` applies to all instances: a VRRP state, followed by `maintenance` or
-/// by the names of failing checks.
+/// by the names of failing checks. Words with `+` set the evidence for the verdict.
 fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
     let settings = NodeSettings::of(&model(configuration));
     let words: Vec<&str> = state.split(' ').collect();
-    let checks =
-        || words[1..].iter().filter(|word| **word != "maintenance").map(|name| format!("check {name}"));
+    let checks = || {
+        words[1..]
+            .iter()
+            .filter(|word| **word != "maintenance" && !word.starts_with('+'))
+            .map(|name| format!("check {name}"))
+    };
     let instances = settings.instances.iter().map(|one| InstanceReport {
         name: one.name.clone(),
         state: words[0].to_owned(),
@@ -40,6 +44,13 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         maintenance: words.contains(&"maintenance"),
         abstains: false,
         adverts_blocked: false,
+        source: Some([192, 0, 2, u8::try_from(number).unwrap()].into()),
+        master: words
+            .iter()
+            .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
+        no_master: words.contains(&"+silence"),
+        second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
+        service_down: words.contains(&"+lasting"),
         failing: checks().collect(),
         waits_for: None,
         services: Vec::new(),
@@ -62,9 +73,13 @@ fn views(reports: impl IntoIterator<Item = Option<NodeReport>>) -> Vec<NodeView>
         let contact = match report.map(Arc::new) {
             Some(report) if host == 1 => Contact::Local(report),
             Some(report) => Contact::Seen { report, at: time(NOW) },
-            None => {
-                Contact::Unknown { reason: "refused".to_owned(), since: time(0), name: None, last_seen: None }
-            }
+            None => Contact::Unknown {
+                reason: "refused".to_owned(),
+                since: time(0),
+                name: None,
+                last_seen: None,
+                in_maintenance: false,
+            },
         };
         NodeView { address: ([192, 0, 2, host], 9165).into(), contact }
     };
@@ -88,12 +103,16 @@ fn findings(views: &[NodeView]) -> Vec<String> {
 fn each_combination_of_states_has_its_finding() {
     for (states, expected) in [
         ("master, backup, backup", ""),
-        ("master a, backup a", ""),
+        ("master a, backup a", "master_failing web is held by a failing node: check a is failing on lb1"),
         ("master, backup, ?", ""),
         ("backup, ?", ""),
         ("master, fault haproxy", "no_standby! web has no standby: lb2 is in FAULT (check haproxy)"),
         ("fault haproxy, master", "no_standby web has no standby: lb1 is in FAULT (check haproxy)"),
-        ("master a, backup a b", "no_standby! web has no standby: check b is failing on lb2"),
+        (
+            "master a, backup a b",
+            "master_failing web is held by a failing node: check a is failing on lb1\n\
+             no_standby! web has no standby: check b is failing on lb2",
+        ),
         ("master, later", "no_standby! web has no standby: lb2 is in LATER"),
         ("master, backup maintenance", "maintenance web has no standby: lb2 is in maintenance"),
         (
@@ -108,6 +127,38 @@ fn each_combination_of_states_has_its_finding() {
         ),
     ] {
         assert_eq!(findings(&cluster(states)).join("\n"), expected, "{states}");
+    }
+}
+
+#[test]
+fn the_verdict_combines_reports_and_adverts() {
+    for (states, expected) in [
+        ("master, backup +from1", "served OK lb1"),
+        ("backup +from2, ?", "served OK 192.0.2.2"),
+        ("backup +from9, backup +from9", "served OK 192.0.2.9"),
+        ("fault a, backup +from9", "served OK 192.0.2.9"),
+        // The reports are from before a failover.
+        ("backup +from2, backup +from1", "served OK lb2"),
+        ("backup +from3, master, backup", "standby_unknown OK lb3"),
+        ("backup maintenance +silence, master", "no_standby WARNING lb2"),
+        ("backup +from2, master a", "master_failing WARNING lb2"),
+        ("backup +from2, master a +lasting", "master_failing CRITICAL lb2"),
+        ("backup maintenance +silence, ?", "no_master CRITICAL "),
+        ("backup +from2, backup +silence", "no_master CRITICAL "),
+        ("backup +from2, master +duplicate", "split_brain CRITICAL "),
+        ("fault a, ?", "unknown OK "),
+        // Without `nodes`.
+        ("master", "standby_unknown OK lb1"),
+        ("backup", "unknown OK "),
+        ("fault a +from2", "standby_unknown OK 192.0.2.2"),
+        ("fault a +silence", "no_master CRITICAL "),
+    ] {
+        let views = cluster(states);
+        let vip =
+            if let [own] = &views[..] { local_verdicts(own) } else { Assessment::of(&views).vips }.remove(0);
+        let (verdict, severity) = (vip.verdict.as_str(), vip.severity.label());
+        assert_eq!(format!("{verdict} {severity} {}", vip.holder.unwrap_or_default()), expected, "{states}");
+        assert_eq!(vip.remedy.is_some(), severity == "CRITICAL", "{states}");
     }
 }
 
@@ -186,7 +237,7 @@ fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
         instance.state = "backup".to_owned();
     }
     let views = views([Some(own), Some(other)]);
-    let Assessment { routers, findings } = Assessment::of(&views);
+    let Assessment { routers, findings, .. } = Assessment::of(&views);
     assert_eq!((routers.len(), findings.first()), (4000, None));
 }
 
@@ -236,7 +287,7 @@ fn a_peer_cannot_make_the_overview_arbitrarily_large() {
     let status = overview::overview(&views);
     assert_eq!(status.instances.len(), 1 + overview::MAX_FOREIGN_ROUTERS);
     assert_eq!(status.instances[0].name, "web");
-    let Assessment { routers, findings } = Assessment::of(&views);
+    let Assessment { routers, findings, .. } = Assessment::of(&views);
     assert!(status.findings.len() < findings.len());
     assert_eq!(
         status.instances.len() + status.findings.len() + status.omitted,
@@ -256,16 +307,55 @@ fn a_report_of_this_or_a_later_version_is_read_and_escaped() {
     assert_eq!(findings(&views([Some(report(1, &block(WEB, ""), "master")), Some(other)])), [""; 0]);
 }
 
+/// Returns the answer to a handover of `names`, as the text of a refusal or the name of the variant.
+fn before(views: &[NodeView], names: &[&str], to: Option<&str>, release: bool) -> String {
+    let names = names.iter().map(|name| (*name).to_owned()).collect();
+    match (HandoverQuery::Before { names, to: to.map(str::to_owned), release }).answer(views) {
+        HandoverAnswer::Refused(text) => text,
+        answer => format!("{answer:?}"),
+    }
+}
+
 #[test]
-fn a_handover_is_refused_only_if_every_other_node_is_known_to_be_worse() {
+fn a_handover_to_a_named_node_needs_that_node_to_be_the_healthy_winner() {
+    for (states, to, expected) in [
+        ("master, backup, backup", "lb2", "Verified"),
+        ("master, fault a, backup", "192.0.2.3", "Verified"),
+        ("master, backup, backup", "lb3", "lb2 has the same or a higher priority"),
+        ("master a, backup a", "lb2", "check a is failing on lb2"),
+        ("master, backup, ?", "lb2", "192.0.2.3 does not answer, and might win"),
+        ("master, ?", "192.0.2.2:9165", "192.0.2.2 does not answer\n"),
+        ("master, backup", "lb1", "it is this node"),
+        ("master, backup", "lb9", "UnknownNode"),
+    ] {
+        let text = before(&cluster(states), &[], Some(to), false);
+        assert!(text.contains(expected), "{states}: {text}");
+    }
+}
+
+#[test]
+fn a_backup_with_nopreempt_wins_a_handover_only_if_the_vip_is_released() {
+    let nodes = [(1, "", "master"), (2, "nopreempt", "backup"), (3, "", "backup a")];
+    let views = views(nodes.map(|(number, lines, state)| Some(report(number, &block(WEB, lines), state))));
+    for (to, expected) in [(None, "lb3 is next in the election"), (Some("lb2"), "Add --release")] {
+        assert!(before(&views, &[], to, false).contains(expected), "{to:?}");
+        assert_eq!(before(&views, &[], to, true), "Verified");
+    }
+}
+
+#[test]
+fn a_handover_is_refused_if_the_next_master_is_known_to_be_worse() {
     for (states, expected) in [
         ("master, backup", "Verified"),
         ("master a, backup a", "Verified"),
         ("master, fault a, backup", "Verified"),
-        ("master, backup a, backup", "Unverified"),
+        ("master, backup, backup a", "Verified"),
+        ("master, backup a, backup", "web: lb2 is next in the election, but check a is failing on lb2\n"),
+        ("master, ?, backup a", "web: lb3 is next in the election, but check a is failing on lb3\n"),
+        ("master, backup, ?", "Unverified"),
         ("master, fault a, ?", "Unverified"),
         ("master, init", "Unverified"),
-        ("master, master", "Unverified"),
+        ("master, master", "web: split brain: lb2 is also MASTER\n"),
         ("backup, fault a", "Unverified"),
         ("master, backup maintenance", "web: no other node can take over: lb2 is in maintenance\n"),
         (
@@ -273,11 +363,8 @@ fn a_handover_is_refused_only_if_every_other_node_is_known_to_be_worse() {
             "web: no other node can take over: lb2 is in FAULT (check a); check b is failing on lb3\n",
         ),
     ] {
-        for names in [Vec::new(), vec!["web".to_owned()]] {
-            let text = match HandoverQuery::Before(names).answer(&cluster(states)) {
-                HandoverAnswer::Refused(text) => text,
-                answer => format!("{answer:?}"),
-            };
+        for names in [&[][..], &["web"]] {
+            let text = before(&cluster(states), names, None, false);
             assert!(text.starts_with(expected), "{states}: {text}");
         }
     }
@@ -293,14 +380,17 @@ fn a_sync_group_needs_one_node_that_can_take_all_its_members() {
         Some(report)
     };
     let views = views([Some(report(1, &text, "master")), backup(2), backup(3)]);
-    let answer = HandoverQuery::Before(vec!["db".to_owned()]).answer(&views);
-    assert!(matches!(&answer, HandoverAnswer::Refused(text) if text.starts_with("both: ")), "{answer:?}");
+    let text = before(&views, &["db"], None, false);
+    assert!(text.starts_with("both: "), "{text}");
 }
 
 #[test]
 fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
-    let progress =
-        |views: &[NodeView]| format!("{:?}", HandoverQuery::After(vec!["web".to_owned()]).answer(views));
+    let query =
+        HandoverQuery::After { moved: vec!["web".to_owned()], to: Some("lb2".to_owned()), peers: Vec::new() };
+    let progress = |views: &[NodeView]| format!("{:?}", query.answer(views));
+    assert!(progress(&cluster("backup, backup, master")).contains("Stuck(\"lb3 took over instead of lb2"));
+    assert!(progress(&cluster("backup, master a")).contains("Failing(\"check a is failing on lb2"));
     assert!(progress(&cluster("backup, ?")).contains("Unknown"));
     assert!(progress(&cluster("backup, fault a")).contains("Stuck(\"no node holds the VIP: lb2 is in FAULT"));
     for (holds_vip, state, expected) in [

@@ -30,6 +30,8 @@ pub enum Contact {
         name: Option<String>,
         /// When the node last answered.
         last_seen: Option<Timestamp>,
+        /// Whether all its instances were in maintenance then, and that was recent enough for a planned reboot.
+        in_maintenance: bool,
     },
 }
 

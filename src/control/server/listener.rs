@@ -13,6 +13,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::MetricNames;
+use vrrpd_proto::health::Code;
 
 use super::http::{self, Response};
 use super::limits::{ConnectionGuard, Peer};
@@ -155,6 +156,10 @@ async fn serve_local_request(
             nodes_response(service).await
         }
     };
+    // The other processes have stopped answering on purpose, so the response would be a false alarm.
+    if service.is_shut_down() {
+        return Ok(());
+    }
     if is_head { http::write_head(stream, &response).await } else { http::write(stream, &response).await }
 }
 
@@ -175,6 +180,9 @@ async fn serve_remote_request(service: &ControlService, stream: &mut TcpStream) 
             "unknown path; this port serves only /, /metrics, /v1/node and /v1/nodes",
         ),
     };
+    if service.is_shut_down() {
+        return Ok(());
+    }
     if request.method == "HEAD" {
         return http::write_head(stream, &response).await;
     }
@@ -267,8 +275,9 @@ async fn stream_events(
     loop {
         let line = tokio::select! {
             _ = health_poll.tick(), if with_health => {
-                service.refresh_problems(Instant::now() - MAX_STATUS_AGE).await;
-                let health = view(service, client, service.cache().health());
+                let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+                let vips = if is_fresh { service.cache().vips() } else { Vec::new() };
+                let health = view(service, client, service.cache().health(&vips));
                 if sent_health.replace(health.clone()).is_some_and(|sent| sent == health) {
                     continue;
                 }
@@ -323,11 +332,14 @@ async fn wait(
 }
 
 fn is_met(node: &Node, condition: WaitCondition) -> bool {
+    // A hold that has no effect is no problem, and never ends.
+    let mut problems = node.health.iter().flat_map(|health| &health.problems);
+    let is_held = problems.any(|problem| problem.code == Code::SwitchoverHold.as_str());
     node.instances.iter().all(|instance| match condition {
         WaitCondition::State(state) => instance.state == state,
         WaitCondition::Served => instance.master.is_some(),
         WaitCondition::Settled => {
-            let is_ordinary = instance.hold.is_none() && instance.maintenance.is_none();
+            let is_ordinary = !is_held && instance.maintenance.is_none() && instance.state != "fault";
             instance.master.is_some() && is_ordinary && !instance.has_notify_scripts
         }
     })

@@ -138,7 +138,7 @@ impl ControlService {
         self.problems_polled.send_modify(|_| {});
     }
 
-    fn is_shut_down(&self) -> bool {
+    pub(super) fn is_shut_down(&self) -> bool {
         self.generation.borrow().is_none()
     }
 

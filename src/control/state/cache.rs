@@ -11,7 +11,7 @@ use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::engine::{Contribution, InstanceStatus};
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::takeover::fence::FenceProblem;
-use vrrpd_proto::vrrp::{AdminState, Reason, State};
+use vrrpd_proto::vrrp::{AdminState, Adverts, Reason, State};
 
 use super::description::{Description, InstanceDescription};
 use super::earlier_runs::EarlierRuns;
@@ -263,10 +263,11 @@ impl StateCache {
             priority: priority.get(),
             is_self: is_master,
         };
-        let master = match status.state {
-            State::Master => Some(master(status.source, status.priority)),
-            State::Backup => status.master.map(|(address, priority)| master(Some(address), priority)),
-            State::Init | State::Fault => None,
+        let master = match (status.state, status.adverts) {
+            (State::Master, _) => Some(master(status.source, status.priority)),
+            (State::Backup, _) => status.master.map(|(address, priority)| master(Some(address), priority)),
+            (State::Fault, Adverts::From(address, priority)) => Some(master(Some(address), priority)),
+            (State::Init | State::Fault, _) => None,
         };
         let master_down_interval =
             master_down(status.priority, status.master_interval, described.down_timer_adverts);

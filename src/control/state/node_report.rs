@@ -1,29 +1,42 @@
 //! Builds the report that this node gives to the other nodes.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 
-use chrono::Utc;
+use chrono::{TimeDelta, Utc};
+use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
-use vrrpd_proto::vrrp::{AdminState, Conflict, State};
+use vrrpd_proto::takeover::lease::BlockedBy;
+use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Reason, State};
 
 use super::cache::StateCache;
 use super::monitors;
 use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
+/// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
+/// fail, and a backup needs a master down interval to preempt.
+const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
+
 /// Returns this node's report. The cached status and health problems must be up to date.
-pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
+pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeReport {
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
-    let mut incomplete = HashSet::new();
+    let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
             incomplete.extend(instances);
         } else if let Some(failure) = failure(problem) {
+            if matches!(problem.code(), Code::CheckFailed | Code::TrackProcessFailed)
+                && now - cache.clock().at(problem.since()).0 >= FAILOVER_GRACE
+            {
+                service_down.extend(instances.clone());
+            }
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
     }
+    let has_reloaded = cache.daemon().reload.is_some();
     let instances = cache.instances().map(|(described, status)| {
         let name = described.name.as_str();
         let mut failing = failing.remove(name).unwrap_or_default();
@@ -31,12 +44,13 @@ pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
         if failing.is_empty() {
             failing.extend(status.faults.iter().map(ToString::to_string));
         }
+        let (is_master, master) = (status.state == State::Master, other_master(status));
         InstanceReport {
             name: name.to_owned(),
             state: state_name(status.state).to_owned(),
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
-            holds_vip: status.state == State::Master && !status.lacks_vip && !incomplete.contains(name),
+            holds_vip: is_master && !status.lacks_vip && !incomplete.contains(name),
             maintenance: status
                 .admin_override
                 .as_ref()
@@ -46,6 +60,11 @@ pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
                 .conflicts
                 .iter()
                 .any(|(_, one)| matches!(one, Conflict::AdvertsBlocked(..))),
+            source: status.source,
+            master: master.filter(|_| !is_master),
+            no_master: !is_master && master.is_none() && shows_no_master(status, has_reloaded),
+            second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
+            service_down: service_down.contains(name),
             failing,
             waits_for: waits_for(status),
             services: services(status).collect(),
@@ -56,14 +75,44 @@ pub(crate) fn node_report(cache: &StateCache, daemon_id: &str) -> NodeReport {
         schema: SCHEMA,
         node: cache.description().node.clone(),
         version: env!("CARGO_PKG_VERSION").to_owned(),
-        daemon_id: daemon_id.to_owned(),
-        at: Timestamp(Utc::now()),
+        daemon_id: cache.nodes.daemon_id().to_owned(),
+        at: Timestamp(now),
         instances: instances.collect(),
         checks: checks.map(|check| CheckReport { name: check.name, state: check.state }).collect(),
-        settings: cache.description().settings.clone(),
+        settings,
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.
     report.escaped()
+}
+
+/// Whether adverts are absent, and nothing suggests that there is a master nevertheless.
+fn shows_no_master(status: &InstanceStatus, has_reloaded: bool) -> bool {
+    let may_be_leased =
+        matches!(status.lease_blocker, Some((_, BlockedBy::Holder(_) | BlockedBy::FirstQuery)));
+    // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
+    let may_be_ahead = has_reloaded
+        && status.admin_override.is_some()
+        && status.reason == Reason::Start
+        && status.last_master.is_none();
+    status.adverts == Adverts::Absent && !may_be_leased && !may_be_ahead
+}
+
+/// Returns the router that advertises the VIPs, even if the instance rejects its adverts.
+fn other_master(status: &InstanceStatus) -> Option<IpAddr> {
+    match status.adverts {
+        Adverts::From(address, _) => Some(address),
+        Adverts::Absent | Adverts::Unknown => other_holders(status).find_map(Conflict::router),
+    }
+}
+
+/// Returns the conflicts that show a VIP on another host.
+fn other_holders(status: &InstanceStatus) -> impl Iterator<Item = Conflict> {
+    let shows_holder = |code: &Code| matches!(code, Code::SplitBrain | Code::DuplicateAddress);
+    status
+        .conflicts
+        .iter()
+        .map(|(_, one)| *one)
+        .filter(move |one| one.problem_codes(true).iter().any(shows_holder))
 }
 
 /// Names what is failing, if the problem would impair this node as MASTER. The cause is left out, because it can quote the

@@ -4,10 +4,15 @@ use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
-use chrono::Utc;
+use chrono::{TimeDelta, Utc};
 
 use crate::api::Timestamp;
 use crate::nodes::{Contact, NodeReport, NodeView};
+
+/// Time after which a reply that is repeated with the same timestamp, as by a cache, counts as stale: two polls.
+const MAX_REPORT_AGE: TimeDelta = TimeDelta::seconds(9);
+/// How long a node that was in maintenance may be unknown before its absence counts as a failure.
+const MAX_PLANNED_ABSENCE: TimeDelta = TimeDelta::hours(1);
 
 /// The result of the last poll of each address in `nodes`.
 #[derive(Debug)]
@@ -24,6 +29,8 @@ struct Entry {
     view: NodeView,
     /// Whether the address belongs to this daemon, and is therefore not polled.
     is_own: bool,
+    /// The last report, and when it first arrived.
+    last: Option<(Arc<NodeReport>, Timestamp)>,
     /// The identifier and name of the daemon that answered last.
     daemon: Option<(String, String)>,
 }
@@ -82,34 +89,26 @@ impl PolledNodes {
 
     /// Records a node's report, or why there is none. The reason must be bounded and escaped.
     pub fn record(&mut self, address: SocketAddr, result: Result<NodeReport, String>) {
-        let Some(entry) = self.entries.iter_mut().find(|entry| entry.view.address == address) else { return };
-        let now = Timestamp(Utc::now());
-        entry.view.contact = match result {
-            Ok(report) => {
-                entry.daemon =
-                    (!report.daemon_id.is_empty()).then(|| (report.daemon_id.clone(), report.node.clone()));
-                Contact::Seen { report: Arc::new(report), at: now }
-            }
-            Err(reason) => {
-                let (since, last_seen) = match entry.view.contact {
-                    Contact::Unknown { since, last_seen, .. } => (since, last_seen),
-                    Contact::Seen { at, .. } => (now, Some(at)),
-                    Contact::Local(_) => (now, None),
-                };
-                Contact::Unknown { reason, since, last_seen, name: entry.view.name().map(str::to_owned) }
-            }
-        };
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.view.address == address) {
+            entry.record(result, Timestamp(Utc::now()));
+        }
+    }
+
+    /// Returns the view of this node if it is not listed.
+    pub(super) fn own_view(&self, own: NodeReport) -> NodeView {
+        let address = self.listeners.first().copied().unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into());
+        NodeView { address, contact: Contact::Local(Arc::new(own)) }
     }
 
     /// Returns one view for each daemon, in the order of `nodes`. `own` is this node's report. This node comes first if
     /// it is not listed.
     pub(super) fn views(&self, own: NodeReport) -> Vec<NodeView> {
         let own_daemon = Some((own.daemon_id.clone(), own.node.clone()));
-        let own = Contact::Local(Arc::new(own));
+        let own = self.own_view(own);
         let mut daemons: Vec<(&Option<(String, String)>, NodeView)> = Vec::new();
         for entry in &self.entries {
             let (daemon, view) = if entry.is_own || entry.daemon == own_daemon {
-                (&own_daemon, NodeView { address: entry.view.address, contact: own.clone() })
+                (&own_daemon, NodeView { address: entry.view.address, ..own.clone() })
             } else {
                 (&entry.daemon, entry.view.clone())
             };
@@ -121,8 +120,7 @@ impl PolledNodes {
         }
         let mut views: Vec<NodeView> = daemons.into_iter().map(|(_, view)| view).collect();
         if !views.iter().any(NodeView::is_local) {
-            let address = self.listeners.first().copied().unwrap_or((Ipv4Addr::UNSPECIFIED, 0).into());
-            views.insert(0, NodeView { address, contact: own });
+            views.insert(0, own);
         }
         views
     }
@@ -131,8 +129,34 @@ impl PolledNodes {
 impl Entry {
     fn new(address: SocketAddr) -> Self {
         let (reason, since) = ("not polled yet".to_owned(), Timestamp(Utc::now()));
-        let contact = Contact::Unknown { reason, since, last_seen: None, name: None };
-        Self { view: NodeView { address, contact }, is_own: false, daemon: None }
+        let contact = Contact::Unknown { reason, since, last_seen: None, name: None, in_maintenance: false };
+        Self { view: NodeView { address, contact }, is_own: false, last: None, daemon: None }
+    }
+
+    fn record(&mut self, result: Result<NodeReport, String>, now: Timestamp) {
+        self.view.contact =
+            result.and_then(|report| self.accept(report, now)).unwrap_or_else(|reason| Contact::Unknown {
+                reason,
+                since: if let Contact::Unknown { since, .. } = self.view.contact { since } else { now },
+                name: self.view.name().map(str::to_owned),
+                last_seen: self.last.as_ref().map(|(_, at)| *at),
+                in_maintenance: self.last.as_ref().is_some_and(|(report, at)| {
+                    let instances = &report.instances;
+                    now.0 - at.0 < MAX_PLANNED_ABSENCE
+                        && !instances.is_empty()
+                        && instances.iter().all(|one| one.maintenance)
+                }),
+            });
+    }
+
+    fn accept(&mut self, report: NodeReport, now: Timestamp) -> Result<Contact, String> {
+        self.daemon = (!report.daemon_id.is_empty()).then(|| (report.daemon_id.clone(), report.node.clone()));
+        self.last.take_if(|(last, _)| **last != report);
+        let (report, at) = self.last.get_or_insert_with(|| (Arc::new(report), now)).clone();
+        match now.0 - at.0 {
+            age if age > MAX_REPORT_AGE => Err(format!("its report is {} s old", age.num_seconds())),
+            _ => Ok(Contact::Seen { report, at }),
+        }
     }
 }
 
@@ -203,6 +227,25 @@ mod tests {
         assert_eq!(summary(&nodes), "1L 3S");
         nodes.record(address(3), Err("refused".to_owned()));
         assert_eq!(summary(&nodes), "1L 2?");
+    }
+
+    #[test]
+    fn a_repeated_report_becomes_stale_and_its_maintenance_expires() {
+        let (mut entry, mut report) = (Entry::new(address(2)), report("lb2", "other"));
+        let instance =
+            json!({"name": "web", "state": "backup", "since": report.at, "priority": 1, "maintenance": true});
+        report.instances.push(serde_json::from_value(instance).unwrap());
+        for (seconds, expected) in [
+            (0, "Seen"),
+            (5, "Seen"),
+            (10, "10 s old"),
+            (60, "maintenance: true"),
+            (3600, "maintenance: false"),
+        ] {
+            entry.record(Ok(report.clone()), Timestamp(report.at.0 + TimeDelta::seconds(seconds)));
+            let contact = format!("{:?}", entry.view.contact);
+            assert!(contact.contains(expected), "{seconds}: {contact}");
+        }
     }
 
     #[test]

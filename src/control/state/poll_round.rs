@@ -53,6 +53,8 @@ fn alert_for(finding: &Finding) -> Option<NodeAlert> {
         FindingKind::NoStandby => Some(NodeAlert::NoStandby),
         FindingKind::ConfigDrift => Some(NodeAlert::ConfigDrift),
         FindingKind::NoMaster
+        | FindingKind::ServiceDown
+        | FindingKind::MasterFailing
         | FindingKind::UnknownNode
         | FindingKind::NodeDegraded
         | FindingKind::Maintenance => None,

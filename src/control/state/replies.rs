@@ -1,9 +1,10 @@
 //! Builds the replies to `vrrpd status` and `vrrpd why` from the cached state.
 
 use std::cmp::Reverse;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
+use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
 
 use super::cache::StateCache;
@@ -13,9 +14,9 @@ use super::monitors;
 use super::node_report::node_report;
 use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
-    Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable,
+    Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
 };
-use crate::nodes::{NodeReport, NodeView};
+use crate::nodes::{NodeReport, NodeView, local_verdicts};
 use crate::privacy::{Audience, Client};
 
 impl StateCache {
@@ -36,21 +37,27 @@ impl StateCache {
             described.filter(|one| selector.as_ref().is_none_or(|selector| one.matches(selector))).collect();
         let instances: Vec<_> = described.iter().filter_map(|one| self.instance(one)).collect();
         let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
+        let mut vips = self.vips();
         let (health, monitors) = match name {
-            None => (self.health(), monitors::all(self)),
+            None => (self.health(&vips), monitors::all(self)),
             Some(name) if instances.is_empty() && virtual_servers.is_empty() => {
                 return Err(self.unknown_name(name));
             }
             Some(_) => {
                 let names = instances.iter().map(|one| &*one.name);
-                let names = names.chain(virtual_servers.iter().map(|one| &*one.name)).collect();
-                (self.health_of(&names), monitors::tracked_by(self, &described, &virtual_servers))
+                let names: HashSet<_> = names.chain(virtual_servers.iter().map(|one| &*one.name)).collect();
+                vips.retain(|vip| names.contains(&*vip.name));
+                (
+                    self.health_of(&names).with_outages(&vips),
+                    monitors::tracked_by(self, &described, &virtual_servers),
+                )
             }
         };
         Ok(Node {
             schema: SCHEMA,
             node: self.description().node.clone(),
             version: env!("CARGO_PKG_VERSION").to_owned(),
+            vips,
             health: Some(health),
             error: None,
             config_edited: self.daemon().is_config_edited,
@@ -78,6 +85,7 @@ impl StateCache {
             let changes = changes.chain(self.earlier_changes_of(&instance.name)).take(MAX_CHANGES).collect();
             return Ok(Explanation::Instance(InstanceExplanation {
                 schema: SCHEMA,
+                vips: node.vips.into_iter().filter(|vip| vip.name == instance.name).collect(),
                 health: node.health,
                 changes,
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
@@ -104,7 +112,7 @@ impl StateCache {
 
     /// Returns what this node tells other nodes about itself.
     pub(crate) fn node_report(&self) -> NodeReport {
-        node_report(self, self.nodes.daemon_id())
+        node_report(self, self.description().settings.clone())
     }
 
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
@@ -117,9 +125,26 @@ impl StateCache {
         self.overview.get(&self.node_views())
     }
 
+    /// Returns the verdict on each of [`Self::instances`].
+    pub(crate) fn vips(&self) -> Vec<VipStatus> {
+        let mut vips = local_verdicts(&self.nodes.own_view(node_report(self, NodeSettings::default())));
+        let cluster = self.cluster();
+        let of_cluster: HashMap<_, _> =
+            cluster.iter().flat_map(|all| &all.vips).map(|vip| (&vip.name, vip)).collect();
+        for (vip, (instance, _)) in vips.iter_mut().zip(self.instances()) {
+            if let Some(informed) = of_cluster.get(&vip.name) {
+                vip.clone_from(informed);
+            }
+            // Names in reports are escaped and truncated.
+            vip.name.clone_from(&instance.name);
+        }
+        vips
+    }
+
     /// Returns the node's verdict and all its problems.
-    pub(crate) fn health(&self) -> Health {
+    pub(crate) fn health(&self, vips: &[VipStatus]) -> Health {
         Health::new(self.problems().iter().map(|one| Problem::of(one, self.clock())).collect())
+            .with_outages(vips)
     }
 
     /// Returns the problems that affect one of `names` or the whole node.
@@ -133,7 +158,7 @@ impl StateCache {
 
     /// Returns what is known while the VRRP process does not respond.
     pub(crate) fn unavailable(&self) -> Unavailable {
-        Unavailable::new(&self.description().node, self.health())
+        Unavailable::new(&self.description().node, self.health(&[]))
     }
 
     /// Returns the latest state changes of the instances and virtual servers in `node`, newest first.

@@ -67,6 +67,7 @@ fn node(servers: &ServerCache, name: Option<&str>) -> Node {
         schema: SCHEMA,
         node: "node1".to_owned(),
         version: "0".to_owned(),
+        vips: Vec::new(),
         health: None,
         error: None,
         reload: None,

@@ -56,6 +56,7 @@ pub(crate) fn pair() -> ClusterStatus {
     ClusterStatus {
         schema: SCHEMA,
         verdict: Verdict::Warning,
+        vips: Vec::new(),
         nodes: vec![
             node(1, vec![instance("web", "master", 150), instance("db", "backup", 100)]),
             node(2, vec![instance("web", "fault", 100), instance("db", "master", 150)]),

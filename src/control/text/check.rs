@@ -4,10 +4,12 @@ use vrrpd_model::text::visible;
 
 use super::format::count;
 use super::legacy;
-use crate::api::{Health, Node, Verdict};
+use crate::api::{Health, Node, Verdict, VipStatus};
 
 /// Limit on the problems that the line names.
 const MAX_PROBLEMS: usize = 30;
+/// Limit on the critical verdicts that the line names.
+const MAX_OUTAGES: usize = 3;
 /// Once the listed problems take this many bytes, further ones get only their code and object. Monitoring systems truncate
 /// long lines, which would cut off the performance data.
 const MAX_LEN_WITH_CAUSES: usize = 700;
@@ -20,7 +22,7 @@ pub fn check(node: &Node, expected: &[(String, String)]) -> (String, u8) {
     let health = legacy::health(node);
     let mut parts = unmet_expectations(node, expected);
     let verdict = if parts.is_empty() { health.verdict } else { Verdict::Critical };
-    parts.extend(problems(&health));
+    parts.extend(problems(&health, &node.vips));
 
     let (mut summary, mut performance_data) = (Vec::new(), String::new());
     for state in ["master", "backup", "fault"] {
@@ -55,17 +57,28 @@ fn unmet_expectations(node: &Node, expected: &[(String, String)]) -> Vec<String>
     expected.iter().filter_map(unmet).collect()
 }
 
-fn problems(health: &Health) -> Vec<String> {
+/// Lists the critical problems, the outages that are not among them, and then the warnings.
+fn problems(health: &Health, vips: &[VipStatus]) -> Vec<String> {
+    let listed = health.listed(MAX_PROBLEMS);
+    let mut entries: Vec<_> = listed.iter().map(|one| (&*one.code, &one.object.name, &one.cause)).collect();
+    let outages = vips
+        .iter()
+        .filter(|vip| vip.severity == Verdict::Critical)
+        .map(|vip| (vip.verdict.as_str(), &vip.name, &vip.message));
+    let outages: Vec<_> = outages.filter(|(code, ..)| listed.iter().all(|one| one.code != *code)).collect();
+    let total = health.problems.len() + outages.len();
+    let warnings = listed.partition_point(|one| Verdict::from(one.severity) == Verdict::Critical);
+    entries.splice(warnings..warnings, outages.into_iter().take(MAX_OUTAGES));
     let (mut parts, mut length) = (Vec::new(), 0);
-    for problem in health.listed(MAX_PROBLEMS) {
-        let mut part = format!("{} {}", problem.code, truncated(&problem.object.name, MAX_NAME_LEN));
+    for (code, name, cause) in entries {
+        let mut part = format!("{code} {}", truncated(name, MAX_NAME_LEN));
         if length < MAX_LEN_WITH_CAUSES {
-            part += &format!(": {}", truncated(&problem.cause, MAX_CAUSE_LEN));
+            part += &format!(": {}", truncated(cause, MAX_CAUSE_LEN));
         }
         length += part.len();
         parts.push(part);
     }
-    let more = health.problems.len() - parts.len();
+    let more = total - parts.len();
     parts.extend((more > 0).then(|| format!("{more} more")));
     parts
 }

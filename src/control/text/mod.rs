@@ -14,6 +14,7 @@ mod style;
 mod table;
 #[cfg(test)]
 mod tests;
+pub(crate) mod vips;
 pub(crate) mod virtual_servers;
 mod watch;
 mod why;

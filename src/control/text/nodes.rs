@@ -1,4 +1,4 @@
-//! Formats the output of `vrrpd nodes`: the state of each instance on each node, followed by the findings.
+//! Formats the output of `vrrpd nodes`: the verdicts, the state of each instance on each node, and further findings.
 
 use std::collections::HashMap;
 
@@ -8,6 +8,7 @@ use vrrpd_model::text::visible;
 use super::format::paragraphs;
 use super::style::{Style, Tone};
 use super::table::{self, Cell};
+use super::vips;
 use crate::api::{ClusterNode, ClusterStatus, NodeInstance};
 
 /// Limit on the instances that get a column each in a pipe or file. With more, each instance gets a row.
@@ -63,7 +64,7 @@ pub fn nodes(cluster: &ClusterStatus, now: DateTime<Utc>, style: Style) -> Strin
         Some(width) => table::width(&wide) <= width,
         None => cluster.instances.len() <= MAX_INSTANCE_COLUMNS,
     };
-    let mut parts = Vec::new();
+    let mut parts = vec![vips::lines(&cluster.vips, style)];
     if fits {
         parts.push(table::align(&wide, style));
     } else {
@@ -127,7 +128,10 @@ fn findings(cluster: &ClusterStatus, style: Style) -> String {
     let limit = if style.width().is_some() { MAX_FINDINGS_PER_KIND } else { usize::MAX };
     let listed = cluster.listed_findings(limit);
     let mut text = String::new();
-    for finding in &listed {
+    let verdicts = vips::summary(&cluster.vips);
+    for finding in
+        listed.iter().filter(|finding| verdicts.iter().all(|(_, text, _)| *text != finding.message))
+    {
         let lines = style.wrap("", &visible(&finding.message));
         text += &style.paint(Tone::of_verdict(finding.severity), lines.trim_end());
         text.push('\n');

@@ -21,6 +21,7 @@ pub(super) fn verdict(node: &str, health: &Health, style: Style) -> String {
 
 pub(crate) fn summary(health: &Health) -> String {
     match health.problems.len() {
+        0 if health.verdict != Verdict::Ok => "clients are affected".to_owned(),
         0 => "no problems".to_owned(),
         number => count(number, "problem"),
     }

@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 
 use super::format::paragraphs;
 use super::style::Style;
-use super::{instances, legacy, monitors, problems, services, virtual_servers};
+use super::{instances, legacy, monitors, problems, services, vips, virtual_servers};
 use crate::api::Node;
 
 const TOO_OLD: &str = "The running daemon is too old to report all problems; `vrrpd upgrade` replaces it with the installed binary";
@@ -40,5 +40,10 @@ pub(super) fn opening(node: &Node, now: DateTime<Utc>, style: Style) -> String {
         None => verdict + &style.sentence(TOO_OLD),
     };
     let edited = if node.config_edited { style.sentence(EDITED) } else { String::new() };
-    paragraphs([verdict, problems::list(&health, now, style), unavailable, edited])
+    paragraphs([
+        verdict + &vips::lines(&node.vips, style),
+        problems::list(&health, now, style),
+        unavailable,
+        edited,
+    ])
 }

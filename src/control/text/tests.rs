@@ -142,7 +142,10 @@ fn status_opens_with_the_verdict_and_the_problems_and_lists_all_checks() {
     cache.set_global_status(GlobalStatus { scripts, ..GlobalStatus::default() });
     let text = table(&cache.node(None).unwrap(), now(), Style::new(false, Some(70)));
     insta::assert_snapshot!(text.replace(&format::time(cache.clock().at(at(59))), "TIME"), @r"
-    node1: WARNING, 1 problem
+    node1: CRITICAL, 1 problem
+    web is held by a failing node: check haproxy is failing on node1
+      Action:  Repair what `vrrpd status` reports on node1.
+    db has an unknown master: node1 is BACKUP
 
     WARNING  check_failed  check haproxy
       Cause:   Check haproxy exited with status 7
@@ -199,7 +202,8 @@ fn the_check_line_lists_the_worst_problem_first_and_honors_expectations() {
             vec![config_error(), critical()],
             None,
             2,
-            "CRITICAL - check_failed disk: Check disk exited with status 7; config_error /etc/a.conf: Line 3 has an error",
+            "CRITICAL - check_failed disk: Check disk exited with status 7; master_failing web: web is held by a \
+             failing node: check disk is failing on node1; config_error /etc/a.conf: Line 3 has an error",
         ),
     ] {
         let expected = expected.map(|(name, state)| (name.to_owned(), state.to_owned()));
@@ -347,7 +351,7 @@ fn watch_follows_a_vip_and_reports_when_its_problems_begin_and_end() {
     let change = |name| -> Change { healthy.last_change(name).unwrap().clone() };
     assert_eq!(["web", "db"].map(|name| watch.format(&json_line(&change(name))).is_some()), [true, false]);
 
-    let mut event = |problems| watch.format(&json_line(&HealthEvent { health: cache(problems).health() }));
+    let mut event = |problems| watch.format(&json_line(&HealthEvent { health: cache(problems).health(&[]) }));
     let elsewhere = Problem::new(Code::VipMissing, ObjectKind::Instance, "db", at(1), "x").affecting(["db"]);
     assert_eq!(event(vec![elsewhere]), None);
     let begun = event(vec![failed_check("disk")]).unwrap();

@@ -71,7 +71,11 @@ impl Watch {
         });
         self.instances.extend(node.instances.iter().map(|instance| instance.name.clone()));
         node.virtual_servers.retain(|server| self.is_selected(&server.name));
-        Node { health: node.health.take().map(|health| self.select_problems(health)), ..node }
+        node.vips.retain(|vip| self.instances.contains(&vip.name));
+        Node {
+            health: node.health.take().map(|health| self.select_problems(health).with_outages(&node.vips)),
+            ..node
+        }
     }
 
     fn select_problems(&self, Health { mut problems, .. }: Health) -> Health {

@@ -7,7 +7,7 @@ use chrono::{DateTime, Utc};
 use super::format::{self, cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
 use super::style::{Style, Tone};
-use super::{admin, legacy, monitors, problems, services, status, virtual_servers};
+use super::{admin, legacy, monitors, problems, services, status, vips, virtual_servers};
 use crate::api::{
     BfdProblem, Change, Explanation, Health, Instance, InstanceExplanation, NodeExplanation, Quorum,
     ServerExplanation, VirtualServer, Weight,
@@ -33,7 +33,7 @@ fn instance(why: &InstanceExplanation, now: DateTime<Utc>, style: Style) -> Stri
     lines.extend(instance_details(instance));
     lines.extend(why.bfd_problems.iter().map(bfd_problem));
     paragraphs([
-        sentences(lines, style),
+        vips::lines(&why.vips, style) + &sentences(lines, style),
         problems::list(&health, now, style),
         monitors::tables(&why.monitors, now, style),
         services::table(slice::from_ref(instance), style),
@@ -135,7 +135,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
         return is_listening.then(|| "No advert from a MASTER has arrived yet".to_owned());
     };
     let condition = match instance.takes_over_after {
-        _ if master.is_self => return None,
+        _ if master.is_self || instance.state == "fault" => return None,
         Some(seconds) => format!("sends no advert for {seconds:.3} s"),
         None if instance.needs_lease => "loses the etcd lease".to_owned(),
         None => return None,

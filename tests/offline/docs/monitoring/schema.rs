@@ -15,7 +15,8 @@ const OTHER_FILES: [&str; 3] =
     ["src/proto/health/code.rs", "src/proto/engine/assess.rs", "src/proto/engine/commands/message.rs"];
 
 /// The serde options that are handled below or do not change the JSON form. Any other one fails the test.
-const KNOWN_OPTIONS: [&str; 8] = [
+const KNOWN_OPTIONS: [&str; 9] = [
+    "other",
     "default",
     "deny_unknown_fields",
     "deserialize_with",
@@ -145,13 +146,20 @@ fn is_only_null_in_old_replies(field: &Field) -> bool {
 
 /// Iterates over the variants of an externally tagged enum, each with its name in JSON.
 pub(super) fn variants(choice: &ItemEnum) -> impl Iterator<Item = (String, &syn::Variant)> {
-    let is_lowercase = options(&choice.attrs).contains_key("rename_all");
+    let case = options(&choice.attrs).remove("rename_all");
     choice.variants.iter().map(move |variant| {
         let name = variant.ident.to_string();
-        // `lowercase` and `snake_case` agree on one word.
-        let is_one_word = !name[1..].contains(char::is_uppercase);
-        assert!(is_lowercase && is_one_word && options(&variant.attrs).is_empty(), "cannot name {name}");
-        (name.to_lowercase(), variant)
+        assert!(
+            case.is_some() && options(&variant.attrs).keys().all(|key| key == "other"),
+            "cannot name {name}"
+        );
+        let mut words = name.clone();
+        if case.as_deref() == Some("snake_case") {
+            for (index, _) in name.rmatch_indices(char::is_uppercase).filter(|(index, _)| *index > 0) {
+                words.insert(index, '_');
+            }
+        }
+        (words.to_lowercase(), variant)
     })
 }
 

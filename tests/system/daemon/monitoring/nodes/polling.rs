@@ -183,7 +183,11 @@ fn a_node_with_several_addresses_is_one_node() {
     for node in &nodes {
         site.lab.wait(LIMIT, "the cluster is healthy", || run_command(node, &["nodes"]).0 == Some(0));
         let output = run_command(node, &["nodes"]).1;
-        assert_eq!(["lb1", "lb2", "this node"].map(|text| output.matches(text).count()), [1; 3], "{output}");
+        assert_eq!(
+            ["\nlb1 ", "\nlb2 ", "this node"].map(|text| output.matches(text).count()),
+            [1; 3],
+            "{output}"
+        );
     }
     nodes[1].host().unplug_second();
     site.lab.wait(LIMIT, "the other address is enough", || run_command(&nodes[0], &["nodes"]).0 == Some(0));

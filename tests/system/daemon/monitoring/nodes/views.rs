@@ -3,6 +3,7 @@
 use std::io::{Read as _, Write as _};
 use std::net::TcpListener;
 use std::thread;
+use std::time::Duration;
 
 use serde_json::{Value, json};
 
@@ -106,6 +107,46 @@ fn the_exit_status_and_the_findings_follow_the_cluster() {
     second.write_configuration(&site.configuration(2, "", "").replace("router_id 51", "router_id 52"));
     assert_eq!(run_command(&second, &["reload"]).0, Some(0));
     wait_for_output(&first, 2, &["web (lb2)\n", "MASTER 150  -\n", "split brain"]);
+}
+
+#[test]
+fn a_node_that_cannot_take_over_reports_whether_another_is_master() {
+    let site = Site::new(2);
+    // Many sites give every node the same list of peers.
+    let peers = "unicast_peer {\n10.0.0.1\n10.0.0.2\n}";
+    let without_nodes = |number| site.configuration(number, "", peers).replace("@vrrpd nodes", "# nodes");
+    let [first, second] = [1, 2].map(|number| site.start(number, &without_nodes(number)));
+    let status = |node: &Node, parts: &[&str]| wait_for(node, || run_command(node, &["status"]).1, parts);
+    site.set_check(1, false);
+    status(&first, &["lb1: CRITICAL", "web is served by 10.0.0.2"]);
+    assert_eq!(run_command(&first, &["wait", "web", "served"]).0, Some(0));
+    assert_eq!(run_command(&first, &["maintenance", "on", "web"]).0, Some(0));
+    site.set_check(1, true);
+    status(&first, &["lb1: WARNING", "BACKUP"]);
+    status(&second, &["lb2: OK"]);
+    second.assert_logged("with our IP address", 0);
+    second.stop(LIMIT);
+    status(&first, &["lb1: CRITICAL", "web is on no node", "Run `vrrpd maintenance off web` on lb1"]);
+    assert!(run_command(&first, &["status", "--check"]).1.starts_with("CRITICAL - no_master web: "));
+    assert_eq!(run_command(&first, &["maintenance", "off", "web"]).0, Some(0));
+    status(&first, &["lb1: OK", "web is served by lb1"]);
+    assert!(first.has_address(VIP));
+}
+
+#[test]
+fn a_backup_that_moves_to_unicast_in_maintenance_reports_no_outage() {
+    let site = Site::new(2);
+    let without_nodes =
+        |number, lines| site.configuration(number, "", lines).replace("@vrrpd nodes", "# nodes");
+    let [_first, second] = [1, 2].map(|number| site.start(number, &without_nodes(number, "")));
+    assert_eq!(run_command(&second, &["maintenance", "on", "web"]).0, Some(0));
+    second.write_configuration(
+        &without_nodes(2, "advert_int 0.1\nunicast_peer {\n10.0.0.1\n}").replace("advert_int 1\n", ""),
+    );
+    assert_eq!(run_command(&second, &["reload"]).0, Some(0));
+    site.lab.assert_holds(Duration::from_secs(2), "the maintenance is only a warning", || {
+        run_command(&second, &["status", "--check"]).0 == Some(1)
+    });
 }
 
 #[test]
