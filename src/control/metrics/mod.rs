@@ -9,6 +9,7 @@ mod nodes;
 mod render;
 mod series;
 mod services;
+mod vips;
 mod virtual_servers;
 mod vrrpd;
 

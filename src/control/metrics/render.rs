@@ -5,7 +5,7 @@ use vrrpd_model::config::MetricNames;
 
 use super::exposition::Exposition;
 use super::series::{InstanceView, addresses};
-use super::{exporters, health, nodes, services, virtual_servers, vrrpd};
+use super::{exporters, health, nodes, services, vips, virtual_servers, vrrpd};
 use crate::api::Health;
 use crate::privacy::Audience;
 use crate::state::StateCache;
@@ -18,7 +18,9 @@ pub(crate) fn render(cache: &StateCache, audience: Audience, names: &[MetricName
     let (addresses, mut left_out) = addresses(&instances);
     if names.contains(&MetricNames::Vrrpd) {
         vrrpd::write(&mut out, cache, &instances, &addresses);
-        left_out += health::write(&mut out, &cache.health());
+        let verdicts = cache.vips();
+        vips::write(&mut out, &instances, &verdicts);
+        left_out += health::write(&mut out, &cache.health(&verdicts));
         health::write_bfd_sessions(&mut out, &cache.bfd_sessions());
         services::write(&mut out, cache, audience, &instances);
         if let Some(cluster) = cache.cluster() {

@@ -1,0 +1,28 @@
+//! The metric for the verdict on each instance's VIPs.
+
+use super::exposition::Exposition;
+use super::series::InstanceView;
+use crate::api::VipStatus;
+use crate::state::InstanceDescription;
+
+/// Writes one sample for each instance. `vips` is in the order of `instances`.
+pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: &[VipStatus]) {
+    let mut family = out.gauge("vrrpd_vip_verdict", "1 for the current verdict on the VIPs of the instance.");
+    for ((described, _), vip) in instances.iter().zip(vips) {
+        let labels = [
+            ("name", described.name.as_str()),
+            ("vrid", &described.vrid.to_string()),
+            ("address", identifying_address(described)),
+            ("verdict", vip.verdict.as_str()),
+            ("severity", &vip.severity.label().to_ascii_lowercase()),
+        ];
+        family.sample(&labels, 1);
+    }
+}
+
+/// Returns the same VIP on every node, in whichever order it lists them. A link-local one is the last choice, because
+/// other links may have it too.
+fn identifying_address(instance: &InstanceDescription) -> &str {
+    let addresses = instance.addresses.iter().filter_map(|(address, _)| address.split('/').next());
+    addresses.min_by_key(|address| (address.starts_with("fe80:"), *address)).unwrap_or_default()
+}
