@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 
 use super::html::Html;
 use super::table::TIME_FORMAT;
-use super::{health, instances, monitors, nodes, servers};
+use super::{health, instances, monitors, nodes, servers, timeline};
 use crate::api::{Timestamp, Verdict};
 use crate::privacy::Audience;
 use crate::state::StateCache;
@@ -50,9 +50,12 @@ pub(crate) fn document(
         .and_then(|node| node.health.take())
         .unwrap_or_else(|| audience.view(cache.unavailable()).health);
     begin(&mut out, name, health.verdict);
-    health::verdict(&mut out, name, &health, node.as_ref().map_or(&[], |node| &node.instances));
+    health::verdict(&mut out, name, &health, node.as_ref());
     health::problems(&mut out, &health, now);
     if let Some(node) = &node {
+        let mut changes = cache.recent_changes(node, usize::MAX);
+        timeline::write(&mut out, audience, &node.instances, &changes, now);
+        changes.truncate(MAX_CHANGES);
         if let Some(cluster) = cache.cluster() {
             nodes::write(&mut out, &cluster, now);
         }
@@ -60,7 +63,7 @@ pub(crate) fn document(
         monitors::write(&mut out, &node.monitors, now);
         instances::services(&mut out, &node.instances);
         servers::write(&mut out, node, now);
-        instances::changes(&mut out, &audience.view(cache.recent_changes(node, MAX_CHANGES)));
+        instances::changes(&mut out, &audience.view(changes));
     }
     out.element("\n<footer>vrrpd ", env!("CARGO_PKG_VERSION"), " &middot; updated ");
     out.text(&Timestamp(now).local(TIME_FORMAT));

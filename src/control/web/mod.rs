@@ -1,4 +1,5 @@
-//! The read-only status page for browsers: the verdict and the problems, followed by everything that `vrrpd status` shows.
+//! The read-only status page for browsers: the verdicts, the problems and a timeline, followed by everything
+//! that `vrrpd status` shows.
 //!
 //! The page is a single HTML document that loads no other resources. All dynamic text is escaped.
 
@@ -10,5 +11,6 @@ mod monitors;
 mod nodes;
 mod servers;
 mod table;
+mod timeline;
 
 pub(crate) use document::{CONTENT_TYPE, SECURITY_HEADERS, document};
