@@ -1,8 +1,14 @@
-//! Runs vrrpd subcommands against a daemon in the test network.
+//! Runs vrrpd subcommands and API requests against a daemon in the test network.
 
+use std::io::{self, Read as _, Write as _};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::time::Duration;
 
 use crate::harness::node::Node;
+
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output,
 /// without the progress line, whose presence depends on timing.
@@ -13,4 +19,19 @@ pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
     let stderr: String =
         stderr.split_inclusive('\n').filter(|line| !line.starts_with("Waiting for ")).collect();
     (output.status.code(), stdout + &stderr)
+}
+
+pub(crate) fn read_socket(node: &Node) -> PathBuf {
+    node.directory().join("vrrp.pid.d/read.sock")
+}
+
+/// Requests `path` from a daemon's read socket and returns the body, at a fraction of the cost of a subcommand.
+pub(crate) fn get(socket: &Path, path: &str) -> io::Result<String> {
+    let mut stream = UnixStream::connect(socket)?;
+    stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+    stream.write_all(format!("GET {path} HTTP/1.1\r\nHost: vrrpd\r\n\r\n").as_bytes())?;
+    let mut response = String::new();
+    stream.read_to_string(&mut response)?;
+    let (_head, body) = response.split_once("\r\n\r\n").ok_or(io::ErrorKind::InvalidData)?;
+    Ok(body.to_owned())
 }

@@ -224,6 +224,13 @@ impl Host {
         self.spawn_node(&self.namespace, Program::Subject, directory, command)
     }
 
+    /// Like [`Self::start`], with the given vrrpd binary.
+    pub(crate) fn start_binary(&self, binary: &Path, configuration: &str) -> Node {
+        let directory = run_directory(configuration);
+        let command = self.command(binary, directory.path());
+        self.spawn_node(&self.namespace, Program::Vrrpd, directory, command)
+    }
+
     /// Like [`Self::start`], with extra command-line options.
     pub(crate) fn start_with(&self, program: Program, configuration: &str, options: &[&str]) -> Node {
         let directory = run_directory(configuration);

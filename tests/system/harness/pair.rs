@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
+use serde_json::{Value, json};
+
 use crate::harness::capture::{Capture, Frames};
+use crate::harness::cli::{get, read_socket};
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
@@ -47,7 +50,8 @@ impl Pair {
         Self::settled_with(protocol, subject, &[], &[])
     }
 
-    /// Starts a master and a backup node, each with extra lines in its `vrrp_instance` block.
+    /// Starts a master and a backup node, each with extra lines in its `vrrp_instance` block. Neither may report a
+    /// problem.
     pub(crate) fn settled_with(
         protocol: Protocol,
         subject: SubjectIs,
@@ -55,7 +59,13 @@ impl Pair {
         second: &[&str],
     ) -> Self {
         let configurations = [protocol.configuration(1, HIGH, first), protocol.configuration(2, LOW, second)];
-        Self::settled_as(protocol, subject, configurations)
+        let pair = Self::settled_as(protocol, subject, configurations);
+        for (node, program) in [&pair.master, &pair.backup].into_iter().zip(subject.programs()) {
+            if program.is_vrrpd() {
+                assert_no_problem(node);
+            }
+        }
+        pair
     }
 
     /// Starts a master and a backup node, each with the given complete configuration.
@@ -105,6 +115,11 @@ impl Pair {
         frames.assert_valid(self.protocol);
         frames
     }
+}
+
+fn assert_no_problem(node: &Node) {
+    let status: Value = serde_json::from_str(&get(&read_socket(node), "/v1/status").unwrap()).unwrap();
+    assert_eq!(status["health"], json!({"verdict": "ok", "problems": []}), "a settled pair: {status}");
 }
 
 /// Waits until a newly started `node` holds the VIP, which is due after one master down interval.

@@ -7,3 +7,4 @@ pub(crate) mod metrics;
 mod nodes;
 mod privacy;
 mod snmp;
+mod verdicts;
