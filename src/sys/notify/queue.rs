@@ -152,6 +152,13 @@ impl<H> Queue<H> {
             || self.instances.values().any(|queue| queue.is_stopping() && queue.has_waiting())
     }
 
+    /// Whether a script is still running although those of a later state change have started.
+    pub(super) fn is_overtaken(&self, id: RunId) -> bool {
+        self.running.get(&id).is_some_and(|Running { instance, state }| {
+            self.instances.get(instance).is_some_and(|queue| queue.state() != *state)
+        })
+    }
+
     /// Returns the instance of a script that has not exited.
     pub(super) fn owner(&self, id: RunId) -> Option<InstanceId> {
         self.running.get(&id).map(|running| running.instance)

@@ -21,7 +21,7 @@ use crate::script::{Group, NotifyRun, ScriptPermissions, Starter, TaskEvent, Tas
 
 /// Runs the notify scripts of all instances.
 ///
-/// A script is never killed for running long; only [`Self::kill_all`] ends it.
+/// A script is never killed for running long; only a shutdown ends it.
 #[derive(Debug, Default)]
 pub struct NotifyRunner {
     permissions: ScriptPermissions,
@@ -256,6 +256,21 @@ impl NotifyRunner {
 
     pub fn has_unstarted(&self, instance: InstanceId) -> bool {
         self.queue.has_queued(instance) || self.ready_of.contains_key(&instance)
+    }
+
+    /// Terminates the scripts of earlier states at the end of a shutdown, so that they cannot undo the stop scripts. As
+    /// in keepalived, the processes that they have started continue.
+    pub fn terminate_overtaken(&self) {
+        for (_, (group, Job { call, .. })) in
+            self.groups.iter().filter(|(id, _)| self.queue.is_overtaken(**id))
+        {
+            let script = call.command.argv.join(" ");
+            warn!(
+                instance = &*call.instance,
+                "Script {script} of an earlier state is still running; terminating it"
+            );
+            group.terminate_leader();
+        }
     }
 
     /// Kills every running script with its children, and logs each script that is killed or was never started.

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 use std::time::Duration;
 
 use nix::errno::Errno;
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tokio::time::{Instant, sleep};
 use tracing::warn;
@@ -68,6 +68,17 @@ impl Group {
         if !self.state.has_exited.load(Ordering::SeqCst) {
             self.state.end_signal.store(signal as i32, Ordering::SeqCst);
             self.send(signal);
+        }
+    }
+
+    /// Sends SIGTERM to the leader only, if it is running.
+    pub(crate) fn terminate_leader(&self) {
+        let id = self.state.id.load(Ordering::SeqCst);
+        if id != 0
+            && !self.state.has_exited.load(Ordering::SeqCst)
+            && let Err(error) = kill(Pid::from_raw(id), Signal::SIGTERM)
+        {
+            warn!("Cannot send SIGTERM to the script with PID {id}: {error}");
         }
     }
 

@@ -683,8 +683,9 @@ impl Executor {
         let limit = self.notify_scripts.stop(kernel::now(), child_wait_time);
         let notify_scripts = tokio::time::timeout(limit, finish_notify_scripts(&mut self.notify_scripts));
         let (finished, ()) = tokio::join!(notify_scripts, self.fifos.finish(FIFO_TIMEOUT));
-        if finished.is_err() {
-            self.notify_scripts.kill_all();
+        match finished {
+            Ok(()) => self.notify_scripts.terminate_overtaken(),
+            Err(_) => self.notify_scripts.kill_all(),
         }
         self.scripts.kill_all();
     }

@@ -59,6 +59,23 @@ fn a_stop_waits_for_its_notify_script() {
 }
 
 #[test]
+fn a_stop_terminates_the_script_of_an_earlier_state_but_not_its_children() {
+    const LIMIT: Duration = Duration::from_secs(10);
+    let directory = TempDir::new().unwrap();
+    let exists = |name: &str| directory.path().join(name).exists();
+    let script = "[ $3 = MASTER ] || exit 0\n\
+                  trap 'touch $0.terminated; exit' TERM\n\
+                  (until [ -e $0.terminated ]; do sleep 0.1; done; touch $0.survived) &\n\
+                  touch $0.started; wait";
+    let line = format!("notify {}", executable(directory.path(), "notify", script).display());
+    let lab = Lab::new(1);
+    let node = lab.host(1).start(Program::Subject, &Protocol::V3.configuration(1, HIGH, &[&line]));
+    lab.wait(LIMIT, "the MASTER script runs", || exists("notify.started"));
+    node.stop(LIMIT);
+    lab.wait(LIMIT, "the child outlives the MASTER script", || exists("notify.survived"));
+}
+
+#[test]
 fn a_reload_that_replaces_the_vrrp_process_loses_no_notify_script() {
     const ADDED: usize = 8;
     const LIMIT: Duration = Duration::from_secs(15);
