@@ -8,7 +8,7 @@ use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
 use vrrpd_proto::takeover::lease::BlockedBy;
-use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Reason, State};
+use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, State};
 
 use super::cache::StateCache;
 use super::monitors;
@@ -36,7 +36,6 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
     }
-    let has_reloaded = cache.daemon().reload.is_some();
     let instances = cache.instances().map(|(described, status)| {
         let name = described.name.as_str();
         let mut failing = failing.remove(name).unwrap_or_default();
@@ -62,7 +61,7 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
                 .any(|(_, one)| matches!(one, Conflict::AdvertsBlocked(..))),
             source: status.source,
             master: master.filter(|_| !is_master),
-            no_master: !is_master && master.is_none() && shows_no_master(status, has_reloaded),
+            no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
             service_down: service_down.contains(name),
             failing,
@@ -86,15 +85,10 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
 }
 
 /// Whether adverts are absent, and nothing suggests that there is a master nevertheless.
-fn shows_no_master(status: &InstanceStatus, has_reloaded: bool) -> bool {
+fn shows_no_master(status: &InstanceStatus) -> bool {
     let may_be_leased =
         matches!(status.lease_blocker, Some((_, BlockedBy::Holder(_) | BlockedBy::FirstQuery)));
-    // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
-    let may_be_ahead = has_reloaded
-        && status.admin_override.is_some()
-        && status.reason == Reason::Start
-        && status.last_master.is_none();
-    status.adverts == Adverts::Absent && !may_be_leased && !may_be_ahead
+    status.adverts == Adverts::Absent && !may_be_leased
 }
 
 /// Returns the router that advertises the VIPs, even if the instance rejects its adverts.
@@ -107,12 +101,7 @@ fn other_master(status: &InstanceStatus) -> Option<IpAddr> {
 
 /// Returns the conflicts that show a VIP on another host.
 fn other_holders(status: &InstanceStatus) -> impl Iterator<Item = Conflict> {
-    let shows_holder = |code: &Code| matches!(code, Code::SplitBrain | Code::DuplicateAddress);
-    status
-        .conflicts
-        .iter()
-        .map(|(_, one)| *one)
-        .filter(move |one| one.problem_codes(true).iter().any(shows_holder))
+    status.conflicts.iter().map(|(_, one)| *one).filter(|one| one.shows_holder())
 }
 
 /// Names what is failing, if the problem would impair this node as MASTER. The cause is left out, because it can quote the

@@ -2,7 +2,6 @@
 
 use std::collections::{HashMap, HashSet};
 
-use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::cache::StateCache;
@@ -36,8 +35,7 @@ pub(crate) fn poll_round(cache: &StateCache) -> PollRound {
         })
     };
     let split_on_link = cache.instances().filter(|(_, status)| {
-        let mut codes = status.conflicts.iter().flat_map(|(_, conflict)| conflict.problem_codes(true));
-        status.state == State::Master && codes.any(|code| *code == Code::SplitBrain)
+        status.state == State::Master && status.conflicts.iter().any(|(_, conflict)| conflict.shows_master())
     });
     PollRound {
         conditions: Assessment::of(&views).findings.into_iter().filter_map(condition).collect(),

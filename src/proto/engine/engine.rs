@@ -837,6 +837,7 @@ impl Engine {
             }
             ReloadStep::Start(slot) => {
                 self.instances.clear_pending(slot);
+                self.instances[slot].mark_from_reload();
                 self.start_instance(now, slot, None, out);
             }
             ReloadStep::NotifyGroups => self.groups.notify_all(&self.instances, out),

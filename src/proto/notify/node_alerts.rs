@@ -9,7 +9,6 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use crate::health::Code;
 use crate::vrrp::{Conflict, Instance, InstanceId, NodeAlert, Notice, NoticeKind, State, Subject};
 
 /// What has happened to an alert about other nodes.
@@ -111,8 +110,7 @@ impl NodeAlertFilter {
 impl Raised {
     /// Whether the ended `conflict` is a split brain that the replies of the other node still show.
     fn outlasts(&self, conflict: Conflict) -> bool {
-        conflict.problem_codes(true).contains(&Code::SplitBrain)
-            && self.alerts.iter().any(|(what, _)| *what == NodeAlert::SplitBrain)
+        conflict.shows_master() && self.alerts.iter().any(|(what, _)| *what == NodeAlert::SplitBrain)
     }
 
     fn release(&mut self, deliver: &mut impl FnMut(Notice)) {

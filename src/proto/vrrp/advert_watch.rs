@@ -12,7 +12,7 @@ pub enum Adverts {
     From(IpAddr, Priority),
     /// None has arrived for a master down interval, or this node has won the election.
     Absent,
-    /// The instance cannot receive adverts, or has not been listening for long enough.
+    /// The instance cannot receive or accept adverts, or has not been listening for long enough.
     #[default]
     Unknown,
 }

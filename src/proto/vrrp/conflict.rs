@@ -107,6 +107,16 @@ impl Conflict {
         }
     }
 
+    /// Whether this conflict is a split brain if the instance is MASTER.
+    pub fn shows_master(self) -> bool {
+        self.problem_codes(true).contains(&Code::SplitBrain)
+    }
+
+    /// Whether the other host has one of the VIPs, as a master or as a duplicate address.
+    pub fn shows_holder(self) -> bool {
+        !matches!(self, Self::Disagreement(_, Difference::Addresses))
+    }
+
     /// Returns the cause of the problem `code`, one of [`Self::problem_codes`]. If another problem names the reason
     /// for a split brain, the split brain does not repeat it.
     pub fn cause(self, code: Code) -> String {
@@ -136,7 +146,7 @@ impl Conflict {
 
     /// Whether this conflict already accounts for another host having the VIPs.
     pub(super) fn explains_claims(self) -> bool {
-        !matches!(self, Self::Claimed(..) | Self::Disagreement(_, Difference::Addresses))
+        self.shows_holder() && self.router().is_some()
     }
 
     /// Returns the address of the other router, if the conflict was seen in its adverts.

@@ -95,6 +95,7 @@ pub struct Instance {
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     handover: Handover,
+    is_from_reload: bool,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -145,6 +146,7 @@ impl Instance {
             is_withheld: false,
             lease: LeaseStatus::default(),
             handover: Handover::Idle,
+            is_from_reload: false,
             settings,
         }
     }
@@ -655,6 +657,24 @@ impl Instance {
 
     /// Returns whether another router is advertising as MASTER.
     pub fn adverts(&self, now: Instant) -> Adverts {
+        let rejects_some = || self.conflicts().any(|(_, conflict)| conflict.shows_holder());
+        // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
+        let may_be_ahead = self.is_from_reload
+            && self.conditions.admin_state == AdminState::Maintenance
+            && self.reason == Reason::Start
+            && self.last_master.is_none();
+        match self.accepted_adverts(now) {
+            Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
+            adverts => adverts,
+        }
+    }
+
+    /// Records that a reload has created the instance, so that its peers may still have other settings.
+    pub fn mark_from_reload(&mut self) {
+        self.is_from_reload = true;
+    }
+
+    fn accepted_adverts(&self, now: Instant) -> Adverts {
         match self.phase {
             Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
             Phase::Init | Phase::Fault(_) => Adverts::Unknown,

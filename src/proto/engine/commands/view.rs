@@ -10,7 +10,6 @@ use super::message::{AdminOverride, CurrentMaster, DegradedPeer, Failback, Targe
 use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
-use crate::health::Code;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
 use crate::vrrp::{AdminState, Adverts, Conflict, Handover, Instance, InstanceId, State};
 
@@ -164,12 +163,7 @@ impl<'a> Unit<'a> {
             Adverts::Unknown => 1,
             Adverts::Absent => 2,
         };
-        let of = |instance: &Instance| match instance.adverts(now) {
-            // A backup has a conflict if it rejects another router's adverts.
-            Adverts::Absent if instance.conflicts().next().is_some() => Adverts::Unknown,
-            adverts => adverts,
-        };
-        self.instances().map(of).min_by_key(rank).unwrap_or(Adverts::Unknown)
+        self.instances().map(|instance| instance.adverts(now)).min_by_key(rank).unwrap_or(Adverts::Unknown)
     }
 
     pub(super) fn is_in_fault(self) -> bool {
@@ -179,7 +173,7 @@ impl<'a> Unit<'a> {
     /// Returns a conflict which shows that another node is MASTER as well as this one.
     pub(super) fn split_brain(self) -> Option<Conflict> {
         let mut conflicts = self.instances().flat_map(Instance::conflicts).map(|(_, conflict)| conflict);
-        conflicts.find(|conflict| conflict.problem_codes(self.is_master()).contains(&Code::SplitBrain))
+        conflicts.find(|conflict| self.is_master() && conflict.shows_master())
     }
 
     /// Returns the lowest effective priority among the VRRP instances that an operator command targets.

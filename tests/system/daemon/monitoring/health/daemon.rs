@@ -4,6 +4,7 @@ use nix::sys::signal::{Signal, kill};
 use vrrpd_proto::health::Code;
 
 use super::site::{LIMIT, Site, warning};
+use crate::harness::cli::run_command;
 use crate::harness::lab::Lab;
 
 #[test]
@@ -40,6 +41,25 @@ fn maintenance_and_a_switchover_are_reported_only_on_their_node() {
     site.assert_clean(2);
     site.command(1, &["switchover", "--back", "web"]);
     site.assert_healthy();
+}
+
+#[test]
+fn only_a_reload_that_recreates_an_instance_in_maintenance_explains_absent_adverts() {
+    let lab = Lab::new(2);
+    let site = Site::start(&lab, "", "");
+    site.command(2, &["maintenance", "on", "web"]);
+    site.node(1).stop(LIMIT);
+    site.node(2).stop(LIMIT);
+    site.node(2).restart();
+    site.wait_for_verdict(2, "no_master");
+    site.command(2, &["reload"]);
+    site.wait_for_verdict(2, "no_master");
+
+    site.reload_with(2, "interface eth0", "interface eth0\nunicast_peer {\n10.0.0.1\n}");
+    site.wait_for_verdict(2, "unknown");
+    // The wait outlasts the master down interval.
+    assert_eq!(run_command(site.node(2), &["wait", "web", "served", "--timeout", "5"]).0, Some(1));
+    site.wait_for_verdict(2, "unknown");
 }
 
 #[test]

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use nix::sys::signal::Signal;
+use serde_json::Value;
 use vrrpd_proto::health::{Code, Severity};
 
 use super::views::{Expected, LISTENER, ObservedNode};
@@ -107,6 +108,14 @@ impl<'a> Site<'a> {
         if let Err(view) = result {
             panic!("node {number} does not report {expected:?} in {view}");
         }
+    }
+
+    /// Waits until node `number` gives this verdict on the VIP.
+    pub(super) fn wait_for_verdict(&self, number: usize, verdict: &str) {
+        self.lab.wait(LIMIT, &format!("the verdict is {verdict}"), || {
+            let (_, output) = run_command(self.node(number), &["status", "--json"]);
+            serde_json::from_str::<Value>(&output).is_ok_and(|status| status["vips"][0]["verdict"] == verdict)
+        });
     }
 
     /// Asserts that all views of node `number` become clean.
