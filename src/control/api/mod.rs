@@ -24,8 +24,8 @@ pub use monitors::{Check, Monitors, TrackFile, TrackProcess};
 pub use nodes::{ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, UnknownNode};
 pub(crate) use reply::SCHEMA;
 pub use reply::{ApiError, ErrorBody, Outcome, RefusalReason, Report, json_line};
-pub(crate) use selector::Selector;
 pub use selector::matches_server_name;
+pub(crate) use selector::{Selector, split_server_name};
 pub use services::{Failure, Service, ServicePenalty, Takeover};
 pub(crate) use services::{SERVICE_STATES, service_state_name};
 pub use status::{

@@ -49,7 +49,8 @@ pub fn matches_server_name(own: &str, name: &str) -> bool {
         .is_some_and(|own| own.0 == address && (protocol.is_empty() || own.1.eq_ignore_ascii_case(protocol)))
 }
 
-fn split_server_name(name: &str) -> Option<(SocketAddr, &str)> {
+/// Returns the address and the protocol of a virtual server, unless it is a fwmark or a group.
+pub(crate) fn split_server_name(name: &str) -> Option<(SocketAddr, &str)> {
     let (address, protocol) = name.rsplit_once('/').unwrap_or((name, ""));
     Some((address.parse().ok()?, protocol))
 }

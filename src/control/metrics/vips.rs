@@ -23,6 +23,5 @@ pub(super) fn write(out: &mut Exposition, instances: &[InstanceView<'_>], vips: 
 /// Returns the same VIP on every node, in whichever order it lists them. A link-local one is the last choice, because
 /// other links may have it too.
 fn identifying_address(instance: &InstanceDescription) -> &str {
-    let addresses = instance.addresses.iter().filter_map(|(address, _)| address.split('/').next());
-    addresses.min_by_key(|address| (address.starts_with("fe80:"), *address)).unwrap_or_default()
+    instance.vips().min_by_key(|address| (address.starts_with("fe80:"), *address)).unwrap_or_default()
 }

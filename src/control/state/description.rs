@@ -202,6 +202,11 @@ impl InstanceDescription {
         selector.matches_instance(&self.name, self.group.as_deref(), vips)
     }
 
+    /// Returns the VIPs without their prefix lengths.
+    pub(crate) fn vips(&self) -> impl Iterator<Item = &str> {
+        self.addresses.iter().filter_map(|(vip, _)| vip.split('/').next())
+    }
+
     /// Formats an interface name as in `keepalived.data`: `NAME@PARENT` for interfaces that the daemon
     /// creates.
     pub(crate) fn device<'n>(&self, name: &'n str) -> Cow<'n, str> {

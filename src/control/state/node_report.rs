@@ -12,7 +12,7 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, State};
 
 use super::cache::StateCache;
 use super::monitors;
-use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
+use crate::api::{SCHEMA, Timestamp, service_state_name, split_server_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
@@ -23,10 +23,14 @@ const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
 pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeReport {
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
     let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
+    let mut without_quorum: HashMap<String, &str> = HashMap::new();
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
             incomplete.extend(instances);
+        } else if problem.code() == Code::QuorumLost {
+            let server = problem.object().name.as_str();
+            without_quorum.extend(split_server_name(server).map(|(vip, _)| (vip.ip().to_string(), server)));
         } else if let Some(failure) = failure(problem) {
             if matches!(problem.code(), Code::CheckFailed | Code::TrackProcessFailed)
                 && now - cache.clock().at(problem.since()).0 >= FAILOVER_GRACE
@@ -44,6 +48,8 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             failing.extend(status.faults.iter().map(ToString::to_string));
         }
         let (is_master, master) = (status.state == State::Master, other_master(status));
+        let failed_server = described.vips().find_map(|vip| without_quorum.get(vip)).filter(|_| is_master);
+        failing.extend(failed_server.map(|server| format!("virtual server {server}")));
         InstanceReport {
             name: name.to_owned(),
             state: state_name(status.state).to_owned(),
@@ -63,7 +69,7 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             master: master.filter(|_| !is_master),
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
-            service_down: service_down.contains(name),
+            service_down: service_down.contains(name) || failed_server.is_some(),
             failing,
             waits_for: waits_for(status),
             services: services(status).collect(),

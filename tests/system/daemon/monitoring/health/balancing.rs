@@ -41,6 +41,7 @@ mod exclusive {
         site.assert_reports(1, warning(Code::NotifyFailed, "10.0.0.7:80", "exited with status 1"));
         fs::write(&flags[1], "").unwrap();
         site.assert_reports(1, critical(Code::QuorumLost, VIRTUAL_SERVER, "quorum"));
+        site.wait_for_verdict(1, "master_failing");
         for flag in flags {
             fs::remove_file(flag).unwrap();
         }
