@@ -1,6 +1,6 @@
 //! The nodes of a cluster: their names in sentences, which are unknown, and whether their reports are simultaneous.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use chrono::TimeDelta;
 
@@ -43,6 +43,11 @@ impl<'a> Cluster<'a> {
 
     pub(super) fn is_local(&self, node: usize) -> bool {
         self.views[node].is_local()
+    }
+
+    /// Returns the source address of a member's adverts. Reports of 0.1.0 lack it, but it is usually the polled address.
+    pub(super) fn source(&self, (node, instance): Member<'_>) -> IpAddr {
+        instance.source.unwrap_or(self.views[node].address.ip())
     }
 
     /// Whether every node has answered.

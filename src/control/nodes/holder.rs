@@ -24,7 +24,7 @@ impl<'a> Holder<'a> {
         if let Some(local) = local.filter(|(_, instance)| instance.is(State::Master)) {
             return Self::Node(local);
         }
-        let sender = |address| router.members().find(|(_, instance)| instance.source == Some(address));
+        let sender = |address| router.members().find(|member| cluster.source(*member) == address);
         let received = local.and_then(|(_, instance)| instance.master);
         // A node advertises without the VIPs while its services start or stop.
         let withholds =
@@ -32,10 +32,6 @@ impl<'a> Holder<'a> {
         let advertising = received.and_then(sender).filter(|member| !withholds(member));
         if let Some(member) = advertising.or_else(|| router.masters().next()) {
             return Self::Node(member);
-        }
-        // Reports of 0.1.0 have no source address.
-        if router.members().any(|member| member.1.source.is_none() && withholds(&member)) {
-            return Self::None;
         }
         let of_peers = router.members().filter_map(|(_, instance)| instance.master);
         if let Some(address) = received.into_iter().chain(of_peers).find(|address| sender(*address).is_none())

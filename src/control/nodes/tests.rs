@@ -44,7 +44,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         maintenance: words.contains(&"maintenance"),
         abstains: false,
         adverts_blocked: false,
-        source: Some([192, 0, 2, u8::try_from(number).unwrap()].into()),
+        source: (!words.contains(&"+0.1.0")).then(|| [192, 0, 2, u8::try_from(number).unwrap()].into()),
         master: words
             .iter()
             .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
@@ -52,7 +52,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
         service_down: words.contains(&"+lasting"),
         failing: checks().collect(),
-        waits_for: None,
+        waits_for: words.contains(&"+waits").then(|| "service db to start".to_owned()),
         services: Vec::new(),
     });
     NodeReport {
@@ -147,6 +147,8 @@ fn the_verdict_combines_reports_and_adverts() {
         ("backup +from2, backup +silence", "no_master CRITICAL "),
         ("backup +from2, master +duplicate", "split_brain CRITICAL "),
         ("fault a, ?", "unknown OK "),
+        ("backup +from2, backup +0.1.0 +waits", "no_master CRITICAL "),
+        ("backup +from9, backup +0.1.0 +waits", "served OK 192.0.2.9"),
         // Without `nodes`.
         ("master", "standby_unknown OK lb1"),
         ("backup", "unknown OK "),
