@@ -24,6 +24,7 @@ pub use finding::{Finding, FindingKind};
 pub use handover::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
 pub(crate) use overview_cache::OverviewCache;
 pub use reload::ReloadQuery;
+pub(crate) use report::escape;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 pub use router::VirtualRouter;
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;

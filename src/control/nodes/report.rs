@@ -123,7 +123,7 @@ impl NodeReport {
 }
 
 /// Returns `text` as it appears in a report.
-pub(super) fn escape(text: &str) -> String {
+pub(crate) fn escape(text: &str) -> String {
     visible_within(text, MAX_TEXT_LEN)
 }
 

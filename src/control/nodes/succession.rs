@@ -179,6 +179,6 @@ impl<'a> Succession<'a> {
     }
 
     fn unknown(&self) -> impl Iterator<Item = usize> {
-        (0..self.views.len()).filter(|node| self.views[*node].report().is_none())
+        self.cluster.unknown().map(|(node, ..)| node)
     }
 }

@@ -31,8 +31,6 @@ struct Entry {
     is_own: bool,
     /// The last report, and when it first arrived.
     last: Option<(Arc<NodeReport>, Timestamp)>,
-    /// The identifier and name of the daemon that answered last.
-    daemon: Option<(String, String)>,
 }
 
 impl Default for PolledNodes {
@@ -103,14 +101,15 @@ impl PolledNodes {
     /// Returns one view for each daemon, in the order of `nodes`. `own` is this node's report. This node comes first if
     /// it is not listed.
     pub(super) fn views(&self, own: NodeReport) -> Vec<NodeView> {
-        let own_daemon = Some((own.daemon_id.clone(), own.node.clone()));
         let own = self.own_view(own);
-        let mut daemons: Vec<(&Option<(String, String)>, NodeView)> = Vec::new();
+        let own_daemon = own.report().and_then(daemon_of);
+        let mut daemons: Vec<(_, NodeView)> = Vec::new();
         for entry in &self.entries {
-            let (daemon, view) = if entry.is_own || entry.daemon == own_daemon {
-                (&own_daemon, NodeView { address: entry.view.address, ..own.clone() })
+            let daemon = entry.last.as_ref().and_then(|(report, _)| daemon_of(report));
+            let (daemon, view) = if entry.is_own || daemon == own_daemon {
+                (own_daemon, NodeView { address: entry.view.address, ..own.clone() })
             } else {
-                (&entry.daemon, entry.view.clone())
+                (daemon, entry.view.clone())
             };
             match daemons.iter_mut().find(|(other, _)| daemon.is_some() && *other == daemon) {
                 Some((_, first)) if first.report().is_none() && view.report().is_some() => *first = view,
@@ -130,7 +129,7 @@ impl Entry {
     fn new(address: SocketAddr) -> Self {
         let (reason, since) = ("not polled yet".to_owned(), Timestamp(Utc::now()));
         let contact = Contact::Unknown { reason, since, last_seen: None, name: None, in_maintenance: false };
-        Self { view: NodeView { address, contact }, is_own: false, last: None, daemon: None }
+        Self { view: NodeView { address, contact }, is_own: false, last: None }
     }
 
     fn record(&mut self, result: Result<NodeReport, String>, now: Timestamp) {
@@ -150,7 +149,6 @@ impl Entry {
     }
 
     fn accept(&mut self, report: NodeReport, now: Timestamp) -> Result<Contact, String> {
-        self.daemon = (!report.daemon_id.is_empty()).then(|| (report.daemon_id.clone(), report.node.clone()));
         self.last.take_if(|(last, _)| **last != report);
         let (report, at) = self.last.get_or_insert_with(|| (Arc::new(report), now)).clone();
         match now.0 - at.0 {
@@ -158,6 +156,11 @@ impl Entry {
             _ => Ok(Contact::Seen { report, at }),
         }
     }
+}
+
+/// Returns the identifier and the name of the daemon that has made a report.
+fn daemon_of(report: &NodeReport) -> Option<(&str, &str)> {
+    (!report.daemon_id.is_empty()).then_some((&report.daemon_id, &report.node))
 }
 
 #[cfg(test)]

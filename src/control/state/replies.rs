@@ -16,7 +16,7 @@ use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
     Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
 };
-use crate::nodes::{NodeReport, NodeView, local_verdicts};
+use crate::nodes::{NodeReport, NodeView, escape, local_verdicts};
 use crate::privacy::{Audience, Client};
 
 impl StateCache {
@@ -127,14 +127,14 @@ impl StateCache {
 
     /// Returns the verdict on each of [`Self::instances`].
     pub(crate) fn vips(&self) -> Vec<VipStatus> {
-        let mut vips = local_verdicts(&self.nodes.own_view(node_report(self, NodeSettings::default())));
-        let cluster = self.cluster();
-        let of_cluster: HashMap<_, _> =
-            cluster.iter().flat_map(|all| &all.vips).map(|vip| (&vip.name, vip)).collect();
+        let of_cluster = self.cluster().and_then(|cluster| {
+            let by_name: HashMap<_, _> = cluster.vips.iter().map(|vip| (&vip.name, vip)).collect();
+            self.instances().map(|(one, _)| by_name.get(&escape(&one.name)).copied().cloned()).collect()
+        });
+        let mut vips = of_cluster.unwrap_or_else(|| {
+            local_verdicts(&self.nodes.own_view(node_report(self, NodeSettings::default())))
+        });
         for (vip, (instance, _)) in vips.iter_mut().zip(self.instances()) {
-            if let Some(informed) = of_cluster.get(&vip.name) {
-                vip.clone_from(informed);
-            }
             // Names in reports are escaped and truncated.
             vip.name.clone_from(&instance.name);
         }
