@@ -11,6 +11,7 @@ use vrrpd_model::text::visible_within;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{ObjectKind, Problem};
 use vrrpd_proto::notify::AlertEvent;
+use vrrpd_proto::vrrp::NodeAlert;
 use vrrpd_sys::kernel;
 use vrrpd_sys::notify::Alert;
 
@@ -31,6 +32,8 @@ pub(crate) struct NodeAlerts {
     peers: Vec<IpAddr>,
     /// The name and the `smtp_alert` setting of each instance.
     instances: HashMap<Identity, (String, bool)>,
+    /// For the name of each sync group member, the index of the group and its position in that.
+    groups: HashMap<String, (usize, usize)>,
     tracker: Tracker,
     undelivered: Vec<NamedChange>,
 }
@@ -51,6 +54,10 @@ impl NodeAlerts {
         let ended = self.tracker.remove(|instance| !instances.contains_key(&instance));
         self.queue(ended);
         self.instances = instances;
+        self.groups.clear();
+        for (index, group) in model.sync_groups.iter().enumerate().filter(|_| !watched.is_empty()) {
+            self.groups.extend(group.members.iter().cloned().zip((0..).map(|position| (index, position))));
+        }
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
@@ -109,13 +116,22 @@ impl NodeAlerts {
         self.tracker.raised()
     }
 
-    /// Returns one health problem for each raised alert. Adverts describe a split brain more precisely.
+    /// Returns a health problem for each raised alert. Those of a sync group have the same object, so that they are
+    /// merged. Adverts describe a split brain more precisely.
     pub(crate) fn problems(&self) -> impl Iterator<Item = Problem> {
-        self.raised().filter_map(|RaisedAlert { condition, since }| {
-            let (name, _) = self.instances.get(&condition.instance)?;
-            let code = condition.kind.problem_code();
-            let problem = Problem::new(code, ObjectKind::Instance, name, since, condition.sentence);
-            Some(problem.affecting([name]).with_provisional_cause())
+        let named = self
+            .raised()
+            .filter_map(|alert| Some((&self.instances.get(&alert.condition.instance)?.0, alert)));
+        let mut named: Vec<_> = named.collect();
+        named.sort_by_key(|(name, _)| self.groups.get(*name));
+        let mut first = HashMap::new();
+        named.into_iter().map(move |(name, RaisedAlert { condition, since })| {
+            let NodeCondition { kind, sentence, .. } = condition;
+            // The members may differ from their peers in different settings.
+            let group = self.groups.get(name).filter(|_| kind != NodeAlert::ConfigDrift);
+            let object = group.map_or(name, |(group, _)| *first.entry((group, kind)).or_insert(name));
+            let problem = Problem::new(kind.problem_code(), ObjectKind::Instance, object, since, sentence);
+            problem.affecting([name]).with_provisional_cause()
         })
     }
 
@@ -143,7 +159,7 @@ fn in_messages(updates: impl Iterator<Item = NodeAlertUpdate>) -> Vec<ToVrrp> {
 mod tests {
     use std::time::Duration;
 
-    use vrrpd_proto::vrrp::NodeAlert;
+    use vrrpd_proto::health::merge;
 
     use super::*;
 
@@ -179,6 +195,17 @@ mod tests {
         let [Alert { subject, body }] = &alerts.take_delivery().mails[..] else { panic!("not one email") };
         assert_eq!(subject, "VRRP Instance i0 - Conflict");
         assert!(body.len() < 998 && !body.contains(['\r', '\n']), "{body}");
+    }
+
+    #[test]
+    fn the_members_of_a_sync_group_share_one_problem() {
+        let mut alerts = alerts_after(3, &[0, 1, 2].map(|number| split_brain(number, PEER, "text")));
+        alerts.groups = [("i2".to_owned(), (0, 0)), ("i1".to_owned(), (0, 1))].into();
+        let describe = |one: &Problem| format!("{}: {}", one.object().name, one.affects().join(" "));
+        assert_eq!(
+            merge(alerts.problems()).iter().map(describe).collect::<Vec<_>>(),
+            ["i0: i0", "i2: i1 i2"]
+        );
     }
 
     #[test]
