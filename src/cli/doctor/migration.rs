@@ -214,6 +214,8 @@ impl Search<'_> {
     /// Reports the lines of a script that have another effect.
     fn operations(&mut self, setting: &Setting, command: &Command) {
         let Model { statics, virtual_servers, .. } = self.model;
+        let restores_routes = statics.routes.iter().any(|route| !route.no_track)
+            || statics.rules.iter().any(|rule| !rule.no_track);
         for found in self.host.scripts().map(|scripts| scripts.occurrences(&command.argv)).unwrap_or_default()
         {
             let (difference, text) = match found.operation {
@@ -228,7 +230,7 @@ impl Search<'_> {
                     Difference::NotifyWaits,
                     "may run long, and the next notify script waits up to 10 s for it",
                 ),
-                Operation::RemovesRoutes if !statics.routes.is_empty() || !statics.rules.is_empty() => (
+                Operation::RemovesRoutes if restores_routes => (
                     Difference::ChangeReverted,
                     "removes routes or rules, and vrrpd restores its static ones",
                 ),

@@ -187,7 +187,7 @@ impl Code {
                 explanation: "Packets for the VIP arrive on the VMAC. firewalld puts it in the default zone, not in that of its \
                               parent. Its strict IPv6 reverse-path filter also drops them, because the route to the client \
                               uses the parent.",
-                remedy: "Add the VMAC to its parent's zone. For IPv6, set `IPv6_rpfilter=loose` in \
+                remedy: "Allow VRRP in the parent's zone, then add the VMAC to it. For IPv6, set `IPv6_rpfilter=loose` in \
                          /etc/firewalld/firewalld.conf, or `no` if firewalld lacks that value, and reload firewalld.",
             },
             Self::NotServed => Definition {

@@ -10,7 +10,7 @@ use super::firewall::{Direction, FirewallHint};
 use super::observation::{Hook, Observation, PeerTest, ReversePath, TestResult};
 use super::plan::Destination;
 use super::report::{Finding, bounded};
-use super::shell::{Shell, interface_setting};
+use super::shell::{SAVE_SYSCTL, Shell, interface_setting};
 use super::target::Target;
 use super::traffic::{FlowRef, Traffic};
 use crate::packet::in_words;
@@ -108,6 +108,7 @@ impl Delivery<'_> {
             finding.notes.push(note);
             let setting = interface_setting(&self.name_of(interface), "accept_local=1");
             finding.commands.extend(self.shell.sysctl(&[setting]));
+            finding.notes.push(SAVE_SYSCTL.to_owned());
         }
         let test = self.observation.tests.get(&self.target.endpoint).and_then(|tests| tests.own);
         if !is_local || test != Some(TestResult::Delivered) {
@@ -207,6 +208,7 @@ impl Delivery<'_> {
         let enabled = levels.into_iter().filter(|(_, level)| *level != 0);
         let settings: Vec<String> = enabled.map(|(name, _)| interface_setting(name, "rp_filter=0")).collect();
         finding.commands.extend(self.shell.sysctl(&settings));
+        finding.notes.push(SAVE_SYSCTL.to_owned());
     }
 
     fn name_of(&self, index: IfIndex) -> String {

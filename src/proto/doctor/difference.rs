@@ -106,7 +106,7 @@ impl Difference {
                 name: "iptables-unused",
                 title: "vrrpd adds no iptables rules",
                 explanation: "vrrpd puts its rules in an nftables table, and does not fill iptables chains or \
-                              ipsets.",
+                              create ipsets. iptables rejects a rule that names a missing set.",
                 remedy: "Update any firewall rules that refer to keepalived's chains or ipsets.",
             },
             Self::NotifyWaits => Definition {

@@ -18,6 +18,9 @@ const IPTABLES_TABLES: [&str; 4] = ["filter", "mangle", "raw", "security"];
 pub(super) const FIREWALLD_TABLE: &str = "firewalld";
 /// The kernel's limit on the length of table and chain names.
 const MAX_NAME: usize = 255;
+/// The note for a command of nft or iptables.
+pub(super) const SAVE_RULE: &str =
+    "to keep the rule after a reboot, also add it to the rules that this host loads at boot";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Direction {
@@ -40,6 +43,8 @@ pub(super) struct FirewallHint<'a> {
 struct Suspect {
     /// Whether the chain rejects what no rule accepts.
     is_likely: bool,
+    /// Whether the chain belongs to ufw or firewalld, which save their rules themselves.
+    is_managed: bool,
     hook: Hook,
     note: String,
     commands: Vec<String>,
@@ -67,11 +72,13 @@ impl FirewallHint<'_> {
                 has_others.then(|| "a rule in a chain of another hook may drop adverts too".to_owned())
             }
         };
+        let must_save = suspects.iter().any(|one| !one.is_managed && !one.commands.is_empty());
         for Suspect { note, commands, .. } in suspects.into_iter().take(MAX_LISTED) {
             add_new(&mut finding.notes, [note]);
             add_new(&mut finding.commands, commands);
         }
         finding.notes.extend(last_note);
+        finding.notes.extend(must_save.then(|| SAVE_RULE.to_owned()));
     }
 
     /// Whether any chain may drop adverts in `direction`.
@@ -116,12 +123,13 @@ impl FirewallHint<'_> {
             let is_likely = chain.drops || chain.hook == Hook::Input;
             let note = if chain.drops { format!("{what} has policy drop; {note}") } else { note };
             let commands = self.firewalld_command().into_iter().collect();
-            return Suspect { is_likely, hook: chain.hook, note, commands };
+            return Suspect { is_likely, is_managed: true, hook: chain.hook, note, commands };
         }
         let is_of_iptables = matches!(chain.family, TableFamily::Ip | TableFamily::Ip6)
             && IPTABLES_TABLES.contains(&&*chain.table)
             && chain.name == iptables_chain(chain.hook);
-        let commands = if is_of_iptables && self.is_of_ufw(&chain.table, chain.drops) {
+        let is_managed = is_of_iptables && self.is_of_ufw(&chain.table, chain.drops);
+        let commands = if is_managed {
             self.ufw_commands(direction)
         } else {
             // nft can change a table of iptables-nft too, but the operator of such a host may not have it.
@@ -137,12 +145,13 @@ impl FirewallHint<'_> {
                     .collect(),
             }
         };
-        suspect(&what, chain.hook, chain.drops, commands)
+        suspect(&what, chain.hook, chain.drops, is_managed, commands)
     }
 
     fn legacy_suspect(&self, chain: LegacyChain, direction: Direction) -> Suspect {
         let plain = iptables_program(chain.family);
-        let commands = if self.is_of_ufw("filter", chain.drops) {
+        let is_managed = self.is_of_ufw("filter", chain.drops);
+        let commands = if is_managed {
             self.ufw_commands(direction)
         } else {
             let program = self.iptables("-legacy").unwrap_or_else(|| plain.to_owned());
@@ -152,6 +161,7 @@ impl FirewallHint<'_> {
             &format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook)),
             chain.hook,
             chain.drops,
+            is_managed,
             commands,
         )
     }
@@ -226,13 +236,18 @@ impl FirewallHint<'_> {
     }
 
     fn protocol(&self) -> &'static str {
-        if self.endpoint.sealed { "ah" } else { "vrrp" }
+        protocol_name(self.endpoint)
     }
 }
 
-fn suspect(what: &str, hook: Hook, drops: bool, commands: Vec<String>) -> Suspect {
+/// Returns the name that firewalls use for the IP protocol of the adverts.
+pub(super) fn protocol_name(endpoint: &Endpoint) -> &'static str {
+    if endpoint.sealed { "ah" } else { "vrrp" }
+}
+
+fn suspect(what: &str, hook: Hook, drops: bool, is_managed: bool, commands: Vec<String>) -> Suspect {
     let state = if drops { "has policy drop" } else { "has rules that may drop adverts" };
-    Suspect { is_likely: drops, hook, note: format!("{what} {state}"), commands }
+    Suspect { is_likely: drops, is_managed, hook, note: format!("{what} {state}"), commands }
 }
 
 fn add_new(list: &mut Vec<String>, items: impl IntoIterator<Item = String>) {

@@ -6,6 +6,7 @@ use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::{Family, IfName, is_link_local};
 
 use super::code::Code;
+use super::firewall::protocol_name;
 use super::report::{Finding, MAX_LISTED};
 use super::shell::Shell;
 use super::target::{self, Target};
@@ -19,7 +20,7 @@ const EVERYTHING: &str = "all traffic";
 /// The settings of firewalld that affect a VMAC.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Firewalld {
-    /// `None` if `firewall-cmd` has failed.
+    /// `None` if `firewall-cmd` has failed or timed out.
     pub zones: Option<Zones>,
     /// Whether `IPv6_rpfilter` is strict.
     pub has_strict_rpfilter: bool,
@@ -39,6 +40,16 @@ struct Zone {
     interfaces: Vec<String>,
     /// The services, ports and accepting rich rules.
     allowed: BTreeSet<String>,
+    /// The IP protocols that the zone accepts.
+    protocols: Vec<String>,
+}
+
+impl Zone {
+    /// Whether the zone accepts everything, or names `protocol` as a protocol, as a service or in a rich rule.
+    fn accepts(&self, protocol: &str) -> bool {
+        let mut words = self.protocols.iter().chain(&self.allowed).flat_map(|entry| entry.split('"'));
+        words.any(|word| word == protocol || word == EVERYTHING)
+    }
 }
 
 impl Zones {
@@ -53,6 +64,7 @@ impl Zones {
             } else if let Some(zone) = all.last_mut() {
                 match first.as_str() {
                     "interfaces:" => zone.interfaces.extend(words),
+                    "protocols:" => zone.protocols.extend(words),
                     "services:" | "ports:" => {
                         zone.allowed.extend(words.filter(|word| !HOST_SERVICES.contains(&word.as_str())))
                     }
@@ -77,22 +89,25 @@ impl Zones {
             .or_else(|| self.all.iter().find(|zone| zone.name == self.default))
     }
 
-    /// Reports what the zone of `parent` allows and that of `vmac` does not.
-    fn finding(&self, vmac: &IfName, parent: &IfName, shell: Shell<'_>) -> Option<Finding> {
+    /// Reports what the zone of `parent` allows and that of `vmac` does not. `protocol` is that of the adverts.
+    fn finding(&self, vmac: &IfName, parent: &IfName, protocol: &str, shell: Shell<'_>) -> Option<Finding> {
         let (actual, wanted) = (self.of(vmac)?, self.of(parent)?);
         let missing: Vec<&str> =
             wanted.allowed.difference(&actual.allowed).take(MAX_LISTED).map(String::as_str).collect();
         if missing.is_empty() || actual.allowed.contains(EVERYTHING) {
             return None;
         }
+        // Adverts arrive on the VMAC too, so moving it to a zone that rejects them would cause a split brain.
+        let add_protocol = (!wanted.accepts(protocol)).then(|| format!("--add-protocol={protocol}"));
+        let options = add_protocol.into_iter().chain([format!("--change-interface={vmac}")]);
         let (actual, wanted, missing) = (&actual.name, &wanted.name, missing.join(", "));
         let message = format!(
             "VMAC {vmac} is in firewalld's zone {actual}, but only {parent}'s zone {wanted} allows {missing}"
         );
-        let words = ["firewall-cmd", &format!("--zone={wanted}"), &format!("--change-interface={vmac}")];
+        let zone = format!("--zone={wanted}");
         Some(Finding {
-            notes: vec!["repeat the command with --permanent to keep the setting".to_owned()],
-            commands: Vec::from_iter(shell.command(&words)),
+            notes: vec!["repeat each command with --permanent to keep the setting".to_owned()],
+            commands: options.filter_map(|option| shell.command(&["firewall-cmd", &zone, &option])).collect(),
             ..Finding::new(Code::VmacFiltered, message)
         })
     }
@@ -106,13 +121,16 @@ impl Firewalld {
         interfaces: &Interfaces,
         shell: Shell<'_>,
     ) -> Vec<Finding> {
+        let protocol = protocol_name(&target.endpoint);
         let mut findings = Vec::new();
         for own in vmacs_with_vips(target) {
             let Some(parent) = interfaces.by_name(&own.parent) else { continue };
             let link =
                 target::existing(own, parent.index, interfaces).and_then(|index| interfaces.by_index(index));
             let name = link.map_or(&own.name, |link| &link.name);
-            findings.extend(self.zones.as_ref().and_then(|zones| zones.finding(name, &parent.name, shell)));
+            findings.extend(
+                self.zones.as_ref().and_then(|zones| zones.finding(name, &parent.name, protocol, shell)),
+            );
             // Without such an address, the route to the clients uses the VMAC.
             let has_route = interfaces
                 .addresses_on(parent.index)
@@ -144,6 +162,6 @@ fn rpfilter_finding(vmac: &IfName, parent: &IfName) -> Finding {
         "firewalld drops IPv6 packets that arrive on VMAC {vmac} from clients whose route uses {parent}"
     );
     let note = "set IPv6_rpfilter=loose in /etc/firewalld/firewalld.conf, or `no` if firewalld lacks that value, and run \
-                `firewall-cmd --reload`";
+                `firewall-cmd --reload`, which discards changes made without --permanent";
     Finding { notes: vec![note.to_owned()], ..Finding::new(Code::VmacFiltered, message) }
 }

@@ -7,7 +7,7 @@ use vrrpd_model::units::Family;
 
 use super::code::Code;
 use super::report::{Finding, ServerFinding};
-use super::shell::Shell;
+use super::shell::{SAVE_SYSCTL, Shell};
 use crate::track::Interfaces;
 
 /// Returns the virtual servers whose replies this host must forward in `family`.
@@ -49,5 +49,6 @@ pub(super) fn finding(servers: &[&VirtualServer], family: Family, shell: Shell<'
     let mut finding =
         Finding::new(Code::ForwardingOff, format!("{users} NAT, but {family} forwarding is off"));
     finding.commands.extend(shell.sysctl(&[setting.to_owned()]));
+    finding.notes.push(SAVE_SYSCTL.to_owned());
     Some(ServerFinding { service: first.service.clone(), finding })
 }

@@ -4,6 +4,10 @@ use std::borrow::Cow;
 
 use vrrpd_model::text::visible;
 
+/// The note for a `sysctl` command whose setting is needed permanently.
+pub(super) const SAVE_SYSCTL: &str =
+    "to keep the setting after a reboot, also add it to a file in /etc/sysctl.d";
+
 /// The circumstances in which the operator runs a suggested command.
 #[derive(Clone, Copy, Debug)]
 pub struct Shell<'a> {

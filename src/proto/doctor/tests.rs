@@ -12,6 +12,7 @@ use vrrpd_model::units::{
     AdvertInterval, Centiseconds, Family, IfIndex, IfName, MacAddr, Priority, Vrid, WirePriority,
 };
 
+use super::firewall::SAVE_RULE;
 use super::*;
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
 use crate::track::{Interfaces, Link, LinkAddress, Stacking, StackingKind};
@@ -338,9 +339,12 @@ fn a_chain_with_policy_drop_does_not_hide_the_others_of_its_hook() {
         .peer_advertises(None)
         .chain(TableFamily::Ip, "keepalived", "in", Hook::Input, false)
         .chain(TableFamily::Inet, "filter", "input", Hook::Input, true);
-    assert_eq!(host.finding().notes, ["chain `input` of table `inet filter` has policy drop"]);
+    assert_eq!(host.finding().notes, ["chain `input` of table `inet filter` has policy drop", SAVE_RULE]);
     let finding = host.chain(TableFamily::Ip, "extra", "in", Hook::Input, false).finding();
-    assert_eq!(finding.notes[1..], ["chain `in` of table `ip extra` has rules that may drop adverts"]);
+    assert_eq!(
+        finding.notes[1..],
+        ["chain `in` of table `ip extra` has rules that may drop adverts", SAVE_RULE]
+    );
     assert_eq!(
         finding.commands,
         [
@@ -577,12 +581,31 @@ fn the_zone_of_a_vmac_must_allow_what_that_of_its_parent_does() {
         ("eth1", "", &[]),
     ] {
         let listing = format!(
-            "internal (active)\n  interfaces: {members}\n  services: mdns ssh\n  ports: 80/tcp\n\npublic\n  {public}\n"
+            "internal (active)\n  interfaces: {members}\n  services: mdns ssh\n  ports: 80/tcp\n  protocols: vrrp\n\n\
+             public\n  {public}\n"
         );
         let mut host = Host::new().with_vmac().master(VMAC);
         host.observation.firewalld =
             Some(Firewalld { zones: Some(Zones::parse("public\n", &listing)), has_strict_rpfilter: true });
         let findings = host.report().instances.remove(0).findings;
         assert_eq!(Vec::from_iter(findings.iter().map(|one| one.commands.concat())), expected, "{listing}");
+    }
+}
+
+#[test]
+fn a_vmac_is_moved_only_to_a_zone_that_accepts_adverts() {
+    let commands = ["--add-protocol=vrrp", "--change-interface=renamed.51"]
+        .map(|option| format!("firewall-cmd --zone=internal {option}"));
+    for (setting, expected) in [
+        ("protocols: igmp", &commands[..]),
+        ("services: vrrp", &commands[1..]),
+        ("target: ACCEPT", &commands[1..]),
+        (r#"rule protocol value="vrrp" accept"#, &commands[1..]),
+    ] {
+        let listing = format!("internal\n  interfaces: eth0\n  ports: 80/tcp\n  {setting}\npublic\n");
+        let mut host = Host::new().with_vmac().master(VMAC);
+        host.observation.firewalld =
+            Some(Firewalld { zones: Some(Zones::parse("public", &listing)), has_strict_rpfilter: false });
+        assert_eq!(host.finding().commands, expected, "{setting}");
     }
 }

@@ -275,7 +275,7 @@ impl Code {
                 "etcd_unavailable",
                 Warning,
                 "etcd unavailable",
-                "Check etcd with `etcdctl endpoint health`, then the `lease` block's endpoints and \
+                "Check etcd with `etcdctl --endpoints URL endpoint health`, then the `lease` block's endpoints and \
                  credentials. If etcd was rebuilt, reload every node, the master first. Without etcd a node takes over \
                  only with `on_store_loss vrrp`.",
             ),
@@ -297,7 +297,8 @@ impl Code {
                 "fencing_unavailable",
                 Warning,
                 "Fencing unavailable",
-                "Check the BMC and the parameters in the `fence` block.",
+                "Check the BMC and the parameters in the `fence` block. vrrpd tests its own fence device again \
+                 every minute.",
             ),
             Self::ServiceFailed => (
                 "service_failed",
@@ -347,8 +348,8 @@ impl Code {
                 "sync_daemon_failed",
                 Warning,
                 "IPVS sync daemon not running",
-                "Check the interface and the settings in `lvs_sync_daemon`. Until then a failover drops \
-                 established connections.",
+                "Check the interface and the settings in `lvs_sync_daemon`, then run `vrrpd reload`. Until then a \
+                 failover drops established connections.",
             ),
             Self::ConfigError => (
                 "config_error",
