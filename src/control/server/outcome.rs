@@ -19,8 +19,8 @@ use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
 /// The state of this node after a command that was undone incompletely.
 const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
 /// The advice after a handover that no node has answered.
-const CHECK_PEER: &str =
-    "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance";
+const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance, \
+    and with `vrrpd doctor` here that no firewall drops its adverts";
 
 /// Converts the VRRP engine's reply to an operator command into a message and a success or failure. The
 /// command succeeds only if it did so for every instance that it named.
@@ -39,7 +39,10 @@ pub fn confirmed_outcome_of(reply: &OperatorReply, progress: &[Progress], peers:
         },
         OperatorReply::Busy(name) => Outcome::refused(
             RefusalReason::Busy,
-            format!("{name}: another command is still in progress; try again when it has finished"),
+            format!(
+                "{name}: another command is still in progress; try again when it has finished, or add \
+                 --release to skip a `preempt_delay`"
+            ),
         ),
         OperatorReply::Service(reply) => service_outcome(reply),
         OperatorReply::Ended(outcomes) if outcomes.is_empty() => {
@@ -250,7 +253,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             format!("{name} became MASTER here, but its services have not started; check `vrrpd status`")
         }
         TargetOutcome::Cancelled => {
-            format!("{name}: canceled by a later command before a peer had started the services")
+            format!("{name}: canceled by a later command before a peer had completed the takeover")
         }
         TargetOutcome::InMaintenanceUnverified(_) => {
             format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")

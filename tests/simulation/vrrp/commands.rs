@@ -337,6 +337,26 @@ fn a_command_with_a_duration_expires() {
 }
 
 #[test]
+fn a_release_cancels_a_switchover_that_waits_for_the_preempt_delay() {
+    for action in [
+        OperatorAction::SwitchOver { release: true },
+        OperatorAction::EnterMaintenance { release: true, force: true },
+    ] {
+        let mut lan = Lan::settled(5, &pair("preempt_delay 300"));
+        for (number, action) in [(1, SWITCH), (2, action)] {
+            assert_eq!(lan.owners(), [0]);
+            lan.sim.send_command(0, command(number, &["VI"], action)).unwrap();
+            lan.run_for(secs(10));
+        }
+        assert_eq!(lan.owners(), [1], "{action:?}");
+        let cancelled = OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Cancelled)]);
+        assert_eq!(lan.sim.take_replies(0)[0], (1, cancelled));
+        lan.run_for(secs(600));
+        assert_eq!((lan.owners(), lan.sim.observer.split_brain), (vec![1], Duration::ZERO));
+    }
+}
+
+#[test]
 fn a_command_is_rejected_while_another_is_in_progress() {
     let mut lan = Lan::settled(5, &pair(""));
     let request = |number, task| command(number, &["VI"], task);

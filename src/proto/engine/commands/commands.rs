@@ -130,7 +130,9 @@ impl Commands {
         );
         let slots = named_slots(&command.names, view).ok()?;
         let unit = Unit::new(view, &slots);
-        if !needs_peer || !unit.takeovers().peer_needs_grant() || unit.ids().any(|id| self.is_busy(id, false))
+        if !needs_peer
+            || !unit.takeovers().peer_needs_grant()
+            || unit.ids().any(|id| self.is_busy(id, command))
         {
             return None;
         }
@@ -167,7 +169,7 @@ impl Commands {
             // The only member of a sync group is reported under its own name.
             let name =
                 view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
-            if slots.iter().any(|slot| self.is_busy(view.instances.id(*slot), cancels_wait(command))) {
+            if slots.iter().any(|slot| self.is_busy(view.instances.id(*slot), command)) {
                 return Err(OperatorReply::Busy(name));
             }
             seen.extend(slots.iter().copied());
@@ -184,10 +186,9 @@ impl Commands {
         Ok(targets)
     }
 
-    /// Whether a new operator command for instance `id` must be rejected because an earlier one is in progress. With
-    /// `cancels_wait`, a switchover that is only waiting for the peer's services does not count.
-    fn is_busy(&self, id: InstanceId, cancels_wait: bool) -> bool {
-        self.switchovers_of(id).any(|switchover| !(cancels_wait && switchover.awaits_peer()))
+    /// Whether `command` must be rejected for instance `id`, because an earlier one is in progress that it cannot cancel.
+    fn is_busy(&self, id: InstanceId, command: &OperatorCommand) -> bool {
+        self.switchovers_of(id).any(|switchover| !switchover.is_cancelled_by(command.action))
             || self.deferred.iter().any(|(_, ids)| ids.contains(&id))
     }
 
@@ -202,9 +203,7 @@ impl Commands {
         out: &mut Vec<CommandEffect>,
     ) -> Progress {
         let unit = Unit::new(view, &target.slots);
-        if cancels_wait(command) {
-            self.cancel(unit, view, out);
-        }
+        self.cancel(command.action, unit, view, out);
         let is_master = unit.is_master();
         // A command without names skips the targets to which it does not apply.
         let is_for_all = command.names.is_empty();
@@ -319,10 +318,21 @@ impl Commands {
         })
     }
 
-    /// Cancels the switchovers in progress for the instance or sync group `unit`.
-    fn cancel(&mut self, unit: Unit<'_>, view: CommandView<'_>, out: &mut Vec<CommandEffect>) {
+    /// Cancels the switchovers of the instance or sync group `unit` that give way to `action`.
+    fn cancel(
+        &mut self,
+        action: OperatorAction,
+        unit: Unit<'_>,
+        view: CommandView<'_>,
+        out: &mut Vec<CommandEffect>,
+    ) {
         for id in unit.ids() {
-            if let Some(index) = self.switchovers.iter().position(|switchover| switchover.includes(id)) {
+            let gives_way =
+                |switchover: &Switchover| switchover.includes(id) && switchover.is_cancelled_by(action);
+            if let Some(index) = self.switchovers.iter().position(gives_way) {
+                if unit.admin_state() == AdminState::Yielding {
+                    out.push(unit.set_state(AdminOverride::default()));
+                }
                 let switchover = self.switchovers.remove(index);
                 self.finish(switchover, TargetOutcome::Cancelled, view, out);
             }
@@ -370,12 +380,6 @@ fn renewed_maintenance(command: &OperatorCommand, unit: Unit<'_>) -> AdminOverri
         maintenance.info = Arc::new(CommandInfo { at: earlier.at, by, reason, ..*command.info });
     }
     maintenance
-}
-
-/// Whether `command` undoes a switchover or maintenance. Such a command may cancel the wait for a peer's
-/// services, which can take minutes.
-fn cancels_wait(command: &OperatorCommand) -> bool {
-    matches!(command.action, OperatorAction::Return | OperatorAction::LeaveMaintenance)
 }
 
 /// Returns the sorted indexes of the named instances and sync group members, or of all instances if there are

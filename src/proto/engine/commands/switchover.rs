@@ -6,7 +6,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{Abort, AdminOverride, DegradedPeer, OperatorCommand, TargetOutcome};
+use super::message::{Abort, AdminOverride, DegradedPeer, OperatorAction, OperatorCommand, TargetOutcome};
 use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
@@ -177,9 +177,21 @@ impl Switchover {
         self.service_move().is_some()
     }
 
-    /// Whether this switchover has released the VIP and only waits for the peer to start its services.
-    pub(super) fn awaits_peer(&self) -> bool {
-        self.service_move().is_some_and(ServiceMove::awaits_peer)
+    /// Whether a later command may end this switchover, because that only waits for something that can take minutes:
+    /// the peer's services, or a `preempt_delay`.
+    pub(super) fn is_cancelled_by(&self, action: OperatorAction) -> bool {
+        match action {
+            OperatorAction::Return | OperatorAction::LeaveMaintenance => {
+                self.service_move().is_some_and(ServiceMove::awaits_peer)
+            }
+            OperatorAction::SwitchOver { release }
+            | OperatorAction::ForceSwitchOver { release }
+            | OperatorAction::VerifiedHandover { release, .. }
+            | OperatorAction::EnterMaintenance { release, .. } => {
+                release && matches!(self.stage, Stage::Yielding)
+            }
+            OperatorAction::Announce | OperatorAction::ConfirmFenced | OperatorAction::Service(_) => false,
+        }
     }
 
     /// Whether the instances' `vrrp_takeover` blocks must stop their services, so that a peer can take over.
