@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use vrrpd_model::units::{MacAddr, Priority, Vrid};
 
-use crate::health::Code;
+use crate::health::{Code, Severity};
 use crate::packet::{DecodeError, TrailerError};
 
 /// A lasting conflict between an instance and another host.
@@ -48,8 +48,10 @@ pub enum Difference {
     Authentication,
     /// The two routers have different advert intervals. Only in VRRPv2: a VRRPv3 backup adopts the master's.
     Interval,
-    /// The two routers advertise different lists of VIPs.
+    /// The two routers have no VIP in common, so they probably belong to different clusters.
     Addresses,
+    /// The two routers have only some VIPs in common, as while one is being added node by node.
+    SomeAddresses,
     /// The `auth_hmac` timestamps are outside `time_window`. The key is not checked then.
     Clock,
     /// The `auth_hmac` key is right, but the timestamps are not later than one that was accepted before.
@@ -101,9 +103,20 @@ impl Conflict {
             Self::ForeignRouter(..) if is_master => &[Code::SplitBrain, Code::VridMismatch],
             Self::ForeignRouter(..) => &[Code::VridMismatch],
             // Adverts with other addresses are accepted, so the election still works.
-            Self::Disagreement(_, Difference::Addresses) => &[Code::ConfigMismatch],
+            Self::Disagreement(_, Difference::Addresses | Difference::SomeAddresses) => {
+                &[Code::ConfigMismatch]
+            }
             Self::Disagreement(..) if is_master => &[Code::SplitBrain, Code::ConfigMismatch],
             Self::Disagreement(..) => &[Code::ConfigMismatch],
+        }
+    }
+
+    /// Returns the severity of the problem `code`, one of [`Self::problem_codes`].
+    pub fn severity(self, code: Code) -> Severity {
+        if matches!(self, Self::Disagreement(_, Difference::SomeAddresses)) {
+            Severity::Warning
+        } else {
+            code.severity()
         }
     }
 
@@ -114,7 +127,7 @@ impl Conflict {
 
     /// Whether the other host has one of the VIPs, as a master or as a duplicate address.
     pub fn shows_holder(self) -> bool {
-        !matches!(self, Self::Disagreement(_, Difference::Addresses))
+        !matches!(self, Self::Disagreement(_, Difference::Addresses | Difference::SomeAddresses))
     }
 
     /// Returns the cause of the problem `code`, one of [`Self::problem_codes`]. If another problem names the reason
@@ -223,7 +236,7 @@ impl fmt::Display for Conflict {
                         ("a different authentication type, password or key", REJECTED)
                     }
                     Difference::Interval => ("a different advert interval (`advert_int`)", REJECTED),
-                    Difference::Addresses => ("a different list of VIPs", ""),
+                    Difference::Addresses | Difference::SomeAddresses => ("a different list of VIPs", ""),
                     Difference::Clock => ("a clock offset above the `time_window` of `auth_hmac`", REJECTED),
                     Difference::Timestamps => {
                         ("a clock that was set back, or a host replays its adverts", REJECTED)

@@ -833,7 +833,11 @@ impl Instance {
             if self.log_limiter.admit(now, PacketMessage::AddressList) {
                 self.warn_of_other_addresses(from, advert);
             }
-            let conflict = Conflict::Disagreement(from, Difference::Addresses);
+            let is_peer = advert.listing.iter().any(|theirs| self.own_addresses().any(|own| own == theirs));
+            let conflict = Conflict::Disagreement(
+                from,
+                if is_peer { Difference::SomeAddresses } else { Difference::Addresses },
+            );
             self.record_router_conflict(now, conflict, advert.interval.duration(), out);
         }
         same_interval && same_form && same_addresses

@@ -120,6 +120,7 @@ impl ProblemView<'_> {
             let first = *self.groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
             let problem = |code: &Code| {
                 Problem::new(*code, ObjectKind::Instance, self.name(first), since, conflict.cause(*code))
+                    .with_severity(conflict.severity(*code))
                     .affecting([self.name(slot)])
             };
             out.extend(conflict.problem_codes(instance.is_master()).iter().map(problem));

@@ -2,7 +2,7 @@
 
 use vrrpd_proto::health::Code;
 
-use super::site::{LIMIT, Site, VIP, critical};
+use super::site::{LIMIT, Site, VIP, critical, warning};
 use crate::harness::lab::Lab;
 
 /// Drops all VRRP packets at a netfilter `hook` of node `number`.
@@ -74,6 +74,16 @@ fn different_passwords_are_reported() {
 #[test]
 fn different_advert_intervals_are_reported() {
     assert_mismatch_is_reported("advert_int 1", "advert_int 2", Code::ConfigMismatch, "interval");
+}
+
+#[test]
+fn other_vips_are_critical_only_if_the_nodes_share_none() {
+    let lab = Lab::new(2);
+    let mut site = Site::start(&lab, "", "");
+    site.reload_with(2, "10.0.0.100/24", "10.0.0.100/24\n10.0.0.101/24");
+    site.assert_reports(2, warning(Code::ConfigMismatch, "web", "list of VIPs"));
+    site.reload_with(2, "10.0.0.100/24", "10.0.0.101/24");
+    site.assert_reports(2, critical(Code::ConfigMismatch, "web", "list of VIPs"));
 }
 
 #[test]
