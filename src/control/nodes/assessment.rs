@@ -2,7 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Node, NodeInstance};
+use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Effect, Node, NodeInstance};
 
 use super::cluster::{Cluster, Member};
 use super::drift;
@@ -22,6 +22,8 @@ pub struct Assessment<'a> {
     pub vips: Vec<VipStatus>,
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
+    /// By the name of a virtual router, a difference that would let two other nodes both become its master.
+    pub(super) latent_splits: HashMap<&'a str, String>,
 }
 
 impl<'a> Assessment<'a> {
@@ -71,14 +73,24 @@ impl<'a> Assessment<'a> {
                 position.filter(|position| drift::shows_nat(found, nodes, &table.routers[*position]))
             })
             .collect();
+        let mut latent_splits = HashMap::new();
         for (found, nodes, position) in located {
             if !(found.may_be_nat && position.is_some_and(|position| behind_nat.contains(&position))) {
                 let router = position.map(|position| &table.routers[position]);
-                findings.extend(drift::finding(&cluster, found, nodes, router));
+                let Some(finding) = drift::finding(&cluster, found, nodes, router) else { continue };
+                if let (Effect::SplitBrain, Some(router), (node, Some(other))) = (found.effect, router, nodes)
+                    && [node, other].into_iter().all(|node| {
+                        !cluster.is_local(node)
+                            && router.instances[node].is_some_and(InstanceReport::is_electable)
+                    })
+                {
+                    latent_splits.entry(router.name).or_insert_with(|| finding.text.clone());
+                }
+                findings.push(finding);
             }
         }
         findings.sort_by_key(|finding| finding.kind);
-        Self { routers: table.routers, vips, findings }
+        Self { routers: table.routers, vips, findings, latent_splits }
     }
 }
 

@@ -94,7 +94,7 @@ impl HandoverQuery {
         let Some((local, report)) = local.and_then(|local| Some((local, views[local].report()?))) else {
             return HandoverAnswer::Unverified;
         };
-        let routers = Assessment::of(views).routers;
+        let Assessment { routers, latent_splits, .. } = Assessment::of(views);
         let own = routers.iter().filter(|router| router.instances[local].is_some());
         let mut ungrouped: HashMap<&str, _> = own.clone().map(|router| (router.name, router)).collect();
         let mut units = Vec::new();
@@ -105,7 +105,7 @@ impl HandoverQuery {
         let single = own.filter(|router| ungrouped.contains_key(router.name));
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
-        let handover = Handover { cluster: Cluster::new(views), views, local };
+        let handover = Handover { cluster: Cluster::new(views), views, local, latent_splits };
         let (Self::Before { to, .. } | Self::After { to, .. }) = self;
         let target = to.as_deref().and_then(|name| find_node(views, name));
         match self {
@@ -143,6 +143,7 @@ struct Handover<'a> {
     cluster: Cluster<'a>,
     views: &'a [NodeView],
     local: usize,
+    latent_splits: HashMap<&'a str, String>,
 }
 
 impl Handover<'_> {
@@ -166,7 +167,14 @@ impl Handover<'_> {
         let mut is_verified = !moved.is_empty() || target.is_some();
         let (mut lines, mut first_remedy) = (Vec::new(), None);
         for unit in moved {
-            match succession.forecast(&unit.routers, target) {
+            let forecast = match unit.routers.iter().find_map(|router| self.latent_splits.get(router.name)) {
+                Some(difference) => Forecast::Refused {
+                    reason: format!("two nodes could take over, because {difference}"),
+                    remedy: "Correct their configurations, or put one of them into maintenance",
+                },
+                None => succession.forecast(&unit.routers, target),
+            };
+            match forecast {
                 Forecast::Standby => {}
                 Forecast::Unknown => is_verified = false,
                 Forecast::Refused { reason, remedy } => {
@@ -229,8 +237,12 @@ impl Handover<'_> {
         if self.is_held_here(router) {
             return Progress::Stuck("this node is MASTER".to_owned());
         }
+        let masters: Vec<_> = router.masters().collect();
+        if let Some(nodes) = self.cluster.list(masters.iter()).filter(|_| masters.len() > 1) {
+            return Progress::Stuck(format!("{nodes} are MASTER at the same time"));
+        }
         let mut peers = router.members().filter(|(node, _)| *node != self.local);
-        let master = router.masters().next();
+        let master = masters.first().copied();
         let is_waiting = |(_, instance): &(usize, &InstanceReport)| instance.waits_for.is_some();
         let Some((node, instance)) = master.or_else(|| peers.find(is_waiting)) else {
             if !self.cluster.is_complete() || matches!(Holder::of(router, &self.cluster), Holder::Address(_))

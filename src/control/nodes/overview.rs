@@ -17,7 +17,7 @@ const MAX_EXTRA_FINDINGS: usize = 1000;
 
 /// Assesses the nodes and describes the result.
 pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
-    let Assessment { mut routers, vips, findings: all_findings } = Assessment::of(views);
+    let Assessment { mut routers, vips, findings: all_findings, .. } = Assessment::of(views);
     let total = routers.len() + all_findings.len();
     let own =
         routers.iter().filter(|router| router.members().any(|(node, _)| views[node].is_local())).count();

@@ -132,6 +132,11 @@ impl InstanceReport {
         self.state == state_name(state)
     }
 
+    /// Whether the instance would take part in an election.
+    pub(super) fn is_electable(&self) -> bool {
+        self.is(State::Backup) && !self.maintenance && !self.abstains
+    }
+
     fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
         let services = self.services.iter_mut().flat_map(|service| [&mut service.name, &mut service.state]);
         [&mut self.name, &mut self.state]

@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
+use super::report::InstanceReport;
 use super::router::{Obstacle, VirtualRouter};
 use super::view::NodeView;
 
@@ -124,7 +125,7 @@ impl<'a> Succession<'a> {
                 (format!("it has `nopreempt`, so {rival} would take over"), "Add --release")
             } else {
                 let why = format!("{rival} has the same or a higher priority");
-                (why, "Put that node into maintenance first")
+                (why, "Put that node into maintenance first; it can preempt when that ends")
             }
         } else {
             return Forecast::Standby;
@@ -146,7 +147,7 @@ impl<'a> Succession<'a> {
     fn highest(&self, routers: &Routers<'_>, include: impl Fn(usize) -> bool) -> BTreeSet<usize> {
         let is_electable = |node: usize| {
             let mut instances = routers.iter().filter_map(|router| router.instances[node]);
-            instances.all(|one| one.is(State::Backup) && !one.maintenance && !one.abstains)
+            instances.all(InstanceReport::is_electable)
         };
         let nodes: Vec<usize> =
             self.partners(routers).filter(|node| is_electable(*node) && include(*node)).collect();

@@ -373,6 +373,23 @@ fn a_handover_is_refused_if_the_next_master_is_known_to_be_worse() {
 }
 
 #[test]
+fn a_handover_is_refused_if_the_other_nodes_exchange_no_adverts() {
+    let node = |number, peers, state| {
+        let lines = format!("unicast_src_ip 10.0.0.{number}\nunicast_peer {{\n{peers}\n}}");
+        Some(report(number, &block(WEB, &lines), state))
+    };
+    for (third, expected) in [("backup", "two nodes could take over"), ("backup maintenance", "Verified")] {
+        let nodes = [
+            node(1, "10.0.0.2\n10.0.0.3", "master"),
+            node(2, "10.0.0.1", "backup"),
+            node(3, "10.0.0.1", third),
+        ];
+        let text = before(&views(nodes), &[], Some("lb2"), false);
+        assert!(text.contains(expected), "{third}: {text}");
+    }
+}
+
+#[test]
 fn a_sync_group_needs_one_node_that_can_take_all_its_members() {
     let text = block(WEB, "") + &block(("db", 52, "192.0.2.101"), "");
     let text = text + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
@@ -393,6 +410,7 @@ fn a_takeover_is_complete_when_the_new_master_has_the_vip_and_its_services() {
     let progress = |views: &[NodeView]| format!("{:?}", query.answer(views));
     assert!(progress(&cluster("backup, backup, master")).contains("Stuck(\"lb3 took over instead of lb2"));
     assert!(progress(&cluster("backup, master a")).contains("Failing(\"check a is failing on lb2"));
+    assert!(progress(&cluster("backup, master, master")).contains("Stuck(\"lb2 and lb3 are MASTER"));
     assert!(progress(&cluster("backup, ?")).contains("Unknown"));
     assert!(progress(&cluster("backup, fault a")).contains("Stuck(\"no node holds the VIP: lb2 is in FAULT"));
     for (holds_vip, state, expected) in [
