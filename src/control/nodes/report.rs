@@ -69,8 +69,8 @@ pub struct InstanceReport {
     /// The IP or MAC address of a host that has a VIP of this master too, as adverts, ARP or neighbor discovery show.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second_holder: Option<String>,
-    /// Whether a check or tracked process has been failing for longer than a failover takes, or a virtual server on a
-    /// VIP of this master has no quorum.
+    /// Whether a check, tracked process or service has been failing for longer than a failover takes, or a virtual
+    /// server on a VIP of this master has no quorum.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub service_down: bool,
     /// What is failing, with or without a weight, such as `check haproxy` or `service db`. Nodes compare these strings.

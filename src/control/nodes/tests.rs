@@ -165,6 +165,20 @@ fn the_verdict_combines_reports_and_adverts() {
 }
 
 #[test]
+fn advice_depends_on_what_is_known_about_the_other_nodes() {
+    for (states, expected) in [
+        ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1. Repair"),
+        ("master a +lasting, backup a", "is failing on lb1. Repair"),
+        ("backup maintenance +silence, ?", "on lb1 if no other node has the VIP"),
+        ("master, backup maintenance +silence", "lb2 is in maintenance and receives no adverts"),
+    ] {
+        let vip = Assessment::of(&cluster(states)).vips.remove(0);
+        let text = format!("{}. {}", vip.message, vip.remedy.unwrap_or_default());
+        assert!(text.contains(expected), "{states}: {text}");
+    }
+}
+
+#[test]
 fn reports_from_before_and_after_a_failover_are_neither_two_masters_nor_none() {
     for state in ["master", "backup"] {
         for (changed, count) in [(NOW - 2, 0), (NOW - 4, 1)] {

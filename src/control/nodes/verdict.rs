@@ -143,6 +143,15 @@ impl<'a> VerdictBuilder<'a> {
                 None => standbys.push(member),
             }
         }
+        if let (VipVerdict::MasterFailing, Some(remedy), Some(report)) =
+            (self.status.verdict, &mut self.status.remedy, report)
+            && standbys.iter().any(|(_, standby)| standby.failing.is_empty())
+        {
+            remedy.insert_str(
+                0,
+                &format!("Run `vrrpd switchover --release {}` on {holder}. ", argument(report)),
+            );
+        }
         if let Some(standbys) = self.cluster.list(standbys.iter()) {
             self.conclude(VipVerdict::Served, &format!("{served}, with {standbys} as standby"));
             self.add_degraded(obstacles);
@@ -158,7 +167,11 @@ impl<'a> VerdictBuilder<'a> {
 
     fn no_standby(&mut self, obstacles: &[(usize, Obstacle<'_>)], holder: Option<usize>) {
         let known = obstacles.iter().map(|(node, obstacle)| {
-            (*node, obstacle.describe(self.cluster.label(*node)), *obstacle == Obstacle::Maintenance)
+            let mut text = obstacle.describe(self.cluster.label(*node));
+            if self.router.instances[*node].is_some_and(|one| one.no_master && one.maintenance) {
+                text += " and receives no adverts from the master";
+            }
+            (*node, text, *obstacle == Obstacle::Maintenance)
         });
         let (nodes, mut reasons, planned): (Vec<_>, Vec<_>, Vec<_>) =
             known.chain(self.cluster.unknown()).collect();
@@ -176,15 +189,18 @@ impl<'a> VerdictBuilder<'a> {
 
     fn no_master(&mut self) {
         let mut text = format!("is on no node: {}", self.describe_nodes());
-        if !self.cluster.is_listed() || !self.cluster.is_complete() {
+        // A firewall may hide the adverts of a node that gives no report.
+        let is_certain = self.cluster.is_listed() && self.cluster.is_complete();
+        if !is_certain {
             text += "; no adverts arrive from another node";
         }
         let in_maintenance = self.router.members().find(|(_, one)| one.maintenance && one.is(State::Backup));
         let remedy = match in_maintenance {
             Some((node, instance)) => format!(
-                "Run `vrrpd maintenance off {}` on {}, or repair another node.",
-                quote(&instance.name).as_deref().unwrap_or("--all"),
-                self.cluster.label(node)
+                "Run `vrrpd maintenance off {}` on {}{}, or repair another node.",
+                argument(instance),
+                self.cluster.label(node),
+                if is_certain { "" } else { " if no other node has the VIP" }
             ),
             None => "Repair what `vrrpd status` reports on any of the nodes.".to_owned(),
         };
@@ -233,4 +249,9 @@ impl<'a> VerdictBuilder<'a> {
             text: format!("{} {predicate}", self.router.name),
         }
     }
+}
+
+/// Returns the argument that selects `instance` in a command.
+fn argument(instance: &InstanceReport) -> String {
+    quote(&instance.name).as_deref().unwrap_or("--all").to_owned()
 }

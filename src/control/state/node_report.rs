@@ -8,6 +8,7 @@ use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
 use vrrpd_proto::takeover::lease::BlockedBy;
+use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, State};
 
 use super::cache::StateCache;
@@ -24,6 +25,7 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
     let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
     let mut without_quorum: HashMap<String, &str> = HashMap::new();
+    let mut failed_services = Vec::new();
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
@@ -32,10 +34,11 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             let server = problem.object().name.as_str();
             without_quorum.extend(split_server_name(server).map(|(vip, _)| (vip.ip().to_string(), server)));
         } else if let Some(failure) = failure(problem) {
-            if matches!(problem.code(), Code::CheckFailed | Code::TrackProcessFailed)
-                && now - cache.clock().at(problem.since()).0 >= FAILOVER_GRACE
-            {
-                service_down.extend(instances.clone());
+            match problem.code() {
+                _ if now - cache.clock().at(problem.since()).0 < FAILOVER_GRACE => {}
+                Code::CheckFailed | Code::TrackProcessFailed => service_down.extend(instances.clone()),
+                Code::ServiceFailed => failed_services.push(&problem.object().name),
+                _ => {}
             }
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
@@ -50,6 +53,10 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
         let (is_master, master) = (status.state == State::Master, other_master(status));
         let failed_server = described.vips().find_map(|vip| without_quorum.get(vip)).filter(|_| is_master);
         failing.extend(failed_server.map(|server| format!("virtual server {server}")));
+        let services: Vec<_> = services(status).collect();
+        // The problem outlasts the recovery of a service for as long as it lowers the priority.
+        let is_down =
+            |one: &ServiceReport| !one.is(ServiceState::Running) && failed_services.contains(&&one.name);
         InstanceReport {
             name: name.to_owned(),
             state: state_name(status.state).to_owned(),
@@ -69,10 +76,12 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             master: master.filter(|_| !is_master),
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
-            service_down: service_down.contains(name) || failed_server.is_some(),
+            service_down: service_down.contains(name)
+                || failed_server.is_some()
+                || services.iter().any(is_down),
             failing,
             waits_for: waits_for(status),
-            services: services(status).collect(),
+            services,
         }
     });
     let checks = monitors::all(cache).checks.into_iter();

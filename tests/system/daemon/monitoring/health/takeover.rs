@@ -6,6 +6,7 @@ use vrrpd_proto::health::Code;
 use super::site::{LIMIT, Site, critical, warning};
 use super::views::LISTENER;
 use crate::daemon::takeover::services::Agents;
+use crate::harness::cli::run_command;
 use crate::harness::etcd_server::{self, Etcd};
 use crate::harness::lab::Lab;
 
@@ -21,6 +22,20 @@ fn start_with_services<'a>(lab: &'a Lab, agents: &Agents) -> Site<'a> {
     // `app` starts only after the VIP has been added.
     lab.wait(LIMIT, "both services run on node 1", || agents.is_active(site.node(1), 1));
     site
+}
+
+#[test]
+fn a_service_that_the_master_keeps_retrying_is_an_outage() {
+    let (lab, agents) = (Lab::new(2), Agents::new());
+    let site = start_with_services(&lab, &agents);
+    site.reload_with(1, "vrrp_service app {", "vrrp_service app {\non_fail retry");
+    site.command(1, &["reload"]);
+    agents.set_flag(1, "app.fail-start");
+    agents.remove_file(1, "app.runs");
+    lab.wait(LIMIT, "the master is CRITICAL", || {
+        run_command(site.node(1), &["status", "--check"]).0 == Some(2)
+    });
+    site.wait_for_verdict(1, "master_failing");
 }
 
 #[test]
