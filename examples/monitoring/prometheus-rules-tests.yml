@@ -172,3 +172,33 @@ tests:
         eval_time: 25h
         exp_samples:
           - {labels: '{alertname="VrrpMaintenanceForgotten", severity="info"}', value: 1}
+
+  - name: a crash loop pages although the service is up at every evaluation
+    interval: 10s
+    input_series:
+      - series: vrrpd_vip_verdict{job="vrrpd", instance="a", name="web", verdict="master_failing", severity="critical"}
+        values: _ 1x4 stale 1x4 stale 1x4 stale 1x4 stale
+      - series: vrrpd_vip_verdict{job="vrrpd", instance="a", name="web", verdict="served", severity="ok"}
+        values: 1 stale _x4 1 stale _x4 1 stale _x4 1 stale _x4 1x12
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples:
+          - {labels: '{alertname="VrrpMasterFailing", severity="critical"}', value: 1}
+      - expr: *firing
+        eval_time: 5m
+        exp_samples: []
+
+  - name: a node that receives no adverts does not page while the master is scraped
+    interval: 1m
+    input_series:
+      - series: vrrpd_vip_verdict{job="vrrpd", instance="a", name="web", vrid="51", address="10.0.0.100", verdict="served"}
+        values: 1x10
+      - series: vrrpd_instance_state{job="vrrpd", instance="a", name="web", state="master"}
+        values: 1x10
+      - series: vrrpd_vip_verdict{job="vrrpd", instance="b", name="web", vrid="51", address="10.0.0.100", verdict="no_master"}
+        values: 1x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples: []

@@ -23,11 +23,18 @@ groups:
             or (vrrpd:vip_without_other_holder and on (job, instance, name) vrrpd_vip_verdict{verdict="unknown"})
           )
 
+      # A master outweighs a node whose firewall drops its adverts.
       # The last condition covers a holder whose version of vrrpd exports no verdict.
       - alert: VrrpNobodyServes
         expr: |
           group by (job, name, vrid, address) (
-            vrrpd_vip_verdict{verdict="no_master"}
+            (
+              vrrpd_vip_verdict{verdict="no_master"}
+              unless on (job, vrid, address) (
+                vrrpd_vip_verdict{verdict!="no_master", address!="", address!~"fe80:.*"}
+                and on (job, instance, name) vrrpd_instance_state{state="master"} == 1
+              )
+            )
             or (
               vrrpd:vip_without_other_holder
               unless on (job, vrid, address) vrrpd_vip_verdict{verdict!="unknown"}
@@ -58,8 +65,18 @@ groups:
           summary: "Split brain: several nodes hold the VIP {{ $labels.address }} (VRID {{ $labels.vrid }})"
           description: "Run `vrrpd doctor` on each node, and allow VRRP (IP protocol 112) in both directions."
 
+      # The second part covers a service in a crash loop, whose brief recoveries would reset the alert.
       - alert: VrrpMasterFailing
-        expr: group by (job, name, vrid, address) (vrrpd_vip_verdict{verdict="master_failing", severity="critical"})
+        expr: |
+          group by (job, name, vrid, address) (
+            vrrpd_vip_verdict{verdict="master_failing", severity="critical"}
+            or (
+              max_over_time(vrrpd_vip_verdict{verdict="master_failing", severity="critical"}[2m])
+              and on (job, instance, name)
+                sum by (job, instance, name) (count_over_time(vrrpd_vip_verdict{verdict="master_failing"}[2m]))
+                / sum by (job, instance, name) (count_over_time(vrrpd_vip_verdict[2m])) > 0.7
+            )
+          )
         for: 1m
         labels:
           severity: critical
