@@ -47,7 +47,7 @@ pub enum UnitWarning {
     Masked,
     #[error(
         "is enabled through `{0}`, so systemd starts it on every node, not only on the MASTER; disable it \
-         (for a mount in /etc/fstab, add `noauto`)"
+         (for a mount in /etc/fstab, add `noauto` and run `systemctl daemon-reload`)"
     )]
     Enabled(String),
     #[error(

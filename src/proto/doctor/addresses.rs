@@ -213,7 +213,10 @@ impl Addresses<'_> {
         } else {
             "the switch or hypervisor drops them, or its `unicast_peer` lacks this node"
         };
-        format!("no advert arrives from that host; if it is a peer, it blocks outgoing adverts or {path}")
+        format!(
+            "no advert arrives from that host; if it is a peer, its daemon was killed and left the VIP, \
+             it blocks outgoing adverts, or {path}"
+        )
     }
 
     fn removals(&self, holder: IfIndex, vips: &[IpAddr]) -> Vec<String> {

@@ -169,7 +169,7 @@ impl Code {
                 "check_disabled",
                 Warning,
                 "Health check not in effect",
-                "Correct the script's path, permissions, user or first line, or its name in `track_script`, then run \
+                "Correct the script's path, permissions, user or first line, or its line in `track_script`, then run \
                  `vrrpd reload`. While it is not in effect, this check cannot cause a failover.",
             ),
             Self::TrackFileFailed => (
