@@ -4,7 +4,7 @@ use clap::builder::styling::{AnsiColor, Style};
 use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
-use vrrpd_proto::packet::in_words;
+use vrrpd_proto::packet::format_addresses;
 
 use crate::cli::stream::Terminal;
 
@@ -94,7 +94,7 @@ fn advice_lines(finding: &Finding, terminal: Terminal) -> Vec<String> {
 fn router_line(label: &str, router: &Router) -> String {
     let Router { vrid, source, destination, version, priority, .. } = router;
     let (interface, addresses) =
-        (visible(router.interface.as_str()), in_words(router.addresses.iter().copied()));
+        (visible(router.interface.as_str()), format_addresses(router.addresses.iter().copied()));
     let to = if destination.is_multicast() { String::new() } else { format!(" to {destination}") };
     let local = if router.is_local { ", sent by this host" } else { "" };
     format!(

@@ -12,7 +12,7 @@ use super::report::{Finding, MAX_LISTED, bounded};
 use super::shell::{Shell, interface_setting};
 use super::target::Target;
 use super::traffic::Traffic;
-use crate::packet::in_words;
+use crate::packet::format_addresses;
 use crate::track::{Interfaces, StackingKind};
 
 /// What is known about VIPs regardless of the instance.
@@ -155,7 +155,7 @@ impl Addresses<'_> {
     }
 
     fn describe(&self, fault: &Fault, vips: &[IpAddr]) -> Finding {
-        let list = in_words(vips.iter().copied());
+        let list = format_addresses(vips.iter().copied());
         let stray = |message| Finding::new(Code::StrayAddress, message);
         match fault {
             Fault::Duplicate(macs) => {

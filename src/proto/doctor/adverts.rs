@@ -7,7 +7,7 @@ use std::time::Duration;
 use vrrpd_model::units::{IfIndex, Vrid, WirePriority};
 
 use crate::packet::Datagram;
-use crate::packet::vrrp::{glance, is_garbled, stated_interval, vrid};
+use crate::packet::vrrp::{is_garbled, peek, stated_interval, vrid};
 
 /// Maximum number of flows in a log: 255 VRIDs in both families on 32 links.
 const MAX_FLOWS: usize = 16_384;
@@ -51,7 +51,7 @@ pub struct Flow {
 impl AdvertLog {
     /// Records a packet. One that is not an advert, has a wrong checksum or is for VRID 0 is ignored.
     pub fn record(&mut self, at: Duration, interface: IfIndex, datagram: &Datagram<'_>) {
-        let (Ok(vrid), Some((priority, listing))) = (vrid(datagram.payload), glance(datagram)) else {
+        let (Ok(vrid), Some((priority, listing))) = (vrid(datagram.payload), peek(datagram)) else {
             return;
         };
         let version = datagram.payload.first().map_or(0, |first| first >> 4);

@@ -13,7 +13,7 @@ use super::report::{Finding, bounded};
 use super::shell::{SAVE_SYSCTL, Shell, interface_setting};
 use super::target::Target;
 use super::traffic::{FlowRef, Traffic};
-use crate::packet::in_words;
+use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
 /// The inputs for the findings about one instance's adverts.
@@ -180,7 +180,7 @@ impl Delivery<'_> {
             let message = format!(
                 "this host accepts adverts from {} only as an established connection, unless a rule accepts only \
                  packets from the peer's address to this host's",
-                in_words(peers.into_iter())
+                format_addresses(peers.into_iter())
             );
             let mut finding = Finding::new(Code::AdvertsWouldBeDropped, message);
             let effect = "after a reboot, this node would drop them and take the VIP from a healthy master";

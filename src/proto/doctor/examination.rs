@@ -20,7 +20,7 @@ use super::shell::Shell;
 use super::subnets::Subnets;
 use super::target::{self, Target, Unusable};
 use super::traffic::Traffic;
-use crate::packet::in_words;
+use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
 /// The limits on the default duration of a run.
@@ -185,7 +185,7 @@ impl<'a> Examination<'a> {
             skipped.push(unchecked(format!("whether instance {name} has a master"), reason));
         }
         if let Some((_, reason)) = target.unusable_vips.first() {
-            let vips = in_words(target.unusable_vips.iter().map(|(address, _)| *address));
+            let vips = format_addresses(target.unusable_vips.iter().map(|(address, _)| *address));
             skipped.push(unchecked(format!("{vips} of instance {name}"), reason));
         }
         // This is no finding or skipped check, because a healthy master whose peers are switched off looks the same.

@@ -9,7 +9,7 @@ use super::code::Code;
 use super::observation::Observation;
 use super::report::{Finding, Router, bounded};
 use super::traffic::Traffic;
-use crate::packet::in_words;
+use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
 /// Maximum number of routers in a report: every VRID of both families on one link.
@@ -29,7 +29,7 @@ impl Members {
         let foreign =
             traffic.foreign.iter().filter(|(key, flow)| !self.has(key.vrid, key.source, &flow.addresses));
         bounded(foreign.map(|(key, flow)| {
-            let addresses = in_words(flow.addresses.iter().copied());
+            let addresses = format_addresses(flow.addresses.iter().copied());
             let message =
                 format!("{} also uses VRID {}, for other addresses ({addresses})", key.source, key.vrid);
             let note = "give one of the two virtual routers another `virtual_router_id`, on all its nodes";

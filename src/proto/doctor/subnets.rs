@@ -8,7 +8,7 @@ use vrrpd_model::units::{Family, IfIndex, is_link_local};
 
 use super::plan::VipProbe;
 use super::target::Target;
-use crate::packet::in_words;
+use crate::packet::format_addresses;
 use crate::track::Interfaces;
 
 /// The addresses of each interface and family, without VIPs and link-local addresses.
@@ -50,7 +50,7 @@ impl Subnets {
         (!outside.is_empty()).then(|| {
             format!(
                 "no subnet of the interface contains {}; unless clients have a route for that, correct the address or its `dev`",
-                in_words(outside.into_iter())
+                format_addresses(outside.into_iter())
             )
         })
     }

@@ -1880,7 +1880,7 @@ impl InstanceView for TakeoverView<'_> {
 }
 
 fn is_lower_priority_notice(action: &Action) -> bool {
-    matches!(action, Action::Vrrp(_, vrrp::Action::Notify(notice)) if notice.kind == NoticeKind::HeardLowerPriority)
+    matches!(action, Action::Vrrp(_, vrrp::Action::Notify(notice)) if notice.kind == NoticeKind::LowerPriorityAdvert)
 }
 
 /// Sort key for the actions of a shutdown: priority 0 adverts, then removals, then notifications.

@@ -14,8 +14,8 @@ use vrrpd_model::units::{Instant, LogLimit, Vrid, WirePriority};
 
 use super::index::Index;
 use super::instances::Instances;
-use crate::packet::vrrp::{glance, stated_interval};
-use crate::packet::{Datagram, in_words};
+use crate::packet::vrrp::{peek, stated_interval};
+use crate::packet::{Datagram, format_addresses};
 use crate::vrrp::{Conflict, Instance};
 
 /// Minimum time between two log messages about the same virtual router.
@@ -74,7 +74,7 @@ impl ForeignRouters {
         if !self.may_inspect(now) {
             return None;
         }
-        let (WirePriority::Is(priority), listing) = glance(datagram)? else { return None };
+        let (WirePriority::Is(priority), listing) = peek(datagram)? else { return None };
         let (slot, vip) = listing.iter().find_map(|address| Some((index.with_vip(address)?, address)))?;
         let same_vrid = index.with_vrid(vrid);
         // An instance that cannot receive is in FAULT, so another router is expected to be MASTER.
@@ -98,7 +98,7 @@ impl ForeignRouters {
                  {priority} and addresses {}; nodes that share a VIP need the same \
                  `virtual_router_id`{suppressed}",
                 settings.vrid,
-                in_words(listing.iter())
+                format_addresses(listing.iter())
             );
         } else if may_be_copy {
             warn!(

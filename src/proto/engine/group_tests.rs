@@ -362,7 +362,7 @@ fn lower_priority_advert_makes_every_member_announce() {
     }
     host.run_until(3_900);
     let trace = host.receive(4_000, 1, 100);
-    assert_eq!(trace, ["V1 sends 150", "V1 announces", "V1 HeardLowerPriority", "V2 announces"]);
+    assert_eq!(trace, ["V1 sends 150", "V1 announces", "V1 LowerPriorityAdvert", "V2 announces"]);
 }
 
 #[test]

@@ -36,7 +36,7 @@ pub fn calls(notice: &Notice) -> Vec<Call> {
         NoticeKind::Deleted if scripts.reports_deleted => &scripts.deleted,
         // `notify_fault` does not run, because nothing has failed.
         NoticeKind::Deleted => &None,
-        NoticeKind::HeardLowerPriority => &scripts.master_rx_lower_pri,
+        NoticeKind::LowerPriorityAdvert => &scripts.master_rx_lower_pri,
         NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
             &scripts.alert
         }
@@ -100,7 +100,7 @@ mod tests {
             (NoticeKind::Stopped, false, &["stop", "every|x|INSTANCE|VI 1|STOP|100"]),
             (NoticeKind::Deleted, true, &["deleted", "every|x|INSTANCE|VI 1|DELETED|100"]),
             (NoticeKind::Deleted, false, &["every|x|INSTANCE|VI 1|FAULT|100"]),
-            (NoticeKind::HeardLowerPriority, false, &["lower"]),
+            (NoticeKind::LowerPriorityAdvert, false, &["lower"]),
             (NoticeKind::PriorityChanged(State::Master), false, &[]),
             (NoticeKind::Kept(State::Backup), false, &[]),
         ];

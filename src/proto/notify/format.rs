@@ -59,7 +59,7 @@ pub(super) fn fifo_state(notice: &Notice) -> Option<&'static str> {
         NoticeKind::Stopped => Some("STOP"),
         NoticeKind::Deleted if notice.scripts.reports_deleted => Some("DELETED"),
         NoticeKind::Deleted => Some("FAULT"),
-        NoticeKind::HeardLowerPriority => Some("MASTER_RX_LOWER_PRI"),
+        NoticeKind::LowerPriorityAdvert => Some("MASTER_RX_LOWER_PRI"),
         NoticeKind::PriorityChanged(State::Init)
         | NoticeKind::Conflict { .. }
         | NoticeKind::Alert { .. }
@@ -108,7 +108,7 @@ mod tests {
             (NoticeKind::Kept(State::Backup), Some("BACKUP")),
             (NoticeKind::Stopped, Some("STOP")),
             (NoticeKind::Deleted, Some("FAULT")),
-            (NoticeKind::HeardLowerPriority, Some("MASTER_RX_LOWER_PRI")),
+            (NoticeKind::LowerPriorityAdvert, Some("MASTER_RX_LOWER_PRI")),
             (NoticeKind::PriorityChanged(State::Master), Some("MASTER_PRIORITY")),
             (NoticeKind::PriorityChanged(State::Backup), Some("BACKUP_PRIORITY")),
             (NoticeKind::PriorityChanged(State::Fault), Some("BACKUP_PRIORITY")),

@@ -1,12 +1,12 @@
 //! Authentication of VRRP adverts.
 //!
-//! [`Authentication`] applies to sent adverts and [`Proof`] to received ones.
+//! [`Authentication`] applies to sent adverts and [`RequiredAuthentication`] to received ones.
 
 use std::fmt;
 use std::sync::Arc;
 
 use super::authentication_header::HeaderSeal;
-use super::hmac_trailer::{Stamp, TrailerKey, TrailerProof};
+use super::hmac_trailer::{Stamp, TrailerKey, TrailerRequirements};
 use super::password::AUTH_DATA_LEN;
 
 /// How a sent advert is authenticated. Cloning does not allocate.
@@ -24,7 +24,7 @@ pub enum Authentication {
 
 /// The authentication that an instance requires of received adverts.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub enum Proof<'d> {
+pub enum RequiredAuthentication<'d> {
     /// The advert must have no authentication (type 0).
     None,
     /// The advert must have authentication type 1 and this password.
@@ -38,7 +38,7 @@ pub enum Proof<'d> {
         after: u32,
     },
     /// The advert must have a valid `auth_hmac` trailer.
-    Trailer(TrailerProof<'d>),
+    Trailer(TrailerRequirements<'d>),
 }
 
 /// The verified sequence number or timestamp of a received advert, for replay protection.
@@ -71,7 +71,7 @@ impl Authentication {
     }
 }
 
-impl Proof<'_> {
+impl RequiredAuthentication<'_> {
     /// Returns the Auth Type that received adverts must have.
     pub(super) const fn kind(&self) -> u8 {
         match self {
@@ -95,7 +95,7 @@ impl fmt::Debug for Authentication {
 }
 
 /// Formats the required authentication without passwords and keys.
-impl fmt::Debug for Proof<'_> {
+impl fmt::Debug for RequiredAuthentication<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::None => f.write_str("None"),

@@ -7,7 +7,7 @@ use vrrpd_model::units::{AdvertInterval, Family, Seconds};
 
 use super::*;
 use crate::packet::vrrp::decode;
-use crate::packet::{DecodeError, Demands, Freshness, Proof, ipv4_datagram};
+use crate::packet::{DecodeError, Freshness, RequiredAuthentication, Requirements, ipv4_datagram};
 
 const PASSWORD: [u8; 8] = *b"secret\0\0";
 
@@ -42,11 +42,11 @@ fn golden() -> [(u32, Vec<u8>); 4] {
     ]
 }
 
-fn demands(after: u32, multicast: bool) -> Demands<'static> {
-    Demands {
+fn requirements(after: u32, multicast: bool) -> Requirements<'static> {
+    Requirements {
         family: Family::V4,
         interval: AdvertInterval::V2(Seconds::ONE),
-        proof: Proof::Header { password: PASSWORD, after },
+        proof: RequiredAuthentication::Header { password: PASSWORD, after },
         multicast,
         old_group: None,
     }
@@ -54,7 +54,8 @@ fn demands(after: u32, multicast: bool) -> Demands<'static> {
 
 fn receive(packet: &[u8], after: u32) -> Result<Freshness, DecodeError> {
     let datagram = ipv4_datagram(packet)?;
-    decode(&datagram, &demands(after, datagram.destination.is_multicast())).map(|received| received.freshness)
+    decode(&datagram, &requirements(after, datagram.destination.is_multicast()))
+        .map(|received| received.freshness)
 }
 
 #[test]
@@ -117,10 +118,10 @@ fn the_header_must_be_present_exactly_when_configured() {
     let presence = Err(DecodeError::Header(HeaderError::Presence));
     let packet = multicast();
     let datagram = ipv4_datagram(&packet).unwrap();
-    let open = Demands { proof: Proof::None, ..demands(0, true) };
+    let open = Requirements { proof: RequiredAuthentication::None, ..requirements(0, true) };
     assert_eq!(decode(&datagram, &open).map(|_| ()), presence);
     let bare = crate::packet::Datagram { sealed: None, ..datagram };
-    assert_eq!(decode(&bare, &demands(0, true)).map(|_| ()), presence);
+    assert_eq!(decode(&bare, &requirements(0, true)).map(|_| ()), presence);
 }
 
 #[test]
@@ -140,7 +141,7 @@ fn a_packet_cut_short_anywhere_is_refused() {
 fn the_password_does_not_show() {
     let seal = HeaderSeal { password: PASSWORD, sequence: 7 };
     assert_eq!(format!("{seal:?}"), "Header(.., sequence 7)");
-    assert_eq!(format!("{:?}", demands(7, true).proof), "Header(.., after 7)");
+    assert_eq!(format!("{:?}", requirements(7, true).proof), "Header(.., after 7)");
 }
 
 proptest! {
@@ -154,8 +155,8 @@ proptest! {
             packet[16..20].copy_from_slice(&[10, 0, 0, 2]);
         }
         HeaderSeal { password, sequence }.fill(&mut packet);
-        let proof = Proof::Header { password, after: sequence - 1 };
-        let own = Demands { proof, ..demands(0, !unicast) };
+        let proof = RequiredAuthentication::Header { password, after: sequence - 1 };
+        let own = Requirements { proof, ..requirements(0, !unicast) };
         let decoded = |packet: &[u8]| decode(&ipv4_datagram(packet)?, &own).map(|received| received.freshness);
         prop_assert_eq!(decoded(&packet), Ok(Freshness::Sequence(sequence)));
         prop_assert_eq!(ipv4_datagram(&packet).unwrap().source, IpAddr::from(source));

@@ -133,7 +133,7 @@ impl fmt::Debug for TrailerKey {
 
 /// The requirements for the `auth_hmac` trailer of a received advert.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct TrailerProof<'d> {
+pub struct TrailerRequirements<'d> {
     /// The HMAC keys with which a received advert may be signed.
     pub keys: &'d [std::sync::Arc<TrailerKey>],
     /// The current time since the Unix epoch.
@@ -170,7 +170,7 @@ pub enum TrailerError {
     Replayed,
 }
 
-impl TrailerProof<'_> {
+impl TrailerRequirements<'_> {
     /// Verifies the trailer of `message` and returns its timestamp.
     ///
     /// # Errors
@@ -203,6 +203,9 @@ impl TrailerProof<'_> {
         Ok(stamp)
     }
 }
+
+#[deprecated(note = "renamed to `TrailerRequirements`")]
+pub type TrailerProof<'a> = TrailerRequirements<'a>;
 
 #[cfg(test)]
 #[path = "hmac_trailer_tests.rs"]

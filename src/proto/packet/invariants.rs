@@ -7,8 +7,8 @@ use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, MacAddr, Seconds}
 use super::neighbour::{gratuitous_arp, unsolicited_na};
 use super::vrrp::{HEADER_LEN, decode, vrid};
 use super::{
-    Addresses, Advert, Authentication, ChecksumForm, Datagram, DecodeError, Demands, Heard, Proof,
-    ipv4_datagram,
+    Addresses, Advert, Authentication, ChecksumForm, Datagram, DecodeError, ReceivedAdvert,
+    RequiredAuthentication, Requirements, ipv4_datagram,
 };
 
 const GROUP4: IpAddr = IpAddr::V4(Ipv4Addr::new(224, 0, 0, 18));
@@ -23,50 +23,50 @@ const PEER6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1));
 /// If a decoded advert does not survive a round trip, or a correct checksum is rejected.
 pub fn hold(bytes: &[u8]) {
     let Some((settings, packet)) = bytes.split_first() else { return };
-    let demands = demands(*settings, packet.first().copied().unwrap_or_default());
+    let requirements = requirements(*settings, packet.first().copied().unwrap_or_default());
     if let Ok(datagram) = ipv4_datagram(packet) {
         assert!(datagram.payload.len() < packet.len());
-        let _ = decode(&datagram, &demands);
+        let _ = decode(&datagram, &requirements);
     }
     let _ = vrid(packet);
-    message(packet.to_vec(), &demands);
+    message(packet.to_vec(), &requirements);
     neighbours(packet);
 }
 
-fn demands(settings: u8, interval: u8) -> Demands<'static> {
+fn requirements(settings: u8, interval: u8) -> Requirements<'static> {
     let bit = |bit: u8| settings >> bit & 1 == 1;
     let v2 = Seconds::new(interval).map(AdvertInterval::V2);
     let v3 = Centiseconds::new(u16::from(interval) * 16).map(AdvertInterval::V3);
     let standard = AdvertInterval::V2(Seconds::ONE);
-    Demands {
+    Requirements {
         family: if bit(0) { Family::V6 } else { Family::V4 },
         interval: if bit(1) { v2 } else { v3 }.unwrap_or(standard),
-        proof: if bit(2) { Proof::Pass([1; 8]) } else { Proof::None },
+        proof: if bit(2) { RequiredAuthentication::Pass([1; 8]) } else { RequiredAuthentication::None },
         multicast: bit(3),
         old_group: None,
     }
 }
 
 /// Checks that a message rejected for its checksum passes that check once the checksum is corrected.
-fn message(mut payload: Vec<u8>, demands: &Demands<'_>) {
-    let first =
-        decode(&datagram(&payload, demands), demands).map(|received| assert_round_trip(&received, demands));
+fn message(mut payload: Vec<u8>, requirements: &Requirements<'_>) {
+    let first = decode(&datagram(&payload, requirements), requirements)
+        .map(|received| assert_round_trip(&received, requirements));
     if let (Err(DecodeError::Checksum { want, .. }), true) = (first, payload.len() >= HEADER_LEN) {
         payload[6..HEADER_LEN].copy_from_slice(&want.to_be_bytes());
-        match decode(&datagram(&payload, demands), demands) {
-            Ok(received) => assert_round_trip(&received, demands),
+        match decode(&datagram(&payload, requirements), requirements) {
+            Ok(received) => assert_round_trip(&received, requirements),
             Err(error) => assert!(!matches!(error, DecodeError::Checksum { .. }), "{error}"),
         }
     }
 }
 
-fn datagram<'a>(payload: &'a [u8], demands: &Demands<'_>) -> Datagram<'a> {
-    let (source, destination) = endpoints(demands);
+fn datagram<'a>(payload: &'a [u8], requirements: &Requirements<'_>) -> Datagram<'a> {
+    let (source, destination) = endpoints(requirements);
     Datagram::new(source, destination, payload)
 }
 
-fn endpoints(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
-    match (demands.family, demands.multicast) {
+fn endpoints(requirements: &Requirements<'_>) -> (IpAddr, IpAddr) {
+    match (requirements.family, requirements.multicast) {
         (Family::V4, true) => (PEER4, GROUP4),
         (Family::V4, false) => (PEER4, PEER4),
         (Family::V6, true) => (PEER6, GROUP6),
@@ -75,19 +75,20 @@ fn endpoints(demands: &Demands<'_>) -> (IpAddr, IpAddr) {
 }
 
 /// Checks that a decoded advert can be encoded and decodes to the same values.
-fn assert_round_trip(received: &Heard<'_>, demands: &Demands<'_>) {
-    let addresses = Addresses::new(demands.family, received.listing.iter()).expect("addresses of the family");
+fn assert_round_trip(received: &ReceivedAdvert<'_>, requirements: &Requirements<'_>) {
+    let addresses =
+        Addresses::new(requirements.family, received.listing.iter()).expect("addresses of the family");
     assert_eq!(addresses.len(), received.listing.count());
     let advert =
         Advert { vrid: received.vrid, priority: received.priority, interval: received.interval, addresses };
-    let (source, destination) = endpoints(demands);
+    let (source, destination) = endpoints(requirements);
     let mut sent = Vec::new();
-    let authentication = match demands.proof {
-        Proof::Pass(password) => Authentication::Pass(password),
+    let authentication = match requirements.proof {
+        RequiredAuthentication::Pass(password) => Authentication::Pass(password),
         _ => Authentication::None,
     };
     advert.encode(&authentication, received.form, source, destination, &mut sent);
-    let again = decode(&datagram(&sent, demands), demands).expect("an encoded advert decodes");
+    let again = decode(&datagram(&sent, requirements), requirements).expect("an encoded advert decodes");
     assert_eq!(
         (again.vrid, again.priority, again.interval),
         (received.vrid, received.priority, received.interval)

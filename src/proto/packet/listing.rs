@@ -34,7 +34,7 @@ impl<'a> Listing<'a> {
 }
 
 /// Formats addresses for a log line: the first eight, and a count of the rest.
-pub fn in_words(mut addresses: impl Iterator<Item = IpAddr>) -> String {
+pub fn format_addresses(mut addresses: impl Iterator<Item = IpAddr>) -> String {
     const SHOWN: usize = 8;
     let mut text = String::new();
     for address in addresses.by_ref().take(SHOWN) {
@@ -48,6 +48,11 @@ pub fn in_words(mut addresses: impl Iterator<Item = IpAddr>) -> String {
     }
 }
 
+#[deprecated(note = "renamed to `format_addresses`")]
+pub fn in_words(addresses: impl Iterator<Item = IpAddr>) -> String {
+    format_addresses(addresses)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -55,9 +60,9 @@ mod tests {
     #[test]
     fn a_long_list_takes_no_more_than_a_line() {
         let list = |count: u8| (0..count).map(|last| IpAddr::from([10, 0, 0, last]));
-        assert_eq!(in_words(list(0)), "none");
-        assert_eq!(in_words(list(2)), "10.0.0.0, 10.0.0.1");
-        assert!(in_words(list(8)).ends_with(", 10.0.0.7"));
-        assert!(in_words(list(255)).ends_with(", 10.0.0.7 and 247 more"));
+        assert_eq!(format_addresses(list(0)), "none");
+        assert_eq!(format_addresses(list(2)), "10.0.0.0, 10.0.0.1");
+        assert!(format_addresses(list(8)).ends_with(", 10.0.0.7"));
+        assert!(format_addresses(list(255)).ends_with(", 10.0.0.7 and 247 more"));
     }
 }

@@ -15,10 +15,15 @@ pub mod neighbour;
 mod password;
 pub mod vrrp;
 
-pub use authentication::{Authentication, Freshness, Proof};
+pub use authentication::{Authentication, Freshness, RequiredAuthentication};
 pub use authentication_header::{HeaderError, HeaderSeal, SealedPacket};
 pub use claim::{Claim, ClaimKind, ReceivedClaim, claim_by_arp, claim_by_na};
 pub use datagram::{Datagram, captured_datagram, ipv4_datagram};
-pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerProof};
-pub use listing::{Listing, in_words};
-pub use vrrp::{Addresses, Advert, ChecksumForm, DecodeError, Demands, Heard};
+pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerRequirements};
+pub use listing::{Listing, format_addresses};
+pub use vrrp::{Addresses, Advert, ChecksumForm, DecodeError, ReceivedAdvert, Requirements};
+
+/// The deprecated former name of [`RequiredAuthentication`]. Variants cannot be imported through a type alias.
+pub use authentication::RequiredAuthentication as Proof;
+#[expect(deprecated, reason = "part of the stable API")]
+pub use {hmac_trailer::TrailerProof, listing::in_words, vrrp::Demands, vrrp::Heard};

@@ -1,7 +1,7 @@
 //! VRRP advertisements, versions 2 and 3 (RFC 3768 §5, RFC 9568 §5).
 //!
-//! [`Advert`] is an advert to send. [`Heard`] is a received advert: it borrows from the receive buffer, and
-//! [`decode`] creates it only from bytes that meet an instance's [`Demands`].
+//! [`Advert`] is an advert to send. [`ReceivedAdvert`] is a received advert: it borrows from the receive buffer, and
+//! [`decode`] creates it only from bytes that meet an instance's [`Requirements`].
 
 use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use nom::bytes::complete::take;
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Version, Vrid, WirePriority};
 
 use super::Datagram;
-use super::authentication::{Authentication, Freshness, Proof};
+use super::authentication::{Authentication, Freshness, RequiredAuthentication};
 use super::authentication_header::{self, HeaderError};
 use super::checksum::Sum;
 pub use super::decode_error::DecodeError;
@@ -158,13 +158,13 @@ impl Advert {
 
 /// The requirements that a received packet must meet for an instance to accept it.
 #[derive(Clone, Copy, Debug)]
-pub struct Demands<'d> {
+pub struct Requirements<'d> {
     /// The instance's address family.
     pub family: Family,
     /// The instance's advert interval and VRRP version. A VRRPv2 sender must use the same interval.
     pub interval: AdvertInterval,
     /// The authentication that received adverts must have.
-    pub proof: Proof<'d>,
+    pub proof: RequiredAuthentication<'d>,
     /// Whether the instance uses multicast. If so, packets need TTL 255 and a multicast destination;
     /// otherwise a unicast destination.
     pub multicast: bool,
@@ -174,7 +174,7 @@ pub struct Demands<'d> {
 
 /// A received VRRP advert that has passed validation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Heard<'a> {
+pub struct ReceivedAdvert<'a> {
     /// The virtual router ID.
     pub vrid: Vrid,
     /// The sender's priority, or 0 when it steps down.
@@ -243,7 +243,7 @@ pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
 
 /// Returns the priority and addresses of an advert for any VRID, without validating it. Returns `None` if the
 /// packet is truncated or not an advert.
-pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
+pub fn peek<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
     let (rest, header) = header(datagram.payload).ok()?;
     let family = Family::of(datagram.source);
     let addresses = rest.get(..usize::from(header.count) * family.address_len())?;
@@ -278,54 +278,64 @@ pub fn is_garbled(datagram: &Datagram<'_>) -> bool {
 ///
 /// # Errors
 /// The first check that fails.
-pub fn decode<'a>(datagram: &Datagram<'a>, demands: &Demands<'_>) -> Result<Heard<'a>, DecodeError> {
+pub fn decode<'a>(
+    datagram: &Datagram<'a>,
+    requirements: &Requirements<'_>,
+) -> Result<ReceivedAdvert<'a>, DecodeError> {
     let (rest, header) = header(datagram.payload)?;
     let vrid = Vrid::new(header.vrid).ok_or(DecodeError::Vrid(header.vrid))?;
-    check_presence(datagram, demands)?;
-    let (message, trailer) = message(datagram.payload, &header, demands)?;
-    check_hop_limit(datagram, demands)?;
-    let want = demands.interval.version().number();
+    check_presence(datagram, requirements)?;
+    let (message, trailer) = message(datagram.payload, &header, requirements)?;
+    check_hop_limit(datagram, requirements)?;
+    let want = requirements.interval.version().number();
     if header.version != want {
         return Err(DecodeError::Version { got: header.version, want });
     }
-    let mut freshness = check_trailer(datagram, demands, message, trailer)?;
-    let list_len = usize::from(header.count) * demands.family.address_len();
+    let mut freshness = check_trailer(datagram, requirements, message, trailer)?;
+    let list_len = usize::from(header.count) * requirements.family.address_len();
     let (addresses, after_list) = rest.split_at(list_len);
-    if demands.interval.version() == Version::V2 {
-        check_type(header.fifth_and_sixth, &demands.proof)?;
-        match demands.proof {
+    if requirements.interval.version() == Version::V2 {
+        check_type(header.fifth_and_sixth, &requirements.proof)?;
+        match requirements.proof {
             // IPv6 VRRPv2 packets have an authentication type but no authentication data.
-            Proof::Pass(password) if demands.family == Family::V4 => check_password(password, after_list)?,
-            Proof::Header { password, after } => freshness = check_header(datagram, &password, after)?,
-            Proof::None | Proof::Pass(_) | Proof::Trailer(_) => {}
+            RequiredAuthentication::Pass(password) if requirements.family == Family::V4 => {
+                check_password(password, after_list)?
+            }
+            RequiredAuthentication::Header { password, after } => {
+                freshness = check_header(datagram, &password, after)?
+            }
+            RequiredAuthentication::None
+            | RequiredAuthentication::Pass(_)
+            | RequiredAuthentication::Trailer(_) => {}
         }
     }
-    let interval = interval(header.fifth_and_sixth, demands.interval)?;
+    let interval = interval(header.fifth_and_sixth, requirements.interval)?;
     if header.kind != ADVERTISEMENT {
         return Err(DecodeError::Type(header.kind));
     }
     if datagram.claimed_len > datagram.payload.len() {
         return Err(DecodeError::Claimed { claimed: datagram.claimed_len, got: datagram.payload.len() });
     }
-    let covered = if demands.family == Family::V6 && trailer.is_some() { datagram.payload } else { message };
-    let form = check_checksum(covered, &header, datagram, demands)?;
-    if datagram.destination.is_multicast() != demands.multicast {
+    let covered =
+        if requirements.family == Family::V6 && trailer.is_some() { datagram.payload } else { message };
+    let form = check_checksum(covered, &header, datagram, requirements)?;
+    if datagram.destination.is_multicast() != requirements.multicast {
         return Err(DecodeError::Destination);
     }
-    Ok(Heard {
+    Ok(ReceivedAdvert {
         vrid,
         priority: WirePriority::from_byte(header.priority),
         interval,
         form,
         freshness,
-        listing: Listing::new(demands.family, addresses),
+        listing: Listing::new(requirements.family, addresses),
     })
 }
 
 /// Checks that an IP authentication header is present if and only if `auth_type AH` is configured. keepalived
 /// would receive mismatching packets on a different socket.
-fn check_presence(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), DecodeError> {
-    let wanted = matches!(demands.proof, Proof::Header { .. });
+fn check_presence(datagram: &Datagram<'_>, requirements: &Requirements<'_>) -> Result<(), DecodeError> {
+    let wanted = matches!(requirements.proof, RequiredAuthentication::Header { .. });
     if datagram.sealed.is_some() == wanted { Ok(()) } else { Err(DecodeError::Header(HeaderError::Presence)) }
 }
 
@@ -334,30 +344,35 @@ fn check_presence(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), 
 fn message<'a>(
     payload: &'a [u8],
     header: &Header,
-    demands: &Demands<'_>,
+    requirements: &Requirements<'_>,
 ) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
-    let want = header.message_len(demands.family);
+    let want = header.message_len(requirements.family);
     let got = payload.len();
-    let has_trailer = matches!(demands.proof, Proof::Trailer(_)) && got == want + hmac_trailer::LEN;
+    let has_trailer =
+        matches!(requirements.proof, RequiredAuthentication::Trailer(_)) && got == want + hmac_trailer::LEN;
     match payload.split_at_checked(want) {
         Some((message, trailer)) if has_trailer => Ok((message, Some(trailer))),
-        Some((message, _)) if got == want || is_padding(got, want, demands) => Ok((message, None)),
+        Some((message, _)) if got == want || is_padding(got, want, requirements) => Ok((message, None)),
         Some(_) | None => Err(DecodeError::Length { got, want }),
     }
 }
 
 /// Whether a packet's excess bytes are padding. Short Ethernet and VLAN frames may carry padding inside the
 /// IP length: a multiple of 4 bytes, plus 2.
-fn is_padding(got: usize, want: usize, demands: &Demands<'_>) -> bool {
-    let ip_header = if demands.family == Family::V4 { IPV4_HEADER_LEN } else { 0 };
-    let header = if matches!(demands.proof, Proof::Header { .. }) { authentication_header::LEN } else { 0 };
+fn is_padding(got: usize, want: usize, requirements: &Requirements<'_>) -> bool {
+    let ip_header = if requirements.family == Family::V4 { IPV4_HEADER_LEN } else { 0 };
+    let header = if matches!(requirements.proof, RequiredAuthentication::Header { .. }) {
+        authentication_header::LEN
+    } else {
+        0
+    };
     want + ip_header + header < 46 && (got - want) % 4 == 2
 }
 
 /// Rejects multicast packets that have been routed (RFC 9568 §7.1). Unicast peers may be several hops away.
-fn check_hop_limit(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(), DecodeError> {
+fn check_hop_limit(datagram: &Datagram<'_>, requirements: &Requirements<'_>) -> Result<(), DecodeError> {
     match datagram.hop_limit {
-        Some(hops) if demands.multicast && hops != 255 => Err(DecodeError::HopLimit(hops)),
+        Some(hops) if requirements.multicast && hops != 255 => Err(DecodeError::HopLimit(hops)),
         Some(_) | None => Ok(()),
     }
 }
@@ -365,16 +380,16 @@ fn check_hop_limit(datagram: &Datagram<'_>, demands: &Demands<'_>) -> Result<(),
 /// Verifies the `auth_hmac` trailer, if one is configured.
 fn check_trailer(
     datagram: &Datagram<'_>,
-    demands: &Demands<'_>,
+    requirements: &Requirements<'_>,
     message: &[u8],
     trailer: Option<&[u8]>,
 ) -> Result<Freshness, DecodeError> {
-    match (demands.proof, trailer) {
-        (Proof::Trailer(proof), Some(trailer)) => {
+    match (requirements.proof, trailer) {
+        (RequiredAuthentication::Trailer(proof), Some(trailer)) => {
             let stamp = proof.check(datagram.source, message, trailer);
             stamp.map(Freshness::Stamp).map_err(DecodeError::Trailer)
         }
-        (Proof::Trailer(proof), None) if !proof.may_be_missing => {
+        (RequiredAuthentication::Trailer(proof), None) if !proof.may_be_missing => {
             Err(DecodeError::Trailer(TrailerError::Missing))
         }
         _ => Ok(Freshness::None),
@@ -382,7 +397,7 @@ fn check_trailer(
 }
 
 /// Checks the VRRPv2 authentication type (RFC 2338 §5.3.6).
-fn check_type(type_and_interval: u16, proof: &Proof<'_>) -> Result<(), DecodeError> {
+fn check_type(type_and_interval: u16, proof: &RequiredAuthentication<'_>) -> Result<(), DecodeError> {
     let [got, _] = type_and_interval.to_be_bytes();
     let want = proof.kind();
     if got > 2 {
@@ -425,12 +440,12 @@ fn check_checksum(
     covered: &[u8],
     header: &Header,
     datagram: &Datagram<'_>,
-    demands: &Demands<'_>,
+    requirements: &Requirements<'_>,
 ) -> Result<ChecksumForm, DecodeError> {
     let sum = Sum::default().add(covered);
     let with_pseudo = sum.pseudo_header(datagram.source, datagram.destination, covered.len());
-    let message_only = demands.family == Family::V4 && demands.interval.version() == Version::V2;
-    let any_form = demands.family == Family::V4 && demands.interval.version() == Version::V3;
+    let message_only = requirements.family == Family::V4 && requirements.interval.version() == Version::V2;
+    let any_form = requirements.family == Family::V4 && requirements.interval.version() == Version::V3;
     let usual = if message_only { sum } else { with_pseudo };
     if usual.is_valid() {
         return Ok(ChecksumForm::PseudoHeader);
@@ -441,12 +456,23 @@ fn check_checksum(
     let to_group = |group: &Ipv4Addr| {
         any_form && sum.pseudo_header(datagram.source, IpAddr::V4(*group), covered.len()).is_valid()
     };
-    if let Some(group) = demands.old_group.filter(to_group) {
+    if let Some(group) = requirements.old_group.filter(to_group) {
         return Ok(ChecksumForm::GroupHeader(group));
     }
     // Subtracting the checksum field from the sum yields the value that the sender should have written.
     let without_field = usual.add(&(!header.checksum).to_be_bytes());
     Err(DecodeError::Checksum { got: header.checksum, want: without_field.checksum() })
+}
+
+#[deprecated(note = "renamed to `ReceivedAdvert`")]
+pub type Heard<'a> = ReceivedAdvert<'a>;
+
+#[deprecated(note = "renamed to `Requirements`")]
+pub type Demands<'a> = Requirements<'a>;
+
+#[deprecated(note = "renamed to `peek`")]
+pub fn glance<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
+    peek(datagram)
 }
 
 #[cfg(test)]

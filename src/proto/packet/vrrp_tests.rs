@@ -38,15 +38,21 @@ fn advert(vrid: u8, priority: u8, interval: AdvertInterval, addresses: &[&str]) 
     }
 }
 
-fn demands(interval: AdvertInterval) -> Demands<'static> {
-    Demands { family: Family::V4, interval, proof: Proof::None, multicast: true, old_group: None }
+fn requirements(interval: AdvertInterval) -> Requirements<'static> {
+    Requirements {
+        family: Family::V4,
+        interval,
+        proof: RequiredAuthentication::None,
+        multicast: true,
+        old_group: None,
+    }
 }
 
 fn datagram<'a>(payload: &'a [u8], source: &str, destination: &str) -> Datagram<'a> {
     Datagram::new(ip(source), ip(destination), payload)
 }
 
-fn owned(received: &Heard<'_>, family: Family) -> Advert {
+fn owned(received: &ReceivedAdvert<'_>, family: Family) -> Advert {
     Advert {
         vrid: received.vrid,
         priority: received.priority,
@@ -178,15 +184,17 @@ fn golden() -> Vec<Golden> {
 }
 
 /// Returns the authentication that a receiver with the same configuration requires.
-fn proof_of(authentication: &Authentication) -> Proof<'static> {
+fn proof_of(authentication: &Authentication) -> RequiredAuthentication<'static> {
     match authentication {
-        Authentication::Pass(password) => Proof::Pass(*password),
-        Authentication::None | Authentication::Header(_) | Authentication::Trailer(..) => Proof::None,
+        Authentication::Pass(password) => RequiredAuthentication::Pass(*password),
+        Authentication::None | Authentication::Header(_) | Authentication::Trailer(..) => {
+            RequiredAuthentication::None
+        }
     }
 }
 
-fn golden_demands(golden: &Golden) -> Demands<'static> {
-    Demands {
+fn golden_demands(golden: &Golden) -> Requirements<'static> {
+    Requirements {
         family: golden.advert.addresses.family(),
         interval: golden.advert.interval,
         proof: proof_of(&golden.authentication),
@@ -257,7 +265,7 @@ fn every_invalid_field_yields_its_error() {
             DecodeError::Checksum { got: 0x3e67, want: 0x3e66 },
         ),
     ];
-    let own = demands(v2(1));
+    let own = requirements(v2(1));
     assert!(decode(&datagram(&bytes(good), "10.0.0.1", GROUP4), &own).is_ok());
     for (what, hex, want) in cases {
         let payload = bytes(hex);
@@ -269,10 +277,10 @@ fn every_invalid_field_yields_its_error() {
 fn the_ip_header_is_validated_too() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000");
     let good = datagram(&payload, "10.0.0.1", GROUP4);
-    let own = demands(v2(1));
+    let own = requirements(v2(1));
     let forwarded = Datagram { hop_limit: Some(254), ..good };
     assert_eq!(decode(&forwarded, &own), Err(DecodeError::HopLimit(254)));
-    let unicast = Demands { multicast: false, ..own };
+    let unicast = Requirements { multicast: false, ..own };
     let far = Datagram { hop_limit: Some(1), destination: ip("10.0.0.2"), ..good };
     assert!(decode(&far, &unicast).is_ok(), "unicast peers may be routers away");
     assert_eq!(decode(&good, &unicast), Err(DecodeError::Destination));
@@ -282,7 +290,7 @@ fn the_ip_header_is_validated_too() {
 
 #[test]
 fn the_first_error_in_keepalived_s_order_is_reported() {
-    let own = demands(v2(1));
+    let own = requirements(v2(1));
     // The packet has several errors, which are corrected one at a time.
     let mut payload = bytes("4233960100020000 0a000064 00");
     let with = |payload: &[u8], hops| {
@@ -306,7 +314,10 @@ fn the_first_error_in_keepalived_s_order_is_reported() {
 #[test]
 fn passwords_are_compared_to_the_last_byte() {
     let payload = bytes("2133c8010101a6ff 0a000064 3132333400000000");
-    let own = |password: &[u8; 8]| Demands { proof: Proof::Pass(*password), ..demands(v2(1)) };
+    let own = |password: &[u8; 8]| Requirements {
+        proof: RequiredAuthentication::Pass(*password),
+        ..requirements(v2(1))
+    };
     let received =
         |password| decode(&datagram(&payload, "10.0.0.1", GROUP4), &own(password)).map(|h| h.priority);
     assert!(received(b"1234\0\0\0\0").is_ok());
@@ -316,7 +327,7 @@ fn passwords_are_compared_to_the_last_byte() {
 
 #[test]
 fn either_checksum_form_is_accepted_for_ipv4_v3_and_nothing_else() {
-    let own = demands(v3(100));
+    let own = requirements(v3(100));
     for (hex, want) in [
         ("3133c80100641173 0a000064", Ok(ChecksumForm::PseudoHeader)),
         ("3133960100642e03 0a000064", Ok(ChecksumForm::MessageOnly)),
@@ -330,7 +341,7 @@ fn either_checksum_form_is_accepted_for_ipv4_v3_and_nothing_else() {
 
 #[test]
 fn v3_ignores_the_reserved_nibble_and_refuses_interval_0() {
-    let own = demands(v3(100));
+    let own = requirements(v3(100));
     let mut sent = Vec::new();
     let peer = advert(51, 200, v3(50), &["10.0.0.100"]);
     peer.encode(&Authentication::None, ChecksumForm::MessageOnly, ip("10.0.0.1"), ip(GROUP4), &mut sent);
@@ -349,7 +360,7 @@ fn v3_ignores_the_reserved_nibble_and_refuses_interval_0() {
 #[test]
 fn padding_of_2_bytes_is_accepted_and_not_checksummed() {
     let payload = bytes("2133960100013e66 0a000064 0000000000000000 ffff");
-    assert!(decode(&datagram(&payload, "10.0.0.1", GROUP4), &demands(v2(1))).is_ok());
+    assert!(decode(&datagram(&payload, "10.0.0.1", GROUP4), &requirements(v2(1))).is_ok());
 }
 
 #[test]
@@ -362,7 +373,7 @@ fn an_empty_address_list_is_accepted() {
         ip(GROUP4),
         &mut sent,
     );
-    let received = decode(&datagram(&sent, "10.0.0.1", GROUP4), &demands(v2(1))).unwrap();
+    let received = decode(&datagram(&sent, "10.0.0.1", GROUP4), &requirements(v2(1))).unwrap();
     assert_eq!(received.listing.count(), 0);
 }
 
@@ -376,7 +387,7 @@ fn a_list_is_of_one_family_and_at_most_255() {
 #[test]
 fn a_captured_ipv4_packet_is_decoded() {
     let packet = bytes("45c0002000010000ff70a6aa0a0000010a0000023133c8010064e7830a000064");
-    let unicast = Demands { multicast: false, ..demands(v3(100)) };
+    let unicast = Requirements { multicast: false, ..requirements(v3(100)) };
     let received = decode(&ipv4_datagram(&packet).unwrap(), &unicast).unwrap();
     assert_eq!(owned(&received, Family::V4), advert(51, 200, v3(100), &["10.0.0.100"]));
 }
@@ -417,9 +428,9 @@ proptest! {
         let mut wire = Vec::new();
         sent.encode(&authentication, form, source, destination, &mut wire);
         let datagram = Datagram::new(source, destination, &wire);
-        let demands = Demands { family, interval, proof: proof_of(&authentication), multicast: true, old_group: None };
+        let requirements = Requirements { family, interval, proof: proof_of(&authentication), multicast: true, old_group: None };
         prop_assert_eq!(Priority::new(priority).is_none(), sent.priority == WirePriority::Release);
-        prop_assert_eq!(owned(&decode(&datagram, &demands).unwrap(), family), sent);
+        prop_assert_eq!(owned(&decode(&datagram, &requirements).unwrap(), family), sent);
     }
 
     #[test]
@@ -427,13 +438,13 @@ proptest! {
         payload in prop::collection::vec(any::<u8>(), 0..200), interval in any_interval(), v6 in any::<bool>(),
     ) {
         let family = if v6 { Family::V6 } else { Family::V4 };
-        let demands = Demands { family, interval, proof: Proof::Pass([1; 8]), multicast: true, old_group: None };
+        let requirements = Requirements { family, interval, proof: RequiredAuthentication::Pass([1; 8]), multicast: true, old_group: None };
         if let Ok(datagram) = ipv4_datagram(&payload) {
-            let _ = decode(&datagram, &Demands { proof: Proof::Header { password: [1; 8], after: 0 }, ..demands });
+            let _ = decode(&datagram, &Requirements { proof: RequiredAuthentication::Header { password: [1; 8], after: 0 }, ..requirements });
         }
         let _ = vrid(&payload);
-        let _ = decode(&datagram(&payload, "10.0.0.1", GROUP4), &demands);
-        let _ = decode(&datagram(&payload, "fe80::1", GROUP6), &demands);
+        let _ = decode(&datagram(&payload, "10.0.0.1", GROUP4), &requirements);
+        let _ = decode(&datagram(&payload, "fe80::1", GROUP6), &requirements);
         crate::packet::invariants::hold(&payload);
     }
 
@@ -442,7 +453,7 @@ proptest! {
         let good = bytes("3133c80100641173 0a000064");
         let mut bad = good.clone();
         bad[at / 8] ^= 1 << (at % 8);
-        let own = demands(v3(100));
+        let own = requirements(v3(100));
         prop_assert!(decode(&datagram(&bad, "10.0.0.1", GROUP4), &own).is_err());
     }
 }
@@ -459,10 +470,10 @@ fn the_unicast_checksum_of_keepalived_1_3_6_is_accepted_beside_the_right_one_unl
     // The old checksum's pseudo-header has the multicast group instead of the peer.
     let (old, right) = (bytes("3133c80100641173 0a000064"), bytes("3133c8010064e783 0a000064"));
     let group = Ipv4Addr::new(224, 0, 0, 18);
-    let never = Demands { multicast: false, ..demands(v3(100)) };
-    let accepted = Demands { old_group: Some(group), ..never };
-    let form = |payload: &[u8], demands| {
-        decode(&datagram(payload, "10.0.0.1", "10.0.0.2"), demands).map(|received| received.form)
+    let never = Requirements { multicast: false, ..requirements(v3(100)) };
+    let accepted = Requirements { old_group: Some(group), ..never };
+    let form = |payload: &[u8], requirements| {
+        decode(&datagram(payload, "10.0.0.1", "10.0.0.2"), requirements).map(|received| received.form)
     };
     assert_eq!(form(&old, &accepted), Ok(ChecksumForm::GroupHeader(group)));
     assert_eq!(form(&right, &accepted), Ok(ChecksumForm::PseudoHeader));

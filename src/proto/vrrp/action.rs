@@ -111,7 +111,7 @@ pub enum NoticeKind {
     /// A reload removed the instance (`notify_deleted`).
     Deleted,
     /// A master received an advert with a lower priority (`notify_master_rx_lower_pri`).
-    HeardLowerPriority,
+    LowerPriorityAdvert,
     /// The effective priority changed while the instance was in the given state (`notify_priority_changes`);
     /// for FIFOs only.
     PriorityChanged(State),

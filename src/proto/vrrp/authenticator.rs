@@ -14,7 +14,9 @@ use vrrpd_model::config::{HmacMode, Transport, VrrpInstance};
 use vrrpd_model::units::Instant;
 
 use super::last_stamps::LastStamps;
-use crate::packet::{Authentication, Freshness, HeaderSeal, Proof, Stamp, TrailerKey, TrailerProof};
+use crate::packet::{
+    Authentication, Freshness, HeaderSeal, RequiredAuthentication, Stamp, TrailerKey, TrailerRequirements,
+};
 
 /// The number of AH sequence numbers that a restarted VRRP process skips, so that it repeats none that the
 /// previous VRRP process may have sent.
@@ -126,14 +128,19 @@ impl Authenticator {
 
     /// Returns the authentication that a packet from `from` must carry. `own` is the instance's source
     /// address.
-    pub(super) fn proof(&self, now: Instant, from: IpAddr, own: Option<IpAddr>) -> Proof<'_> {
+    pub(super) fn proof(
+        &self,
+        now: Instant,
+        from: IpAddr,
+        own: Option<IpAddr>,
+    ) -> RequiredAuthentication<'_> {
         match &self.kind {
-            Kind::Plain(Authentication::Pass(password)) => Proof::Pass(*password),
-            Kind::Plain(_) => Proof::None,
+            Kind::Plain(Authentication::Pass(password)) => RequiredAuthentication::Pass(*password),
+            Kind::Plain(_) => RequiredAuthentication::None,
             Kind::Header(Header { seal, .. }) => {
-                Proof::Header { password: seal.password, after: seal.sequence }
+                RequiredAuthentication::Header { password: seal.password, after: seal.sequence }
             }
-            Kind::Trailer(trailer) => Proof::Trailer(TrailerProof {
+            Kind::Trailer(trailer) => RequiredAuthentication::Trailer(TrailerRequirements {
                 keys: &trailer.keys,
                 unix: self.unix(now),
                 window: trailer.window,

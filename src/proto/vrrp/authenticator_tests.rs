@@ -38,7 +38,7 @@ fn stamp(authentication: &Authentication) -> Stamp {
 
 fn after(authenticator: &Authenticator) -> u32 {
     match authenticator.proof(at(1), PEER.into(), None) {
-        Proof::Header { after, .. } => after,
+        RequiredAuthentication::Header { after, .. } => after,
         other => panic!("{other:?}"),
     }
 }
@@ -65,7 +65,9 @@ fn reload_keeps_sequence_numbers_and_timestamps() {
     let (sent, received) = (stamp(&authenticator.next(at(100))), Stamp::at(Duration::from_secs(99)));
     authenticator.record_received(PEER.into(), Freshness::Stamp(received));
     authenticator.reconfigure(&settings);
-    let Proof::Trailer(proof) = authenticator.proof(at(100), PEER.into(), None) else { panic!() };
+    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(100), PEER.into(), None) else {
+        panic!()
+    };
     assert_eq!(proof.after, Some(received));
     assert!(stamp(&authenticator.next(at(100))).is_after(sent));
 }
@@ -131,7 +133,9 @@ fn stamps_follow_the_clock_and_never_repeat() {
 fn receive_only_mode_does_not_sign() {
     let mut authenticator = Authenticator::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
     assert_eq!(authenticator.next(at(1)), Authentication::None);
-    let Proof::Trailer(proof) = authenticator.proof(at(1), PEER.into(), None) else { panic!() };
+    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(1), PEER.into(), None) else {
+        panic!()
+    };
     assert!(proof.may_be_missing && proof.keys.len() == 2);
 }
 
@@ -140,7 +144,9 @@ fn own_advert_that_comes_back_is_a_replay() {
     let mut authenticator = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
     let sent = stamp(&authenticator.next(at(100)));
     let own = IpAddr::from([10, 0, 0, 5]);
-    let Proof::Trailer(proof) = authenticator.proof(at(100), own, Some(own)) else { panic!() };
+    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(100), own, Some(own)) else {
+        panic!()
+    };
     assert_eq!(proof.after, Some(sent));
 }
 

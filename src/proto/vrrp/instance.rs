@@ -30,10 +30,10 @@ use super::rejected::{RejectReason, Rejected, Rejection};
 use super::resources::{HeldResources, InterfaceAddress, Routing, without};
 use super::sighting::{Evidence, Sighting};
 use super::state::{AdminState, ResumeState, State};
-use crate::packet::vrrp::{Heard, decode, glance, stated_interval};
+use crate::packet::vrrp::{ReceivedAdvert, decode, peek, stated_interval};
 use crate::packet::{
-    Addresses, Advert, ChecksumForm, Claim, Datagram, DecodeError, Demands, Freshness, HeaderError, Proof,
-    in_words,
+    Addresses, Advert, ChecksumForm, Claim, Datagram, DecodeError, Freshness, HeaderError,
+    RequiredAuthentication, Requirements, format_addresses,
 };
 
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
@@ -615,7 +615,7 @@ impl Instance {
         let from = datagram.source;
         // Valid or not, a packet that reaches the instance was not dropped by this host.
         self.end_conflicts(|what, _| matches!(what, Conflict::AdvertsBlocked(peer, _) if peer == from), out);
-        match decode(datagram, &self.demands(now, from)) {
+        match decode(datagram, &self.requirements(now, from)) {
             Ok(advert) => self.handle_advert(now, datagram, &advert, out),
             Err(error) => {
                 self.counters.rare().count(error);
@@ -644,7 +644,7 @@ impl Instance {
 
     /// Records the sender of a valid advert for [`Self::adverts`], and changes nothing else.
     fn receive_in_fault(&mut self, now: Instant, datagram: &Datagram<'_>) {
-        if let Ok(advert) = decode(datagram, &self.demands(now, datagram.source))
+        if let Ok(advert) = decode(datagram, &self.requirements(now, datagram.source))
             && peer_error(&self.settings, datagram, advert.freshness).is_none()
         {
             let sender = match advert.priority {
@@ -695,8 +695,8 @@ impl Instance {
     }
 
     /// Returns the requirements for a packet from `from`.
-    fn demands(&self, now: Instant, from: IpAddr) -> Demands<'_> {
-        Demands {
+    fn requirements(&self, now: Instant, from: IpAddr) -> Requirements<'_> {
+        Requirements {
             family: self.settings.family,
             interval: self.settings.advert_interval,
             proof: self.authenticator.proof(now, from, self.source()),
@@ -711,7 +711,7 @@ impl Instance {
         &mut self,
         now: Instant,
         datagram: &Datagram<'_>,
-        advert: &Heard<'_>,
+        advert: &ReceivedAdvert<'_>,
         out: &mut Vec<Action>,
     ) {
         let from = datagram.source;
@@ -804,7 +804,7 @@ impl Instance {
         &mut self,
         now: Instant,
         from: IpAddr,
-        advert: &Heard<'_>,
+        advert: &ReceivedAdvert<'_>,
         out: &mut Vec<Action>,
     ) -> bool {
         let own = self.settings.advert_interval;
@@ -843,7 +843,7 @@ impl Instance {
         same_interval && same_form && same_addresses
     }
 
-    fn lists_our_addresses(&self, advert: &Heard<'_>, count_only: bool) -> bool {
+    fn lists_our_addresses(&self, advert: &ReceivedAdvert<'_>, count_only: bool) -> bool {
         advert.listing.count() == self.settings.addresses.len()
             && (count_only
                 || advert.listing.iter().eq(self.own_addresses())
@@ -854,10 +854,10 @@ impl Instance {
         self.settings.addresses.iter().map(|address| address.prefix.address())
     }
 
-    fn warn_of_other_addresses(&self, from: IpAddr, advert: &Heard<'_>) {
+    fn warn_of_other_addresses(&self, from: IpAddr, advert: &ReceivedAdvert<'_>) {
         let (ours, theirs) = (self.settings.addresses.len(), advert.listing.count());
         let missing = self.own_addresses().find(|own| advert.listing.iter().all(|theirs| theirs != *own));
-        let (priority, list) = (advert.priority.byte(), in_words(advert.listing.iter()));
+        let (priority, list) = (advert.priority.byte(), format_addresses(advert.listing.iter()));
         match missing {
             Some(missing) if ours == theirs => warn!(
                 instance = %self.name,
@@ -874,7 +874,12 @@ impl Instance {
 
     /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
     /// repeats this advert.
-    fn receive_in_backup(&mut self, now: Instant, datagram: &Datagram<'_>, advert: &Heard<'_>) -> bool {
+    fn receive_in_backup(
+        &mut self,
+        now: Instant,
+        datagram: &Datagram<'_>,
+        advert: &ReceivedAdvert<'_>,
+    ) -> bool {
         let Phase::Backup(mut backup) = self.phase else { return false };
         let (from, since) = (datagram.source, arrival_time(now, datagram.waited, advert.interval));
         let WirePriority::Is(priority) = advert.priority else {
@@ -923,7 +928,13 @@ impl Instance {
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
     /// not answered.
-    fn receive_in_stall(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+    fn receive_in_stall(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut Vec<Action>,
+    ) {
         let WirePriority::Is(priority) = advert.priority else { return };
         self.set_lease_doubted(true);
         let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
@@ -933,7 +944,13 @@ impl Instance {
         }
     }
 
-    fn receive_in_master(&mut self, now: Instant, from: IpAddr, advert: &Heard<'_>, out: &mut Vec<Action>) {
+    fn receive_in_master(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut Vec<Action>,
+    ) {
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Master received priority 0 message");
             // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
@@ -1046,7 +1063,7 @@ impl Instance {
         }
         self.announce_after_lower_priority(now, out);
         if answers {
-            self.notify(NoticeKind::HeardLowerPriority, out);
+            self.notify(NoticeKind::LowerPriorityAdvert, out);
         }
     }
 
@@ -1620,12 +1637,12 @@ impl Instance {
             return;
         }
         let from = datagram.source;
-        let mut demands = self.demands(now, from);
-        if let Proof::Header { after, .. } = &mut demands.proof {
+        let mut requirements = self.requirements(now, from);
+        if let RequiredAuthentication::Header { after, .. } = &mut requirements.proof {
             // In a split brain each master counts by itself, so this node's sequence number says nothing about replays.
             *after = 0;
         }
-        let advert = match decode(datagram, &demands) {
+        let advert = match decode(datagram, &requirements) {
             Ok(advert) if peer_error(&self.settings, datagram, advert.freshness).is_none() => advert,
             // AH is another IP protocol, so the instance's socket never receives this packet.
             Err(error @ DecodeError::Header(HeaderError::Presence)) => {
@@ -1657,7 +1674,7 @@ impl Instance {
 
     /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
     fn shares_a_vip_with(&self, datagram: &Datagram<'_>) -> bool {
-        glance(datagram).is_some_and(|(_, listing)| {
+        peek(datagram).is_some_and(|(_, listing)| {
             (listing.count() == 0 && self.settings.addresses.is_empty())
                 || listing.iter().any(|theirs| self.own_addresses().any(|own| own == theirs))
         })
@@ -1672,7 +1689,7 @@ impl Instance {
         out: &mut Vec<Action>,
     ) {
         let from = datagram.source;
-        let what = match (error, glance(datagram)) {
+        let what = match (error, peek(datagram)) {
             // The password is right. Two masters count AH sequence numbers by themselves, and one falls behind.
             (DecodeError::Header(HeaderError::Replayed { .. }), Some((WirePriority::Is(priority), _)))
                 if self.is_master() =>

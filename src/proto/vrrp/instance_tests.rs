@@ -195,7 +195,7 @@ fn every_state_handles_every_event_as_in_rfc_9568_6_4() {
     use Input::{AddressLost, Advert, Due, Healthy, InvalidAdvert, LinkDown, ScriptFailed, Stop, Waiting};
     use State::{Backup, Fault, Init, Master};
     let claim: &[&str] = &["advert 100", "add", "announce 5", "MASTER"];
-    let answer: &[&str] = &["advert 100", "announce 5", "HeardLowerPriority"];
+    let answer: &[&str] = &["advert 100", "announce 5", "LowerPriorityAdvert"];
     let none: &[&str] = &[];
     let cases = [
         (Init, Healthy, &["BACKUP"] as &[&str], Backup, Some(DOWN)),
@@ -286,7 +286,7 @@ fn options_change_single_decisions() {
             &curt,
             Master,
             Input::Advert(1, BELOW),
-            &["announce 5", "HeardLowerPriority"],
+            &["announce 5", "LowerPriorityAdvert"],
             Master,
             Some(HALF_SECOND),
         ),
@@ -401,7 +401,7 @@ fn of_two_owners_the_higher_address_wins_and_no_priority_changes() {
     let owner = || VrrpInstance { priority: Priority::OWNER, ..settings() };
     let cases = [
         (ABOVE, &["remove", "BACKUP"] as &[&str], State::Backup),
-        (BELOW, &["advert 255", "announce 5", "HeardLowerPriority"], State::Master),
+        (BELOW, &["advert 255", "announce 5", "LowerPriorityAdvert"], State::Master),
     ];
     for (from, expected, next_state) in cases {
         let mut instance = Instance::new(Arc::new(owner()), Instant::ZERO);

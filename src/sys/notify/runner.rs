@@ -121,7 +121,7 @@ impl NotifyRunner {
         if matches!(notice.kind, NoticeKind::Entered(_)) {
             self.failures.end_period(instance);
         }
-        let is_repetitive = notice.kind == NoticeKind::HeardLowerPriority;
+        let is_repetitive = notice.kind == NoticeKind::LowerPriorityAdvert;
         let mut jobs = Vec::new();
         for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
             call.variables.extend(variable.clone());
@@ -134,7 +134,7 @@ impl NotifyRunner {
                 self.queue.state(now, instance, jobs);
             }
             NoticeKind::Stopped => self.queue.stop(now, instance, jobs),
-            NoticeKind::HeardLowerPriority => {
+            NoticeKind::LowerPriorityAdvert => {
                 if let Some(job) = jobs.pop() {
                     self.queue.lower_priority_advert(instance, job);
                 }

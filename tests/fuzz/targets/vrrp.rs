@@ -17,8 +17,9 @@ use vrrpd_proto::doctor::{Examination, Observation, Shell};
 use vrrpd_proto::engine::{Event, ListenTo};
 use vrrpd_proto::packet::vrrp::decode;
 use vrrpd_proto::packet::{
-    Addresses, Advert, Authentication, ChecksumForm, Datagram, Demands, HeaderSeal, Proof, ReceivedClaim,
-    Stamp, TrailerKey, TrailerProof, authentication_header, captured_datagram, ipv4_datagram,
+    Addresses, Advert, Authentication, ChecksumForm, Datagram, HeaderSeal, ReceivedClaim,
+    RequiredAuthentication, Requirements, Stamp, TrailerKey, TrailerRequirements, authentication_header,
+    captured_datagram, ipv4_datagram,
 };
 
 use super::node::{BOOT, ETH0, MODEL, Node, OWN, START, assert_status_is_printable};
@@ -94,14 +95,19 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
     let v2 = Seconds::new(interval).map(AdvertInterval::V2);
     let v3 = Centiseconds::new(u16::from(interval) * 16).map(AdvertInterval::V3);
     let (interval, authentication, proof) = match vrid {
-        51 => (v2?, Authentication::Pass(PASSWORD), Proof::Pass(PASSWORD)),
-        53 => (v2?, Authentication::Header(seal), Proof::Header { password: PASSWORD, after: 0 }),
+        51 => (v2?, Authentication::Pass(PASSWORD), RequiredAuthentication::Pass(PASSWORD)),
+        53 => (
+            v2?,
+            Authentication::Header(seal),
+            RequiredAuthentication::Header { password: PASSWORD, after: 0 },
+        ),
         54 => {
             let stamp = Stamp::at(unix + Duration::from_millis(50) * u32::from(sequence));
-            let proof = TrailerProof { keys: &keys, unix, window: None, after: None, may_be_missing: false };
-            (v3?, Authentication::Trailer(keys[0].clone(), stamp), Proof::Trailer(proof))
+            let proof =
+                TrailerRequirements { keys: &keys, unix, window: None, after: None, may_be_missing: false };
+            (v3?, Authentication::Trailer(keys[0].clone(), stamp), RequiredAuthentication::Trailer(proof))
         }
-        _ => (v3?, Authentication::None, Proof::None),
+        _ => (v3?, Authentication::None, RequiredAuthentication::None),
     };
     let (source, destination, addresses) = endpoints(vrid, sender, addresses)?;
     let (family, multicast) = (addresses.family(), destination.is_multicast());
@@ -109,20 +115,20 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
         Advert { vrid: Vrid::new(vrid)?, priority: WirePriority::from_byte(priority), interval, addresses };
     let mut message = Vec::new();
     advert.encode(&authentication, ChecksumForm::PseudoHeader, source, destination, &mut message);
-    let is_sealed = matches!(proof, Proof::Header { .. });
+    let is_sealed = matches!(proof, RequiredAuthentication::Header { .. });
     let mut packet = if is_sealed { with_authentication_header(seal, sender, &message) } else { message };
-    let demands = Demands { family, interval, proof, multicast, old_group: None };
+    let requirements = Requirements { family, interval, proof, multicast, old_group: None };
 
     let parse = |packet| {
         if is_sealed { ipv4_datagram(packet).ok() } else { Some(Datagram::new(source, destination, packet)) }
     };
     let original = packet.clone();
-    let heard = decode(&parse(&original).unwrap(), &demands).unwrap();
+    let heard = decode(&parse(&original).unwrap(), &requirements).unwrap();
     assert_eq!((heard.vrid, heard.priority, heard.interval), (advert.vrid, advert.priority, interval));
     assert!(heard.listing.iter().eq(advert.addresses.iter()));
     host.receive(parse(&original));
 
-    if matches!(proof, Proof::Header { .. } | Proof::Trailer(_)) {
+    if matches!(proof, RequiredAuthentication::Header { .. } | RequiredAuthentication::Trailer(_)) {
         // The checksum does not cover the check value of the AH, or the trailer.
         let at = if is_sealed {
             32 + usize::from(damage) % 12
@@ -130,7 +136,7 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
             packet.len() - 1 - usize::from(damage) % 28
         };
         packet[at] ^= 1 << (damage >> 5);
-        assert!(decode(&parse(&packet).unwrap(), &demands).is_err(), "a forged advert is accepted");
+        assert!(decode(&parse(&packet).unwrap(), &requirements).is_err(), "a forged advert is accepted");
     }
     Some(())
 }

@@ -35,7 +35,7 @@ impl Alert {
             NoticeKind::Alert { what, is_over: true, .. } => {
                 ("Takeover problem resolved".to_owned(), format!("Resolved: {what}"))
             }
-            NoticeKind::HeardLowerPriority
+            NoticeKind::LowerPriorityAdvert
             | NoticeKind::PriorityChanged(_)
             | NoticeKind::Kept(_)
             | NoticeKind::NodeAlert { .. } => {
@@ -143,7 +143,7 @@ mod tests {
         }
         for kind in [
             NoticeKind::Entered(State::Init),
-            NoticeKind::HeardLowerPriority,
+            NoticeKind::LowerPriorityAdvert,
             NoticeKind::PriorityChanged(State::Master),
             NoticeKind::Kept(State::Master),
         ] {

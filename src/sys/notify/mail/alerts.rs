@@ -44,7 +44,7 @@ impl Alerts {
                 notice.scripts.reports_deleted || (self.faults && reported != Some(State::Fault))
             }
             NoticeKind::Stopped | NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } => true,
-            NoticeKind::HeardLowerPriority | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,
+            NoticeKind::LowerPriorityAdvert | NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => false,
             // The supervisor mails these itself, so that it can combine them.
             NoticeKind::NodeAlert { .. } => false,
         }
@@ -79,7 +79,7 @@ mod tests {
         let entered = NoticeKind::Entered;
         let kinds =
             [State::Backup, State::Fault, State::Backup, State::Master].map(entered).into_iter().chain([
-                NoticeKind::HeardLowerPriority,
+                NoticeKind::LowerPriorityAdvert,
                 NoticeKind::PriorityChanged(State::Master),
                 NoticeKind::Kept(State::Master),
                 NoticeKind::Stopped,

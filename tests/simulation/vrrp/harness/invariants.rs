@@ -269,7 +269,7 @@ impl Record {
             return rule(actions == [ActionKind::Send(step.priority)], "a release is answered by one advert");
         }
         let (advert, notice) =
-            (ActionKind::Send(step.priority), ActionKind::Notify(NoticeKind::HeardLowerPriority));
+            (ActionKind::Send(step.priority), ActionKind::Notify(NoticeKind::LowerPriorityAdvert));
         let is_answer = is_like(actions, &[advert, ActionKind::Announce(0), notice]);
         rule(
             is_answer || (is_backing_off && actions == [advert, notice]),
@@ -388,7 +388,7 @@ impl Record {
                 | ActionKind::Block(_)
                 | ActionKind::Add(_)
                 | ActionKind::AddRouting(_) => false,
-                ActionKind::Notify(NoticeKind::HeardLowerPriority) => false,
+                ActionKind::Notify(NoticeKind::LowerPriorityAdvert) => false,
                 ActionKind::Announce(rounds) => back_on_the_link && *rounds == 1,
                 ActionKind::Remove(_) | ActionKind::RemoveRouting(_) | ActionKind::Unblock(_) => {
                     matches!(step.cause, Cause::Start | Cause::Resume | Cause::Reload)
