@@ -105,7 +105,7 @@ impl HandoverQuery {
         let single = own.filter(|router| ungrouped.contains_key(router.name));
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
-        let handover = Handover { cluster: Cluster::new(views), views, local, latent_splits };
+        let handover = HandoverReview { cluster: Cluster::new(views), views, local, latent_splits };
         let (Self::Before { to, .. } | Self::After { to, .. }) = self;
         let target = to.as_deref().and_then(|name| find_node(views, name));
         match self {
@@ -139,14 +139,14 @@ fn only_node(views: &[NodeView], matches: impl Fn(&NodeView) -> bool) -> Option<
 }
 
 /// The cluster as seen by the node that gives up its VIPs.
-struct Handover<'a> {
+struct HandoverReview<'a> {
     cluster: Cluster<'a>,
     views: &'a [NodeView],
     local: usize,
     latent_splits: HashMap<&'a str, String>,
 }
 
-impl Handover<'_> {
+impl HandoverReview<'_> {
     fn check(
         &self,
         units: &[Unit<'_>],

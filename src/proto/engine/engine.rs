@@ -50,8 +50,8 @@ use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
 use crate::track::{Interfaces, Link, LinkAddress, LinkDelays, ScriptMonitor};
 use crate::vrrp::{
-    self, AdminState, Announcement, Conflict, Fault, Handover, Instance, InstanceConditions, InstanceId,
-    InterfaceAddress, NoticeKind, Reason, ResumeState, Routing, State, StepDown,
+    self, AdminState, Announcement, Conflict, Fault, Instance, InstanceConditions, InstanceId,
+    InterfaceAddress, NoticeKind, Reason, ResumeState, Routing, State, StepDown, SwitchoverRole,
 };
 
 /// The smallest change of the wall clock that counts as a jump. A smaller change may be NTP slewing, which
@@ -1777,8 +1777,8 @@ impl Engine {
                     self.groups.notify(*slot, &self.instances, out);
                 }
             }
-            CommandEffect::SetHandover(slot, handover) => {
-                self.instances[slot].set_handover(handover);
+            CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
+                self.instances[slot].set_switchover_role(switchover_role);
                 self.review_hold(now, slot, out);
             }
             CommandEffect::Reclaim(slots) => {
@@ -1803,7 +1803,7 @@ impl Engine {
     fn review_hold(&mut self, now: Instant, slot: usize, out: &mut Vec<Action>) {
         let instance = &self.instances[slot];
         // A switchover in progress judges the peer itself.
-        if self.admin.is_empty() || instance.handover() != Handover::Idle {
+        if self.admin.is_empty() || instance.switchover_role() != SwitchoverRole::Idle {
             return;
         }
         let Some((master, priority)) = instance.master() else { return };

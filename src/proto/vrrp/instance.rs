@@ -21,7 +21,6 @@ use super::conditions::{Fault, InstanceConditions, Path, ReleasePath};
 use super::conflict::{Claimant, Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::counters::{CompactCounters, Counters};
-use super::handover::Handover;
 use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::peer_check::{PeerError, peer_error};
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
@@ -30,6 +29,7 @@ use super::rejected::{RejectReason, Rejected, Rejection};
 use super::resources::{HeldResources, InterfaceAddress, Routing, without};
 use super::sighting::{Evidence, Sighting};
 use super::state::{AdminState, ResumeState, State};
+use super::switchover_role::SwitchoverRole;
 use crate::packet::vrrp::{ReceivedAdvert, decode, peek, stated_interval};
 use crate::packet::{
     Addresses, Advert, ChecksumForm, Claim, Datagram, DecodeError, Freshness, HeaderError,
@@ -94,7 +94,7 @@ pub struct Instance {
     is_withheld: bool,
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
-    handover: Handover,
+    switchover_role: SwitchoverRole,
     is_from_reload: bool,
 }
 
@@ -145,7 +145,7 @@ impl Instance {
             grouped: false,
             is_withheld: false,
             lease: LeaseStatus::default(),
-            handover: Handover::Idle,
+            switchover_role: SwitchoverRole::Idle,
             is_from_reload: false,
             settings,
         }
@@ -471,7 +471,9 @@ impl Instance {
     fn reason_to_claim(&self, now: Instant) -> Reason {
         let Phase::Backup(backup) = self.phase else { return Reason::Start };
         let last = self.master.map(|(from, _)| from);
-        if let (Handover::Reclaiming, Some((from, priority))) = (self.handover, backup.lower_master) {
+        if let (SwitchoverRole::Reclaiming, Some((from, priority))) =
+            (self.switchover_role, backup.lower_master)
+        {
             return Reason::Preempted(from, priority);
         }
         if now < backup.since + self.wait(backup.wait) {
@@ -889,7 +891,8 @@ impl Instance {
                 Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
             return false;
         };
-        let is_reclaiming = self.handover == Handover::Reclaiming && priority < self.conditions.priority;
+        let is_reclaiming =
+            self.switchover_role == SwitchoverRole::Reclaiming && priority < self.conditions.priority;
         let is_offered = is_reclaiming || self.is_offered(from, priority);
         let is_accepted = self.accepts_master(priority) && !is_offered;
         let preempt_at = match self.settings.preemption {
@@ -979,12 +982,12 @@ impl Instance {
                 "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
             );
         }
-        if let Handover::Leaving { refuses, .. } = self.handover
+        if let SwitchoverRole::Leaving { refuses, .. } = self.switchover_role
             && self.conditions.admin_state == AdminState::Yielding
             && refuses.contains(priority)
         {
             // The switchover restores the priority and calls `reclaim` in the same event.
-            self.handover = Handover::Refused(from, priority);
+            self.switchover_role = SwitchoverRole::Refused(from, priority);
             return;
         }
         let loses = self.peer_wins(priority, from);
@@ -1023,7 +1026,7 @@ impl Instance {
         self.withdraw(out);
         self.set_master(peer, interval);
         let why = if self.conditions.admin_state == AdminState::Yielding {
-            self.handover.reason(Some(peer))
+            self.switchover_role.reason(Some(peer))
         } else {
             Reason::HigherPriority(peer.0, peer.1)
         };
@@ -1443,8 +1446,8 @@ impl Instance {
         if self.is_master() {
             self.withdraw(out);
             self.is_withheld = true;
-            let is_leaving = matches!(self.handover, Handover::Leaving { .. });
-            self.reason = if is_leaving { self.handover.reason(None) } else { Reason::Services };
+            let is_leaving = matches!(self.switchover_role, SwitchoverRole::Leaving { .. });
+            self.reason = if is_leaving { self.switchover_role.reason(None) } else { Reason::Services };
             info!(instance = %self.name, "withholding the VIPs until the services run");
             self.notify(NoticeKind::Entered(State::Backup), out);
         }
@@ -1971,20 +1974,20 @@ impl Instance {
     /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
     /// [`AdminState::Hold`].
     pub fn hand_over(&mut self, now: Instant, out: &mut Vec<Action>) {
-        self.resign(now, Wait::Handover, self.handover.reason(None), out);
+        self.resign(now, Wait::Handover, self.switchover_role.reason(None), out);
     }
 
-    pub fn handover(&self) -> Handover {
-        self.handover
+    pub fn switchover_role(&self) -> SwitchoverRole {
+        self.switchover_role
     }
 
-    pub fn set_handover(&mut self, handover: Handover) {
+    pub fn set_switchover_role(&mut self, switchover_role: SwitchoverRole) {
         self.advert_cache.invalidate();
-        self.handover = handover;
+        self.switchover_role = switchover_role;
     }
 
     /// Takes the VIPs back at once from a lower-priority peer that has just become MASTER. An instance that lacks its
-    /// lease must preempt the peer instead, which [`Handover::Reclaiming`] makes it do.
+    /// lease must preempt the peer instead, which [`SwitchoverRole::Reclaiming`] makes it do.
     pub fn reclaim(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.restart_bursts(now) {
             self.advertise(now, out);

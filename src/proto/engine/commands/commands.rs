@@ -14,7 +14,7 @@ use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Adverts, Announcement, Handover, InstanceId};
+use crate::vrrp::{AdminState, Adverts, Announcement, InstanceId, SwitchoverRole};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -361,7 +361,9 @@ impl Commands {
         view: CommandView<'_>,
         out: &mut Vec<CommandEffect>,
     ) {
-        out.extend(Unit::new(view, &switchover.slots(view.instances)).set_handover(|_| Handover::Idle));
+        out.extend(
+            Unit::new(view, &switchover.slots(view.instances)).set_switchover_role(|_| SwitchoverRole::Idle),
+        );
         if switchover.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
         }

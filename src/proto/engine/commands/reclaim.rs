@@ -7,7 +7,7 @@ use vrrpd_model::units::Instant;
 use super::message::{AdminOverride, DegradedPeer, TargetOutcome};
 use super::view::{CommandEffect, Unit};
 use crate::takeover::coordinator::TIE_BREAK_DELAY;
-use crate::vrrp::Handover;
+use crate::vrrp::SwitchoverRole;
 
 /// Time for the peer to receive this node's advert and remove the VIPs, before the command returns.
 const SETTLE_TIME: Duration = Duration::from_millis(250);
@@ -45,7 +45,7 @@ impl Reclaim {
         out: &mut Vec<CommandEffect>,
     ) -> Self {
         out.push(unit.set_state(AdminOverride::default()));
-        out.extend(unit.set_handover(|_| Handover::Reclaiming));
+        out.extend(unit.set_switchover_role(|_| SwitchoverRole::Reclaiming));
         out.push(CommandEffect::Reclaim(unit.slots().to_vec()));
         let takeovers = unit.takeovers();
         // A new master starts no service during the tie break.

@@ -14,7 +14,8 @@ use super::weights::degraded_priorities;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{
-    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Handover, Instance, InstanceId, State,
+    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, State,
+    SwitchoverRole,
 };
 
 /// How a command moves the VIPs away from this node.
@@ -116,11 +117,11 @@ impl Switchover {
             return Err(TargetOutcome::InMaintenance(Adverts::Unknown));
         }
         info!("({}) handing the VIPs over to another node", self.name);
-        out.extend(unit.set_handover(|instance| {
+        out.extend(unit.set_switchover_role(|instance| {
             let degraded = degraded_priorities(instance.settings());
             // A node below its own floor, such as after a service failure, could not keep the VIPs from that peer.
             let accepts_any = force || is_verified || instance.priority().get() < degraded.floor();
-            Handover::Leaving {
+            SwitchoverRole::Leaving {
                 is_maintenance: state == AdminState::Maintenance,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
             }

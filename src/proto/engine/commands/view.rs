@@ -11,7 +11,7 @@ use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{AdminState, Adverts, Conflict, Handover, Instance, InstanceId, State};
+use crate::vrrp::{AdminState, Adverts, Conflict, Instance, InstanceId, State, SwitchoverRole};
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
@@ -25,7 +25,7 @@ pub(in crate::engine) enum CommandEffect {
     /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
     HandOver(Vec<usize>),
     /// Set the part that the instance plays in a switchover.
-    SetHandover(usize, Handover),
+    SetSwitchoverRole(usize, SwitchoverRole),
     /// Take the VIPs of the instances back from a peer. Must follow the `SetState` that restores their priority.
     Reclaim(Vec<usize>),
     /// Announce the instance's VIPs again.
@@ -90,20 +90,20 @@ impl<'a> Unit<'a> {
     }
 
     /// Returns the engine requests that give each instance the part that `of` derives for it.
-    pub(super) fn set_handover(self, of: impl Fn(&Instance) -> Handover) -> Vec<CommandEffect> {
+    pub(super) fn set_switchover_role(self, of: impl Fn(&Instance) -> SwitchoverRole) -> Vec<CommandEffect> {
         let members = self.slots.iter().zip(self.instances());
-        members.map(|(slot, instance)| CommandEffect::SetHandover(*slot, of(instance))).collect()
+        members.map(|(slot, instance)| CommandEffect::SetSwitchoverRole(*slot, of(instance))).collect()
     }
 
     /// Returns the peer that is taking over, if its priority for any instance suggests that its checks are failing.
     pub(super) fn degraded_peer(self) -> Option<DegradedPeer> {
         self.instances().find_map(|instance| {
-            let (address, priority) = match instance.handover() {
-                Handover::Refused(address, priority) => (address, priority),
-                Handover::Leaving { refuses, .. } => {
+            let (address, priority) = match instance.switchover_role() {
+                SwitchoverRole::Refused(address, priority) => (address, priority),
+                SwitchoverRole::Leaving { refuses, .. } => {
                     instance.active_master().filter(|(_, priority)| refuses.contains(*priority))?
                 }
-                Handover::Idle | Handover::Reclaiming => return None,
+                SwitchoverRole::Idle | SwitchoverRole::Reclaiming => return None,
             };
             Some(DegradedPeer { address, priority, floor: degraded_priorities(instance.settings()).floor() })
         })
@@ -112,7 +112,7 @@ impl<'a> Unit<'a> {
     /// Whether an instance with weighted checks has not received its new master's priority yet.
     pub(super) fn awaits_priority(self) -> bool {
         self.instances().any(|instance| {
-            matches!(instance.handover(), Handover::Leaving { refuses, .. } if !refuses.is_empty())
+            matches!(instance.switchover_role(), SwitchoverRole::Leaving { refuses, .. } if !refuses.is_empty())
                 && instance.state() == State::Backup
                 && instance.active_master().is_none()
         })

@@ -8,7 +8,7 @@ use super::reason::Reason;
 
 /// What an instance does for an operator command that moves its VIPs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Handover {
+pub enum SwitchoverRole {
     /// No command is moving the VIPs.
     #[default]
     Idle,
@@ -24,7 +24,7 @@ pub enum Handover {
     Reclaiming,
 }
 
-impl Handover {
+impl SwitchoverRole {
     /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.
     pub(super) fn reason(self, peer: Option<(IpAddr, Priority)>) -> Reason {
         match self {
