@@ -33,7 +33,7 @@ fn cache(service: ServiceStatus) -> StateCache {
     };
     let mut cache = StateCache::default();
     cache.set_description(Description::of(&model, "node1"));
-    let mut statuses = Engine::new(model, Instant::ZERO).statuses(0, 2);
+    let mut statuses = Engine::new(model, Instant::ZERO).view().statuses(0, 2);
     for (_, status, _) in &mut statuses {
         status.state = State::Backup;
         status.takeover = Some(Box::new(takeover.clone()));

@@ -25,7 +25,7 @@ pub(super) fn supervisor_snapshot(global: &GlobalDefs) -> Snapshot {
 /// destination delays no advert.
 pub(super) fn log_configuration(model: &Model, log: Option<&LogHandle>) {
     let began = kernel::now();
-    let snapshot = Engine::new(model.clone(), began).snapshot();
+    let snapshot = Engine::new(model.clone(), began).view().snapshot();
     for line in configuration(&snapshot).lines() {
         let left = LOG_TIMEOUT.saturating_sub(kernel::now().since(began));
         if let Some(log) = log {

@@ -16,7 +16,7 @@ fn instance(name: &str) -> VrrpInstance {
 
 fn snapshot(instances: Vec<VrrpInstance>) -> Snapshot {
     let instances = instances.into_iter().map(Arc::new).collect();
-    Engine::new(Model { instances, ..Model::default() }, Instant::ZERO).snapshot()
+    Engine::new(Model { instances, ..Model::default() }, Instant::ZERO).view().snapshot()
 }
 
 #[test]

@@ -62,7 +62,7 @@ impl Causes {
     /// Returns the cause of the state change that an instance has just made, as one bounded and escaped line. Returns
     /// `None` if the [`Reason`] says all that this node knows.
     pub(super) fn describe(&mut self, now: Instant, of: &Circumstances<'_>) -> Option<Arc<str>> {
-        let reason = of.instance.reason();
+        let reason = of.instance.election().reason();
         let before = self.failures.remove(&of.id).unwrap_or_default();
         let follows_group = reason == Reason::Group
             || reason == Reason::Recovered && matches!(*before, [Fault::SyncGroup(_)]);
@@ -89,7 +89,7 @@ impl Causes {
 
     /// `before` are the failures that were recorded for the instance's previous state.
     fn own_cause(&mut self, of: &Circumstances<'_>, before: &[Fault]) -> String {
-        match of.instance.reason() {
+        match of.instance.election().reason() {
             Reason::Fault => describe_faults(of),
             Reason::Recovered => join(before.iter().map(|fault| describe_recovery(fault, &of.host))),
             Reason::HigherPriority(..) => {
@@ -110,7 +110,7 @@ impl Causes {
                 let service_failure = || of.takeover.and_then(describe_service_failure);
                 of.command.map(describe_command).or_else(service_failure).unwrap_or_default()
             }
-            Reason::Services if of.instance.reported_state() == State::Master => {
+            Reason::Services if of.instance.election().reported_state() == State::Master => {
                 "the services are running again".to_owned()
             }
             Reason::Services => describe_service_stop(of),
@@ -132,21 +132,23 @@ impl Causes {
 
 /// Describes the change of a sync group member for the members that follow it.
 fn describe_leader(leader: &Instance, cause: &str) -> String {
-    let (name, state) = (&leader.settings().name, leader.reported_state());
-    let detail = if cause.is_empty() { leader.reason().to_string() } else { cause.to_owned() };
-    let detail = if detail.is_empty() { leader.reason().code() } else { &detail };
+    let (name, state) = (&leader.settings().name, leader.election().reported_state());
+    let detail = if cause.is_empty() { leader.election().reason().to_string() } else { cause.to_owned() };
+    let detail = if detail.is_empty() { leader.election().reason().code() } else { &detail };
     format!("sync group member {name} entered {state}: {detail}")
 }
 
 fn describe_faults(of: &Circumstances<'_>) -> String {
-    if let ([Fault::SyncGroup(_)], Some((member, host))) = (of.instance.faults(), &of.failed_member) {
+    if let ([Fault::SyncGroup(_)], Some((member, host))) =
+        (&of.instance.election().conditions().faults[..], &of.failed_member)
+    {
         let faults = assess::assess(member, false, host).faults;
         if !faults.is_empty() {
             let cause = join(faults.iter().map(|fault| describe_failure(fault, host)));
             return format!("sync group member {} entered {}: {cause}", member.name, State::Fault);
         }
     }
-    join(of.instance.faults().iter().map(|fault| describe_failure(fault, &of.host)))
+    join(of.instance.election().conditions().faults.iter().map(|fault| describe_failure(fault, &of.host)))
 }
 
 /// Describes why a master has stopped its services. It does so before it enters FAULT or yields to another node.
@@ -170,7 +172,7 @@ fn describe_lowered_priority(of: &Circumstances<'_>, lowering: &[(Fault, i64)]) 
     if causes.is_empty() {
         causes
     } else {
-        format!("priority lowered to {}: {causes}", of.instance.priority())
+        format!("priority lowered to {}: {causes}", of.instance.election().priority())
     }
 }
 

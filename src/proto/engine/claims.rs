@@ -21,7 +21,7 @@ pub(super) fn sighting(
     index: &Index,
 ) -> Option<Sighting> {
     let claim = received.claim;
-    instance.defended().iter().filter(|vip| vip.address == claim.address).find_map(|vip| {
+    instance.vips().defended().iter().filter(|vip| vip.address == claim.address).find_map(|vip| {
         let evidence = evidence(vip, interface, received, interfaces)?;
         Some(Sighting { claim, evidence, probe: probe(vip, interfaces, index) })
     })

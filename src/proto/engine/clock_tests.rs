@@ -98,15 +98,18 @@ fn a_time_limit_follows_a_suspend_but_no_step_of_the_wall_clock() {
     let start = Instant::ZERO + Duration::from_secs(1_000);
     let mut engine = masters([multicast(51, &["10.0.0.100"])]);
     engine.handle(start, Event::Clock(UNIX), &mut Vec::new());
-    let at = engine.unix_time(start).as_secs();
+    let at = (engine.unix_at_zero + start.since(Instant::ZERO)).as_secs();
     let info = Arc::new(CommandInfo { at, until: Some(at + 2 * 3_600), ..CommandInfo::default() });
     let action = OperatorAction::EnterMaintenance { release: true, force: true };
     let command = OperatorCommand { id: 1, names: Vec::new(), action, info };
     // Returns the time limit on both clocks after `event`.
     let mut limit_after = |event| {
         engine.handle(start, event, &mut Vec::new());
-        let info = &engine.admin.get(engine.instances.id(0)).unwrap().info;
-        (engine.admin.deadline().unwrap().since(start), Duration::from_secs(info.until.unwrap() - at))
+        let info = &engine.operator.admin().get(engine.elections.instances().id(0)).unwrap().info;
+        (
+            engine.operator.admin().deadline().unwrap().since(start),
+            Duration::from_secs(info.until.unwrap() - at),
+        )
     };
     assert_eq!(limit_after(Event::Command(command)), (HOUR * 2, HOUR * 2));
     assert_eq!(limit_after(Event::Clock(UNIX + HOUR * 5)), (HOUR * 2, HOUR * 7));

@@ -254,7 +254,7 @@ fn unicast_instances_of_one_key_are_each_kept_and_each_ended() {
 #[test]
 fn instances_with_one_key_each_resume_after_a_restart() {
     let both = || [unicast(51, "10.0.0.2", "10.0.0.100"), unicast(51, "10.0.0.3", "10.0.0.101")];
-    let saved = started(both()).save();
+    let saved = started(both()).view().save();
     let mut successor = Engine::new(model(both()), at(500));
     handle(&mut successor, 500, Event::Link(link(2, "eth0", true)));
     handle(&mut successor, 500, Event::Address(on_eth0("10.0.0.9")));
@@ -277,7 +277,7 @@ fn vip_moved_between_instances_is_removed_once_before_it_is_added() {
 #[test]
 fn failed_socket_is_retried_until_it_opens() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
-    let listen = engine.instances.socket(0).unwrap();
+    let listen = engine.elections.instances().socket(0).unwrap();
     let actions = handle(&mut engine, 100, Event::ListenFailed(listen));
     assert_eq!(releases(&actions), 2);
     assert_eq!(states(&engine), [State::Fault, State::Fault]);
@@ -294,7 +294,7 @@ fn failed_socket_is_retried_until_it_opens() {
 #[test]
 fn socket_that_is_unused_when_it_opens_is_closed() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    let listen = engine.instances.socket(0).unwrap();
+    let listen = engine.elections.instances().socket(0).unwrap();
     handle(&mut engine, 100, Event::ListenFailed(listen));
     handle(&mut engine, 1_100, Event::Due);
     handle(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));

@@ -106,7 +106,7 @@ impl ForeignRouters {
                  instance `{}`; compare `interface` on both nodes{suppressed}",
                 settings.name
             );
-        } else if let Some(source) = instance.source() {
+        } else if let Some(source) = instance.election().source() {
             warn!(
                 "Unicast mismatch: {from} advertises our VIP {vip} with VRID {vrid}, but instance `{}` does not \
                  accept adverts to {to} (its source address is {source}); make each node's `unicast_src_ip` a \
@@ -124,7 +124,7 @@ impl ForeignRouters {
             *from == datagram.source && now.since(*at) < stated_interval(datagram) * 2
         };
         !instance.is_master()
-            || instance.source() == Some(datagram.source)
+            || instance.election().source() == Some(datagram.source)
             || self.delivered.get(&slot).is_some_and(is_recent)
     }
 
@@ -142,7 +142,7 @@ fn listening_instance(instances: &Instances, slots: &[usize], vip: IpAddr) -> Op
 fn accepts_destination(instance: &Instance, destination: IpAddr) -> bool {
     match instance.settings().transport {
         Transport::Multicast { group } => destination == group,
-        Transport::Unicast(_) => instance.source() == Some(destination),
+        Transport::Unicast(_) => instance.election().source() == Some(destination),
     }
 }
 
@@ -197,7 +197,7 @@ mod tests {
         let own = LinkAddress { interface, address, prefix_len: 24, secondary: false, tentative: false };
         handle(&mut engine, 0, Event::Address(own));
         handle(&mut engine, 0, Event::Start(&Default::default()));
-        assert_eq!(engine.announced().count(), 2);
+        assert_eq!(engine.view().announced().count(), 2);
         engine
     }
 
@@ -269,7 +269,7 @@ mod tests {
     fn removed_instance_answers_no_claim() {
         let mut engine = master();
         handle(&mut engine, 1, Event::Reload(Box::default()));
-        assert_eq!(engine.announced().count(), 0);
+        assert_eq!(engine.view().announced().count(), 0);
         let claim = Claim { address: ip("10.0.0.100"), mac: FOREIGN };
         assert_eq!(handle(&mut engine, 2, claimed(2, claim)), []);
     }

@@ -100,7 +100,7 @@ impl SyncGroups {
             });
         }
         for (slot, instance) in instances.iter_mut().enumerate() {
-            instance.set_grouped(self.is_member(slot));
+            instance.election_mut().set_grouped(self.is_member(slot));
         }
     }
 
@@ -229,7 +229,7 @@ impl Group {
     }
 
     fn common_state(&self, instances: &Instances) -> Option<State> {
-        let mut states = self.members.iter().map(|slot| instances[*slot].reported_state());
+        let mut states = self.members.iter().map(|slot| instances[*slot].election().reported_state());
         let first = states.next()?;
         states.all(|state| state == first).then_some(first)
     }

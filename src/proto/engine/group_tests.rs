@@ -142,7 +142,7 @@ impl Host {
     fn describe(&self, action: &Action) -> Option<String> {
         let Action::Vrrp(id, vrrp_action) = action else { return None };
         let name = || {
-            let found = self.engine.states().find(|(other, ..)| other == id);
+            let found = self.engine.view().states().find(|(other, ..)| other == id);
             found.map_or("gone".to_owned(), |(_, name, _)| name.to_string())
         };
         Some(match vrrp_action {
@@ -209,7 +209,7 @@ impl Host {
     }
 
     fn states(&self) -> Vec<State> {
-        self.engine.states().map(|(_, _, state)| state).collect()
+        self.engine.view().states().map(|(_, _, state)| state).collect()
     }
 }
 
@@ -390,7 +390,7 @@ fn owners_in_a_group_claim_together_after_one_interval() {
 
 #[test]
 fn restarted_worker_resumes_a_group_without_notifications() {
-    let saved = master_group().engine.save();
+    let saved = master_group().engine.view().save();
     let (mut host, trace) = Host::started_with(grouped(members(&[150, 150])), &saved);
     assert_eq!(host.states(), ALL_MASTER);
     assert!(!trace.iter().any(|line| line.contains("MASTER")), "{trace:?}");
@@ -399,7 +399,7 @@ fn restarted_worker_resumes_a_group_without_notifications() {
 
 #[test]
 fn restarted_worker_notifies_a_group_whose_scripts_had_not_started() {
-    let saved = Resume { groups: Vec::new(), ..master_group().engine.save() };
+    let saved = Resume { groups: Vec::new(), ..master_group().engine.view().save() };
     let (_, mut trace) = Host::started_with(grouped(members(&[150, 150])), &saved);
     trace.retain(|line| line.contains("MASTER"));
     assert_eq!(trace, ["G MASTER"]);
@@ -407,7 +407,7 @@ fn restarted_worker_notifies_a_group_whose_scripts_had_not_started() {
 
 #[test]
 fn restarted_worker_with_a_faulty_member_releases_the_whole_group() {
-    let saved = master_group().engine.save();
+    let saved = master_group().engine.view().save();
     let mut model = grouped(members(&[150, 150]));
     let name = IfName::new("eth9").unwrap();
     let tracked = vrrpd_model::config::TrackInterface { name, weight: Weight::FAULT, reverse: false };

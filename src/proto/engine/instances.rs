@@ -242,10 +242,14 @@ impl Instances {
             self.former.record_state(&entry.instance.settings().name, State::Init);
         }
         for (entry, _) in &renamed {
-            self.former.record_state(&entry.instance.settings().name, entry.instance.notified_state());
+            self.former
+                .record_state(&entry.instance.settings().name, entry.instance.notifier().notified_state());
         }
         for (entry, new) in renamed {
-            if self.former.take_state(&new.name).is_some_and(|state| state != entry.instance.notified_state())
+            if self
+                .former
+                .take_state(&new.name)
+                .is_some_and(|state| state != entry.instance.notifier().notified_state())
             {
                 entry.instance.renotify();
             }
@@ -260,7 +264,7 @@ impl Instances {
 
     /// Returns the [`Instance::pause_check`] of the instance with the earliest timer.
     pub(super) fn pause_check(&self) -> Option<Instant> {
-        self.timers.first().and_then(|(slot, _)| self[slot].pause_check())
+        self.timers.first().and_then(|(slot, _)| self[slot].election().pause_check())
     }
 
     /// Returns the index of the earliest timer, if that timer has expired.
@@ -435,7 +439,7 @@ fn unicast_match(
 ) -> Option<Match> {
     let Transport::Unicast(unicast) = &instance.settings().transport else { return None };
     let is_peer = unicast.peers.iter().any(|peer| peer.address == datagram.source);
-    if instance.source() == Some(datagram.destination) {
+    if instance.election().source() == Some(datagram.destination) {
         return Some(if is_peer { Match::PeerToSource } else { Match::ToSource });
     }
     if index.is_vip(datagram.destination) || interfaces.holding(datagram.source).is_some() {

@@ -5,19 +5,23 @@
 
 mod action;
 mod assess;
+mod assessor;
 mod causes;
 mod check_queue;
 mod claims;
 mod commands;
+mod elections;
 #[expect(clippy::module_inception, reason = "the module is named after its main type")]
 mod engine;
 mod event;
 mod foreign_routers;
 mod former_names;
 mod group;
+mod host;
 mod index;
 mod instance_ref;
 mod instances;
+mod operator;
 mod own_interfaces;
 mod pacing;
 mod probe_deadlines;
@@ -32,6 +36,7 @@ mod statics;
 mod takeover_status;
 mod taps;
 mod tracking;
+mod view;
 
 pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
@@ -47,6 +52,7 @@ pub use resume::Resume;
 pub use snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
 pub use takeover_status::TakeoverStatus;
 pub use taps::Tap;
+pub use view::EngineView;
 
 pub use crate::takeover::coordinator::{EtcdQuery, FailedService, FailurePenalty, SavedLease, SavedTakeover};
 pub use crate::vrrp::InstanceId;

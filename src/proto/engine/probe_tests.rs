@@ -52,7 +52,7 @@ fn a_failing_probe_is_the_cause_of_the_fault_and_of_the_problem() {
     assert!(report(&mut host, 5_000, false).is_empty());
     assert_eq!(report(&mut host, 6_000, false), ["V2 sends 0", "V2 removes", "V2 FAULT"]);
     assert_eq!(host.causes, [format!("V2: check check failed: {REFUSED}")]);
-    let (problems, _) = host.engine.problems(at(6_000), 0);
+    let (problems, _) = host.engine.view().problems(at(6_000), 0);
     assert_eq!(problems[0].cause(), format!("Health check check failed: {REFUSED}"));
     assert!(problems[0].special_remedy().unwrap().contains("`probe`"));
 }
@@ -74,7 +74,7 @@ fn neither_an_upgrade_nor_a_pause_fails_a_check() {
     paused.handle(7_200, Event::WokeLate(Duration::from_millis(2_500)));
     paused.handle(7_200, Event::Due);
     paused.handle(7_300, Event::Due);
-    assert!(paused.engine.checks().all(|check| check.last_failure().is_none()));
+    assert!(paused.engine.view().checks().all(|check| check.last_failure().is_none()));
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn a_reload_keeps_an_unchanged_check_and_ignores_results_for_a_changed_one() {
     assert_eq!(host.states()[1], State::Fault, "the first failure still counts");
     host.handle(6_500, Event::Reload(Box::new(model(81))));
     report(&mut host, 7_000, true);
-    assert!(host.engine.checks().all(|check| !check.has_result()));
+    assert!(host.engine.view().checks().all(|check| !check.has_result()));
 }
 
 #[test]
@@ -97,6 +97,6 @@ fn a_new_state_is_saved_before_it_takes_effect_and_is_resumed() {
     let saved = SavedCheck { is_up: false, since: at(0) };
     assert_eq!(actions[0], Action::SaveCheck(CHECK, saved));
     let mut second = Host::gathering(model(80));
-    second.handle(0, Event::Start(&first.engine.save()));
+    second.handle(0, Event::Start(&first.engine.view().save()));
     assert_eq!(second.states()[1], State::Fault);
 }

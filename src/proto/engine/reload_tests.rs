@@ -42,7 +42,11 @@ fn apply(kernel: &mut HashSet<IpAddr>, actions: &[Action]) {
 }
 
 fn held(engine: &Engine) -> HashSet<IpAddr> {
-    engine.instances().flat_map(Instance::held).map(|vip| vip.address.prefix.address()).collect()
+    engine
+        .instances()
+        .flat_map(|instance| instance.vips().held())
+        .map(|vip| vip.address.prefix.address())
+        .collect()
 }
 
 /// Reloads 200 instances: 50 are removed, 50 new instances take their VIPs, and the others get a new VIP

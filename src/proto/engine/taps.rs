@@ -50,7 +50,7 @@ pub(super) fn recipient(
             ListenTo::Unicast => interfaces.holding(datagram.destination).is_some(),
         };
         // Some links reflect this node's own adverts, and the kernel is right to drop those.
-        let is_own = instances[*slot].source() == Some(datagram.source);
+        let is_own = instances[*slot].election().source() == Some(datagram.source);
         tap.interface.is_none_or(|own| own == interface)
             && tap.family == Family::of(datagram.source)
             && !is_own

@@ -14,7 +14,7 @@ fn tracked(name: &str, weight: i16, reverse: bool) -> Tracked {
 }
 
 fn priorities(host: &Host) -> Vec<u8> {
-    host.engine.instances().map(|instance| instance.priority().get()).collect()
+    host.engine.instances().map(|instance| instance.election().priority().get()).collect()
 }
 
 #[test]
@@ -184,7 +184,7 @@ fn bfd_session_takes_effect_at_once_and_is_down_until_reported() {
     assert_eq!(host.handle(1, session(false)), Vec::<String>::new());
     assert_eq!(host.handle(2, session(true)), ["V1 BACKUP", "V2 FAULT"]);
     assert_eq!(host.handle(3, session(true)), Vec::<String>::new());
-    let faults = host.engine.instances().flat_map(|instance| instance.faults().to_vec());
+    let faults = host.engine.instances().flat_map(|instance| instance.election().conditions().faults.clone());
     assert_eq!(faults.map(|fault| fault.to_string()).collect::<Vec<_>>(), ["BFD session b is up"]);
     assert_eq!(host.handle(4, session(false)), ["V1 FAULT", "V2 BACKUP"]);
 }

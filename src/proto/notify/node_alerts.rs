@@ -46,7 +46,7 @@ impl NodeAlertFilter {
         event: AlertEvent,
         mut deliver: impl FnMut(Notice),
     ) {
-        let (settings, state) = (instance.settings(), instance.reported_state());
+        let (settings, state) = (instance.settings(), instance.election().reported_state());
         let raised =
             self.instances.entry(id).or_insert(Raised { alerts: Vec::new(), state, delayed: Vec::new() });
         let was_raised = raised.alerts.iter().any(|(other, _)| *other == what);
@@ -63,9 +63,9 @@ impl NodeAlertFilter {
             deliver(Notice {
                 name: settings.name.as_str().into(),
                 kind: NoticeKind::NodeAlert { what, peer, state, is_over },
-                subject: Subject::Instance(instance.priority()),
+                subject: Subject::Instance(instance.election().priority()),
                 scripts: settings.notify.clone(),
-                reason: instance.reason(),
+                reason: instance.election().reason(),
                 cause: None,
             });
         }

@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use proptest::prelude::*;
 use vrrpd_model::config::{Preemption, VrrpInstance};
-use vrrpd_model::units::{Centiseconds, Family, IfName, WirePriority};
+use vrrpd_model::units::{Centiseconds, Family, IfName, Priority, WirePriority};
 
 use super::tests::healthy;
 use super::*;
 use crate::packet::{Addresses, Advert, Authentication, ChecksumForm};
+use crate::vrrp::advert_codec::addresses_to_advertise;
 use crate::vrrp::{Action, AdminState, Fault, InstanceConditions};
 
 #[derive(Clone, Debug)]
@@ -79,7 +80,7 @@ fn apply(instance: &mut Instance, step: &Step, now: Instant, use_cache: bool, ou
                 priority: WirePriority::from_byte(packet.priority),
                 interval: AdvertInterval::V3(Centiseconds::new(packet.centiseconds).unwrap()),
                 addresses: if packet.is_listed {
-                    instance.advertised_addresses.clone()
+                    addresses_to_advertise(&settings)
                 } else {
                     Addresses::none(Family::V4)
                 },

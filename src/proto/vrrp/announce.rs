@@ -3,14 +3,18 @@
 
 use std::time::Duration;
 
+use tracing::info;
 use vrrpd_model::config::AnnounceSchedule;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{IfName, Instant};
 
+use super::context::Context;
 use super::defence::Defence;
+use super::log_limiter::PacketMessage;
+use super::vips::{Vips, push_announcements};
+use crate::packet::Claim;
 
-/// The scheduled gratuitous ARP and neighbour advertisements of a master. They are cancelled when the
-/// instance leaves MASTER.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Bursts {
     second: Option<Instant>,
     refresh: Option<Instant>,
@@ -18,9 +22,9 @@ pub(super) struct Bursts {
     /// When the next `garp_extra_if` announcements are due.
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
-    pub(super) defence: Defence,
+    defence: Defence,
     /// Rate limit for announcing the VIPs again after another host announced one of them.
-    pub(super) claims: Defence,
+    claims: Defence,
 }
 
 impl Bursts {
@@ -46,7 +50,7 @@ impl Bursts {
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
     /// advert at `now`.
-    pub(super) fn after_lower(&mut self, now: Instant, schedule: &AnnounceSchedule) {
+    fn after_lower(&mut self, now: Instant, schedule: &AnnounceSchedule) {
         self.after_lower = (!schedule.lower_prio_delay.is_zero()).then(|| now + schedule.lower_prio_delay);
     }
 
@@ -57,8 +61,47 @@ impl Bursts {
         Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims])
     }
 
+    /// Sends the announcements that are due.
+    pub(super) fn due(&mut self, cx: &mut Context<'_>) {
+        let schedule = &cx.election.settings().announce;
+        let rounds = self.take_due_rounds(cx.now, schedule);
+        let is_extra_due = self.take_extra_due(cx.now, schedule);
+        let defence_rounds = self.claims.due(cx.now);
+        if let Some(path) = Vips::of(cx.election).held_path() {
+            push_announcements(&path.announcements, rounds, cx.out);
+            push_announcements(&path.defended, defence_rounds, cx.out);
+            push_announcements(&path.extra_announcements, is_extra_due.into(), cx.out);
+        }
+    }
+
+    /// Announces all VIPs `rounds` times, as soon as the rate limit allows.
+    pub(super) fn repair_caches(&mut self, rounds: u32, cx: &mut Context<'_>) {
+        Vips::of(cx.election).announce(self.defence.request(cx.now, rounds), cx.out);
+    }
+
+    /// Announces the VIPs after a lower-priority advert, and schedules the repeat.
+    pub(super) fn answer_lower_priority(&mut self, cx: &mut Context<'_>) {
+        let schedule = &cx.election.settings().announce;
+        self.after_lower(cx.now, schedule);
+        self.repair_caches(schedule.lower_prio_repeat, cx);
+    }
+
+    /// Announces the defended VIPs in response to `claim`, with exponential backoff. Returns whether the backoff has
+    /// reached its maximum.
+    pub(super) fn defend(&mut self, interface: &IfName, claim: &Claim, cx: &mut Context<'_>) -> bool {
+        let rounds = self.claims.request(cx.now, 1);
+        if cx.may_log(PacketMessage::Claimed) {
+            let Claim { address, mac } = claim;
+            info!(instance = %cx.election.name(), "{mac} on {interface} claims {address}; announcing the VIPs again");
+        }
+        if let Some(path) = Vips::of(cx.election).held_path() {
+            push_announcements(&path.defended, rounds, cx.out);
+        }
+        self.claims.is_persistent()
+    }
+
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.
-    pub(super) fn take_extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
+    fn take_extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
         let due = self.extra.filter(|&at| at <= now);
         if let (Some(at), Some(extra)) = (due, schedule.extra) {
             self.extra = Some(next(at, extra.every, now));
@@ -67,7 +110,7 @@ impl Bursts {
     }
 
     /// Returns how many times the VIPs must be announced now, and advances the schedule.
-    pub(super) fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
+    fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
         let mut rounds = self.defence.due(now);
         if self.second.take_if(|at| *at <= now).is_some() {
             rounds = rounds.saturating_add(schedule.repeat.get());

@@ -33,6 +33,26 @@ pub struct InstanceConditions {
 }
 
 impl InstanceConditions {
+    /// Returns the conditions of an instance that has not been started.
+    pub(super) fn without_source(priority: Priority) -> Self {
+        Self {
+            path: None,
+            faults: vec![Fault::NoSource],
+            defers_fault: false,
+            abstains: false,
+            waiting: false,
+            priority,
+            admin_state: AdminState::Ordinary,
+            release_path: None,
+        }
+    }
+
+    /// Returns the interface for adverts; `None` if it or the source address is missing, or if the routing
+    /// table chooses.
+    pub fn advert_interface(&self) -> Option<IfIndex> {
+        self.path.as_ref().and_then(|path| path.interface)
+    }
+
     /// Whether the instance may be MASTER: it is neither in maintenance mode nor unable to run its services.
     pub(super) fn may_be_master(&self) -> bool {
         self.admin_state != AdminState::Maintenance && !self.abstains

@@ -4,15 +4,16 @@
 use std::net::IpAddr;
 
 use vrrpd_model::config::{
-    AnnounceSchedule, OldChecksum, Preemption, Prefix, Rule, RuleAction, UnicastPeer, UnicastPeers,
-    VirtualAddress,
+    AnnounceSchedule, InitialState, OldChecksum, Preemption, Prefix, Rule, RuleAction, Transport,
+    UnicastPeer, UnicastPeers, VirtualAddress,
 };
-use vrrpd_model::units::{Centiseconds, Family, IfIndex, IfName, MacAddr, Vrid};
+use vrrpd_model::units::{Centiseconds, Family, IfIndex, IfName, MacAddr, Priority, Vrid};
 
 use super::*;
 use crate::packet::{self, Advert, ChecksumForm, Datagram};
+use crate::vrrp::advert_codec::addresses_to_advertise;
 use crate::vrrp::{Announcement, InterfaceAddress, Notice, Path, ReleasePath};
-use crate::vrrp::{HeldResources, ResumeState};
+use crate::vrrp::{Fault, HeldResources, ResumeState, Routing};
 
 const OWN: [u8; 4] = [10, 0, 0, 5];
 const BELOW: [u8; 4] = [10, 0, 0, 4];
@@ -125,7 +126,9 @@ fn apply(instance: &mut Instance, what: Input) -> Vec<String> {
         Input::Due => instance.due(instance.deadline().unwrap_or(now), &mut out),
         Input::Advert(priority, from) => receive(instance, priority, from, 255, &mut out),
         Input::InvalidAdvert => receive(instance, 254, ABOVE, 254, &mut out),
-        Input::AddressLost => instance.address_lost(now, &mut out),
+        Input::AddressLost => {
+            instance.run_election(now, &mut out, |one, out| one.resign_for_removal(now, "a VIP", out))
+        }
         Input::Stop => instance.end(now, NoticeKind::Stopped, &mut out),
     }
     // SNMP reports of dropped packets do not affect the state machine.
@@ -178,15 +181,15 @@ const HALF_SECOND: u64 = 500_000_000;
 #[test]
 fn late_wakeup_extends_the_timeout_of_a_lower_priority_master_once() {
     let mut instance = instance(settings(), State::Backup);
-    instance.set_lease_valid(false);
+    instance.election_mut().lease_mut().set(false, false);
     receive(&mut instance, 50, BELOW, 255, &mut Vec::new());
-    instance.wait_for_lease(at(3_700));
-    assert!(instance.preempted_master().is_some());
+    instance.election_mut().wait_for_lease(at(3_700));
+    assert!(instance.election().preempted_master().is_some());
     let late = Duration::from_secs(4);
     for (now, is_excused, is_heard) in [(8_000, true, true), (9_000, false, true), (10_000, false, false)] {
-        assert_eq!(instance.handle_late_wakeup(at(now), late), is_excused, "{now}");
+        assert_eq!(instance.election_mut().handle_late_wakeup(at(now), late), is_excused, "{now}");
         instance.due(at(now), &mut Vec::new());
-        assert_eq!(instance.preempted_master().is_some(), is_heard, "{now}");
+        assert_eq!(instance.election().preempted_master().is_some(), is_heard, "{now}");
     }
 }
 
@@ -383,9 +386,8 @@ fn resumed_master_that_must_listen_first_blocks_packets_at_once() {
 #[test]
 fn the_identification_counts_adverts_and_skips_0() {
     let mut master = instance(settings(), State::Master);
-    master.id = u16::MAX - 1;
     let mut ids = Vec::new();
-    for _ in 0..3 {
+    while ids.len() <= u16::MAX.into() {
         let mut out = Vec::new();
         master.due(master.deadline().unwrap(), &mut out);
         ids.extend(out.iter().filter_map(|action| match action {
@@ -393,7 +395,7 @@ fn the_identification_counts_adverts_and_skips_0() {
             _ => None,
         }));
     }
-    assert_eq!(ids, [u16::MAX, 1, 2]);
+    assert_eq!(ids[ids.len() - 3..], [u16::MAX, 1, 2]);
 }
 
 #[test]
@@ -407,7 +409,7 @@ fn of_two_owners_the_higher_address_wins_and_no_priority_changes() {
         let mut instance = Instance::new(Arc::new(owner()), Instant::ZERO);
         instance.update(at(NOW), healthy(&owner()), &mut Vec::new());
         assert_eq!(apply(&mut instance, Input::Advert(255, from)), expected, "{from:?}");
-        assert_eq!((instance.state(), instance.priority()), (next_state, Priority::OWNER));
+        assert_eq!((instance.state(), instance.election().priority()), (next_state, Priority::OWNER));
     }
 }
 
@@ -446,9 +448,9 @@ fn routes_and_rules_are_added_after_the_vips_and_removed_before_them() {
     let done = |out: &mut Vec<Action>| out.drain(..).map(|action| describe(&action)).collect::<Vec<_>>();
     instance.start(at(0), conditions, HeldResources::default(), None, false, &mut out);
     assert_eq!(done(&mut out), ["advert 255", "add", "route", "announce 5", "MASTER"]);
-    instance.routing_lost(at(1), &rule, &mut out);
+    instance.run_election(at(1), &mut out, |one, out| one.resign_for_removal(at(1), &rule.to_string(), out));
     assert_eq!(done(&mut out), ["advert 0", "unroute", "remove", "BACKUP"]);
-    instance.routing_lost(at(2), &rule, &mut out);
+    instance.run_election(at(2), &mut out, |one, out| one.resign_for_removal(at(2), &rule.to_string(), out));
     assert_eq!(done(&mut out), Vec::<String>::new(), "a backup holds no rule to lose");
 }
 
@@ -463,8 +465,8 @@ fn reason_distinguishes_preemption_from_a_silent_master() {
     for instance in [&mut preempts, &mut alone] {
         instance.due(at(5_000), &mut Vec::new());
     }
-    assert_eq!(preempts.reason(), Reason::Preempted(BELOW.into(), Priority::new(90).unwrap()));
-    assert_eq!(alone.reason(), Reason::MasterDown(Duration::from_secs(5), None));
+    assert_eq!(preempts.election().reason(), Reason::Preempted(BELOW.into(), Priority::new(90).unwrap()));
+    assert_eq!(alone.election().reason(), Reason::MasterDown(Duration::from_secs(5), None));
 }
 
 #[test]
@@ -472,15 +474,9 @@ fn instance_in_init_has_no_conflicts() {
     let mut instance = Instance::new(Arc::new(settings()), Instant::ZERO);
     let mut out = Vec::new();
     for time in (0..10_000).step_by(100) {
-        assert!(
-            !instance.record_router_conflict(
-                at(time),
-                Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT),
-                Duration::from_secs(1),
-                &mut out
-            ),
-            "another master is expected in INIT"
-        );
+        let what = Conflict::SecondMaster(ABOVE.into(), Priority::DEFAULT);
+        instance.record_router_conflict(at(time), what, Duration::from_secs(1), &mut out);
+        assert_eq!(instance.conflicts().count(), 0, "another master is expected in INIT");
     }
     assert_eq!((instance.conflicts().count(), out.len()), (0, 0));
 }

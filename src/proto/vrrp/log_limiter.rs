@@ -15,7 +15,7 @@ const REPEAT_INTERVAL: Duration = Duration::from_secs(3600);
 
 /// A kind of log message about a received packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum PacketMessage {
+pub enum PacketMessage {
     /// The packet was dropped by [`crate::packet::vrrp::decode`].
     Dropped(DecodeError),
     /// The VRRPv3 advert interval differs from ours.

@@ -2,23 +2,29 @@
 //!
 //! An [`Instance`] takes packets, timer expiries and changes of its priority and faults, and returns
 //! [`Action`]s in the order to perform them. It does no I/O, and has no access to other instances: the engine
-//! decides when a sync group may become MASTER.
+//! decides when a sync group may become MASTER. Its [`Election`] is the state machine itself.
 
 mod action;
 mod advert_cache;
+mod advert_codec;
 mod advert_watch;
 mod alert;
 mod announce;
 mod authenticator;
 mod conditions;
 mod conflict;
+mod conflict_monitor;
 mod conflicts;
+mod context;
 mod counters;
 mod defence;
+mod effect;
+mod election;
 mod instance;
 mod last_stamps;
 mod log_limiter;
 mod node_alert;
+mod notifier;
 mod peer_check;
 mod phase;
 mod reason;
@@ -27,6 +33,8 @@ mod resources;
 mod sighting;
 mod state;
 mod switchover_role;
+mod timing;
+mod vips;
 
 pub use action::{Action, Announcement, Notice, NoticeKind, Subject, Transmission};
 pub use advert_watch::Adverts;
@@ -35,11 +43,17 @@ pub use authenticator::ReplayState;
 pub use conditions::{Fault, InstanceConditions, Path, ReleasePath};
 pub use conflict::{Claimant, Conflict, Difference};
 pub use counters::Counters;
-pub use instance::{Instance, StepDown};
+pub use effect::Effect;
+pub use election::{Effects, Election, StepDown};
+pub use instance::Instance;
+pub use log_limiter::PacketMessage;
 pub use node_alert::NodeAlert;
+pub use notifier::Notifier;
+pub use phase::LeaseStatus;
 pub use reason::Reason;
 pub use rejected::{RejectReason, Rejection};
 pub use resources::{HeldResources, InterfaceAddress, InterfaceRoute, Routing};
 pub use sighting::{AddressProbe, Evidence, Sighting};
 pub use state::{AdminState, InstanceId, ResumeState, State};
 pub use switchover_role::{DegradedPriorities, SwitchoverRole};
+pub use vips::Vips;

@@ -6,7 +6,6 @@ use std::time::Duration;
 use vrrpd_model::units::{Instant, Priority};
 
 use super::advert_watch::AdvertWatch;
-use super::announce::Bursts;
 
 /// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
 /// therefore cannot fire.
@@ -82,13 +81,48 @@ pub(super) struct Master {
     /// Whether the master was stalled, and now listens for one advert interval in case a peer has taken over.
     /// It sends no adverts meanwhile.
     pub(super) listening: bool,
-    pub(super) bursts: Bursts,
     /// When the master last responded to a lower-priority or priority 0 advert. A time in the future means
     /// that a response is scheduled.
-    pub(super) answered: Option<Instant>,
+    answered: Option<Instant>,
 }
 
 impl Master {
+    pub(super) fn new(last_advert: Instant, interval: Duration) -> Self {
+        let next_advert = last_advert + interval;
+        Self { last_advert, asleep: Duration::ZERO, next_advert, listening: false, answered: None }
+    }
+
+    /// Records an advert, which answers every packet received so far, and schedules the `next` one.
+    #[inline]
+    pub(super) fn record_advert(&mut self, now: Instant, next: Instant) {
+        self.last_advert = now;
+        self.asleep = Duration::ZERO;
+        self.answered = self.answered.map(|answered| answered.min(now));
+        self.next_advert = next;
+    }
+
+    /// Returns whether a master may respond now to a lower-priority or priority 0 advert. Responses are at
+    /// least `gap` apart, so that a flood does not cause another flood. If it is too early and `by_advert` is
+    /// set, one advert is scheduled for the end of the gap.
+    pub(super) fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
+        match self.answered {
+            // The advert that answers this packet is already scheduled.
+            Some(answered) if now < answered => false,
+            Some(answered) if now < answered + gap => {
+                if by_advert {
+                    let planned = answered + gap;
+                    self.answered = Some(planned);
+                    self.next_advert = self.next_advert.min(planned);
+                }
+                false
+            }
+            Some(_) | None => {
+                self.answered = Some(now);
+                true
+            }
+        }
+    }
+
     /// Returns the time since the master's last advert, including any system suspend.
     pub(super) fn since_last_advert(&self, now: Instant) -> Duration {
         now.since(self.last_advert) + self.asleep
@@ -97,7 +131,7 @@ impl Master {
 
 /// The state of an instance's etcd lease.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum LeaseStatus {
+pub enum LeaseStatus {
     /// The instance has no lease configured.
     #[default]
     Unneeded,
@@ -109,4 +143,20 @@ pub(super) enum LeaseStatus {
         /// Whether the instance may be MASTER without a lease, as `on_store_loss` allows while etcd is unreachable.
         is_without_etcd: bool,
     },
+}
+
+impl LeaseStatus {
+    /// Sets whether the lease is valid. A doubt about a valid lease remains.
+    pub fn set(&mut self, is_valid: bool, is_without_etcd: bool) {
+        let is_doubted = matches!(self, Self::Valid { is_doubted: true, .. });
+        *self = if is_valid { Self::Valid { is_doubted, is_without_etcd } } else { Self::Lacking };
+    }
+
+    /// Sets whether the etcd lease must be verified. It must after an advert from another master, since only
+    /// one of the two masters can have a valid lease.
+    pub fn set_doubted(&mut self, doubted: bool) {
+        if let Self::Valid { is_doubted, .. } = self {
+            *is_doubted = doubted;
+        }
+    }
 }

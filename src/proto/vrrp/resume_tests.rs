@@ -46,7 +46,7 @@ fn pending_notify_scripts_run_once_after_a_restart() {
         let mut out = Vec::new();
         instance.start(at(0), healthy(&settings()), resources(), Some(&saved), false, &mut out);
         assert_eq!(out.iter().map(describe).collect::<Vec<_>>(), expected);
-        assert!(!instance.must_renotify);
+        assert!(!instance.notifier().must_renotify());
     }
 }
 

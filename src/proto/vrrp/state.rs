@@ -2,10 +2,11 @@
 //! restarted VRRP process.
 
 use std::fmt;
+use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::config::InstanceKey;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Priority};
 
 use super::authenticator::ReplayState;
 
@@ -68,3 +69,6 @@ pub struct ResumeState {
     pub is_notify_pending: bool,
     pub replay: ReplayState,
 }
+
+/// The source address and priority of another VRRP router.
+pub(super) type Peer = (IpAddr, Priority);

@@ -301,7 +301,7 @@ impl Host {
         if self.holds_since(address).is_some() {
             return None;
         }
-        let vips = self.engine.as_ref()?.moving_vips().filter(|vip| vip.address == address);
+        let vips = self.engine.as_ref()?.view().moving_vips().filter(|vip| vip.address == address);
         let mut ports = vips.filter_map(|vip| self.port(vip.interface));
         ports.find(|port| port.segment == segment && port.link.up).map(|port| port.link.index)
     }

@@ -16,12 +16,13 @@ pub(super) struct SavedServices {
 impl SavedServices {
     /// Saves the service states, but only when the engine reports a change, as the real VRRP process does.
     pub(super) fn update(&mut self, engine: &mut Engine) {
-        if let Some(takeovers) = engine.saved_takeovers() {
+        if let Some(takeovers) = engine.view().saved_takeovers() {
             self.takeovers = takeovers;
         }
         let Some(conditions) = engine.take_services() else { return };
         self.conditions = conditions;
-        let left_running = engine.left_running().map(|(takeover, service)| (takeover.to_owned(), service));
+        let left_running =
+            engine.view().left_running().map(|(takeover, service)| (takeover.to_owned(), service));
         self.left_running = left_running.collect();
     }
 

@@ -30,6 +30,6 @@ pub(super) fn run(input: &[u8]) {
         lint_cluster(&[Member { name: "lb1", model: &MODEL }, Member { name: "lb2", model }]);
     }
     if let Ok(model) = reading.for_start() {
-        vrrpd::dump::configuration(&Node::start(&model).engine.snapshot());
+        vrrpd::dump::configuration(&Node::start(&model).engine.view().snapshot());
     }
 }

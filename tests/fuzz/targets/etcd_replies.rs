@@ -47,7 +47,7 @@ fn run_node(server: &mut Server<'_>) {
             was_granted |= matches!(response, Response::Granted(_) | Response::Challenged(..));
             node.handle(Event::EtcdResponse(QueryReply { query_id: query.id, sent: node.now, response }));
         }
-        let has_vip = node.engine.held_addresses().any(|vip| vip.address == leased.addresses[0]);
+        let has_vip = node.engine.view().held_addresses().any(|vip| vip.address == leased.addresses[0]);
         assert!(was_granted || !has_vip, "the node holds the VIP without the lease");
     }
     assert_status_is_printable(&node.service());

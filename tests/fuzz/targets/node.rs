@@ -125,7 +125,7 @@ impl Node {
         service.set_description(Description::of(model, "node1"));
         service.update(|cache| {
             cache.set_clock(BOOT);
-            cache.set_statuses(self.engine.statuses(0, usize::MAX));
+            cache.set_statuses(self.engine.view().statuses(0, usize::MAX));
             cache.virtual_servers.add_page(server_status(Vec::new()));
             cache.nodes.find_own_addresses(|address| address == OWN);
         });
@@ -133,7 +133,7 @@ impl Node {
         service.instances_polled(future);
         service.servers_polled(future);
         service.nodes_polled(future);
-        service.problems_polled(future, self.engine.problems(self.now, 0).0);
+        service.problems_polled(future, self.engine.view().problems(self.now, 0).0);
         service
     }
 }

@@ -77,7 +77,7 @@ impl Host {
     fn render(mut self) {
         assert_status_is_printable(&self.node.service());
         self.observation.duration = self.node.now.since(START);
-        let interfaces = self.node.engine.snapshot().interfaces;
+        let interfaces = self.node.engine.view().snapshot().interfaces;
         let shell = Shell { namespace: None, has_program: |_| true };
         let report = Examination::new(&MODEL, &interfaces, None).diagnose(&self.observation, shell, shell);
         for finding in report.instances.iter().flat_map(|instance| &instance.findings) {

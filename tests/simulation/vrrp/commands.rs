@@ -261,7 +261,7 @@ fn a_node_in_maintenance_never_becomes_master() {
     lan.sim.crash(1).unwrap();
     quiet(&mut lan, "no node is MASTER");
     assert!(
-        lan.host(0).engine().unwrap().instances().next().unwrap().master().is_none(),
+        lan.host(0).engine().unwrap().instances().next().unwrap().election().master().is_none(),
         "no master is reported"
     );
     lan.sim.kill_worker(0).unwrap();

@@ -67,7 +67,7 @@ fn active_node(lan: &Lan<Invariants>) -> Option<usize> {
 /// Whether `host` is waiting for another node to be fenced.
 fn is_waiting_for_fence(lan: &Lan<Invariants>, host: usize) -> bool {
     let engine = lan.hosts()[host].engine();
-    engine.is_some_and(|engine| engine.statuses(0, 1)[0].1.waits_for_fence.is_some())
+    engine.is_some_and(|engine| engine.view().statuses(0, 1)[0].1.waits_for_fence.is_some())
 }
 
 /// Runs until a node other than `before` is active. Returns that node and the time it took.
@@ -218,7 +218,7 @@ fn a_yielding_master_resumes_if_the_challenger_cannot_take_over() {
             lan.set_agent(1, service, takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
         }
         lan.start(0).unwrap();
-        while lan.hosts()[1].engine().unwrap().statuses(0, 1)[0].1.pending.is_none() {
+        while lan.hosts()[1].engine().unwrap().view().statuses(0, 1)[0].1.pending.is_none() {
             lan.run_for(ms(10));
         }
         if dies {

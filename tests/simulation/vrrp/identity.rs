@@ -98,7 +98,7 @@ fn maintenance_follows_an_instance_through_a_reload_and_a_restart() {
         ("b:2:2 c:9:9", ""),
     ] {
         let mut reloaded = Node::in_maintenance();
-        let saved = reloaded.engine.save();
+        let saved = reloaded.engine.view().save();
         reloaded.engine.take_admin_states();
         reloaded.reload(edited);
         for mut node in [reloaded, Node::start(edited, &saved)] {

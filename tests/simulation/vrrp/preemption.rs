@@ -134,7 +134,7 @@ fn a_challenger_that_misses_the_priority_0_advert_still_takes_over() {
     for seed in 0..20 {
         let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
-        while lan.hosts()[0].engine().unwrap().lease_blocker(0).is_none() {
+        while lan.hosts()[0].engine().unwrap().view().lease_blocker(0).is_none() {
             lan.run_for(ms(1));
         }
         lan.network.partition(0, &[&[0], &[1]]);
@@ -328,8 +328,8 @@ fn a_handover_goes_to_the_challenger_and_not_to_a_third_node() {
 fn is_settled(lan: &Lan<Invariants>) -> bool {
     let priority = |host: usize| {
         let engine = lan.hosts()[host].engine().unwrap();
-        let is_held = engine.statuses(0, 1)[0].1.admin_override.is_some();
-        if is_held { 0 } else { engine.instances().next().unwrap().priority().get() }
+        let is_held = engine.view().statuses(0, 1)[0].1.admin_override.is_some();
+        if is_held { 0 } else { engine.instances().next().unwrap().election().priority().get() }
     };
     let [host] = holders(lan)[..] else { return false };
     (0..lan.hosts().len()).all(|other| priority(other) <= priority(host))

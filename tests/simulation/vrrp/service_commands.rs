@@ -54,7 +54,7 @@ impl Cluster {
     }
 
     fn takeover(&self, host: usize) -> TakeoverStatus {
-        let (_, status, _) = self.lan.hosts()[host].engine().unwrap().statuses(0, 1).remove(0);
+        let (_, status, _) = self.lan.hosts()[host].engine().unwrap().view().statuses(0, 1).remove(0);
         *status.takeover.unwrap()
     }
 
@@ -63,7 +63,7 @@ impl Cluster {
     }
 
     fn priority(&self, host: usize) -> u8 {
-        self.lan.hosts()[host].engine().unwrap().statuses(0, 1)[0].1.priority.get()
+        self.lan.hosts()[host].engine().unwrap().view().statuses(0, 1)[0].1.priority.get()
     }
 
     fn send(&mut self, host: usize, service: &str, action: ServiceAction, remark: CommandInfo) {

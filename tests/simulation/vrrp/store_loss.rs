@@ -230,7 +230,7 @@ fn a_full_etcd_is_reported_on_every_node_until_it_has_space_again() {
         lan.etcd.is_full = is_full;
         lan.run_for(time);
         for host in lan.hosts() {
-            assert_eq!(host.engine().unwrap().statuses(0, 1)[0].1.etcd_error.is_some(), is_full);
+            assert_eq!(host.engine().unwrap().view().statuses(0, 1)[0].1.etcd_error.is_some(), is_full);
         }
         assert_eq!(holders(&lan), [0]);
     }

@@ -151,7 +151,7 @@ impl ConnectionReset {
         firewall: &mut Firewall,
     ) -> Result<(), TcpResetError> {
         // An address stays if another instance shares it, or if a reload only changes its options.
-        let held: FxHashSet<_> = engine.held_addresses().map(InterfaceAddress::key).collect();
+        let held: FxHashSet<_> = engine.view().held_addresses().map(InterfaceAddress::key).collect();
         let mut leaving = std::mem::take(&mut self.waiting);
         leaving.retain(|vip| !held.contains(vip));
         if !leaving.is_empty() {

@@ -412,7 +412,7 @@ impl Executor {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
             return;
         }
-        if let Err(error) = self.claims.listen_for(engine.watched().collect()) {
+        if let Err(error) = self.claims.listen_for(engine.view().watched().collect()) {
             warn!(
                 "cannot monitor ARP and neighbor discovery, so duplicate addresses will not be detected: {error}"
             );
@@ -582,7 +582,11 @@ impl Executor {
 
     /// Whether the kernel has rejected a VIP of `instance` that has no `no_track`.
     pub(super) fn lacks_vip(&self, instance: &Instance) -> bool {
-        instance.held().iter().any(|vip| !vip.address.no_track && self.addresses.rejection(vip).is_some())
+        instance
+            .vips()
+            .held()
+            .iter()
+            .any(|vip| !vip.address.no_track && self.addresses.rejection(vip).is_some())
     }
 
     /// Returns the number of TCP connections that `reset_connections` has reset.
@@ -635,7 +639,7 @@ impl Executor {
             return;
         }
         if self.routing.deadline().is_some_and(|deadline| deadline <= now) {
-            self.routing.retry(now, |routing| engine.holds_routing(routing));
+            self.routing.retry(now, |routing| engine.view().holds_routing(routing));
         }
         if self.addresses.retry_at().is_some_and(|at| at <= now) {
             self.retry_addresses(now, engine);
@@ -644,14 +648,14 @@ impl Executor {
 
     /// Retries the addresses that the kernel rejected, and announces those that are added, since they were unreachable until now.
     fn retry_addresses(&mut self, now: Instant, engine: &Engine) {
-        let added = self.addresses.retry(now, |placed| engine.holds(placed));
+        let added = self.addresses.retry(now, |placed| engine.view().holds(placed));
         for InterfaceAddress { interface, address } in &added {
             info!("added address {} on interface {} after a retry", address.prefix, interface.get());
         }
         let is_added = |one: &&Announcement| {
             added.iter().any(|placed| address_key(placed) == (one.interface, one.address))
         };
-        let announcements: Vec<_> = engine.announced().filter(is_added).copied().collect();
+        let announcements: Vec<_> = engine.view().announced().filter(is_added).copied().collect();
         self.announce(&announcements, now);
     }
 

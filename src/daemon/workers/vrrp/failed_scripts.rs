@@ -12,7 +12,7 @@ pub(super) fn problems(engine: &Engine, scripts: &NotifyRunner) -> Vec<Problem> 
     let instances = engine.ids().zip(&model.instances).filter_map(|(id, instance)| {
         Some(scripts.failure(id)?.problem(ObjectKind::Instance, &instance.name).affecting([&instance.name]))
     });
-    let groups = engine.groups().zip(&model.sync_groups).filter_map(|((id, ..), group)| {
+    let groups = engine.view().groups().zip(&model.sync_groups).filter_map(|((id, ..), group)| {
         Some(scripts.failure(id)?.problem(ObjectKind::SyncGroup, &group.name).affecting(&group.members))
     });
     instances.chain(groups).collect()

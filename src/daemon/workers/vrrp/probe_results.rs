@@ -23,7 +23,8 @@ impl ProbeResults {
 
     /// Accepts results only for the engine's current configuration from now on.
     pub(super) fn configure(&mut self, engine: &Engine) {
-        self.checks = engine.probed_checks().map(|(id, check)| (key_of(check.settings()), id)).collect();
+        self.checks =
+            engine.view().probed_checks().map(|(id, check)| (key_of(check.settings()), id)).collect();
     }
 
     /// Waits for the next batch of results. Cancel-safe.

@@ -36,7 +36,8 @@ pub(super) fn problems(
 }
 
 fn missing_vip(instance: &Instance, addresses: &Addresses) -> Option<Problem> {
-    let rejected = instance.held().iter().filter_map(|vip| Some((&vip.address, addresses.rejection(vip)?)));
+    let rejected =
+        instance.vips().held().iter().filter_map(|vip| Some((&vip.address, addresses.rejection(vip)?)));
     let (vip, (since, error)) = rejected.min_by_key(|(vip, (since, _))| (vip.no_track, *since))?;
     Some(problem(instance, *since, !vip.no_track, &format!("VIP {}: {error}", vip.prefix)))
 }
@@ -46,7 +47,7 @@ fn missing_routing(instance: &Instance, rejected: &[&RejectedRouting]) -> Option
     rejected.sort_by_key(|one| (!one.routing.is_tracked(), one.since));
     // An instance drops a route without removing it when the route's interface is deleted.
     let RejectedRouting { routing, since, error, .. } =
-        rejected.into_iter().find(|one| instance.held_routing().contains(&one.routing))?;
+        rejected.into_iter().find(|one| instance.vips().held_routing().contains(&one.routing))?;
     Some(problem(instance, *since, routing.is_tracked(), &format!("{routing}: {error}")))
 }
 

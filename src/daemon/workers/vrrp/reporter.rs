@@ -140,7 +140,7 @@ impl Reporter {
         has_scripts: impl Fn(InstanceId) -> bool,
         lacks_vip: impl Fn(&Instance) -> bool,
     ) {
-        let mut instances = engine.statuses(first, StatusBatch::MAX_INSTANCES);
+        let mut instances = engine.view().statuses(first, StatusBatch::MAX_INSTANCES);
         let running = engine.ids().zip(engine.instances()).skip(first);
         for ((id, instance), (_, status, _)) in running.zip(&mut instances) {
             status.lacks_vip = lacks_vip(instance);
@@ -150,15 +150,16 @@ impl Reporter {
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
         let overall = is_last.then(|| GlobalStatus {
             scripts: engine
+                .view()
                 .checks()
                 .zip(0..)
-                .map(|(check, at)| check_status(check, engine.check_trackers(at)))
+                .map(|(check, at)| check_status(check, engine.view().check_trackers(at)))
                 .collect(),
-            omitted_scripts: engine.omitted_checks().iter().map(omitted_status).collect(),
+            omitted_scripts: engine.view().omitted_checks().iter().map(omitted_status).collect(),
             delays,
             connections_reset,
-            file_values: engine.file_values().collect(),
-            processes: engine.quorums().collect(),
+            file_values: engine.view().file_values().collect(),
+            processes: engine.view().quorums().collect(),
         });
         let ids = engine.ids().skip(first).take(instances.len());
         let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();

@@ -55,9 +55,10 @@ impl SavedState {
         let saved_check = |check: &ScriptMonitor| records.checks.get(&key_of(check.settings())).copied();
         self.lay_out(engine, &left_running, saved_check);
         let checks = engine
+            .view()
             .probed_checks()
             .filter_map(|(_, check)| Some((check.settings().clone(), saved_check(check)?)));
-        let groups = engine.groups().filter_map(|(_, name, _)| {
+        let groups = engine.view().groups().filter_map(|(_, name, _)| {
             let record = records.groups.get(&name_hash(name))?;
             (record.state != State::Init && !record.notify_pending).then(|| (name.clone(), record.state))
         });
@@ -98,15 +99,17 @@ impl SavedState {
     ) {
         let keys = engine.instances().map(|instance| instance.settings().key());
         let sessions = engine.model().bfd_instances.iter().filter(|session| session.for_vrrp);
-        let checks =
-            engine.probed_checks().map(|(id, check)| (id, key_of(check.settings()), check_state(check)));
+        let checks = engine
+            .view()
+            .probed_checks()
+            .map(|(id, check)| (id, key_of(check.settings()), check_state(check)));
         let layout = Layout {
             instances: &engine.ids().zip(keys).collect::<Vec<_>>(),
-            groups: &engine.groups().map(|(id, name, _)| (id, &**name)).collect::<Vec<_>>(),
+            groups: &engine.view().groups().map(|(id, name, _)| (id, &**name)).collect::<Vec<_>>(),
             scripts: &with_notify_scripts(engine),
             sessions: &sessions.map(|session| session.name.clone()).collect::<Vec<_>>(),
-            services: &engine.services().map(|(name, _)| name).collect::<Vec<_>>(),
-            leases: &engine.leased_takeovers().map(str::to_owned).collect::<Vec<_>>(),
+            services: &engine.view().services().map(|(name, _)| name).collect::<Vec<_>>(),
+            leases: &engine.view().leased_takeovers().map(str::to_owned).collect::<Vec<_>>(),
             left,
             checks: &checks.collect::<Vec<_>>(),
         };
@@ -120,13 +123,13 @@ impl SavedState {
     /// Saves the state of every instance and sync group. This is needed after a reload, because new ones start before
     /// the state file has room for their records.
     pub(super) fn save_instances(&self, engine: &Engine, notify_pending: impl Fn(InstanceId) -> bool) {
-        for (id, _, state) in engine.groups() {
+        for (id, _, state) in engine.view().groups() {
             self.states.record_state(id, state.unwrap_or(State::Init), notify_pending(id));
         }
         for (id, instance) in engine.ids().zip(engine.instances()) {
-            let is_pending = instance.must_renotify() || notify_pending(id);
-            self.states.record_state(id, instance.notified_state(), is_pending);
-            if let Some(at) = instance.last_advert() {
+            let is_pending = instance.notifier().must_renotify() || notify_pending(id);
+            self.states.record_state(id, instance.notifier().notified_state(), is_pending);
+            if let Some(at) = instance.election().last_advert() {
                 self.states.record_advert(id, at);
             }
         }
@@ -174,23 +177,23 @@ impl SavedState {
         if let Some((addresses, clusters)) = etcd.cache().take_unsaved(&engine.model().takeovers) {
             self.takeover_file.record_etcd(addresses, clusters);
         }
-        if let Some(takeovers) = engine.saved_takeovers() {
+        if let Some(takeovers) = engine.view().saved_takeovers() {
             self.takeover_file.save(takeovers);
         }
-        for (name, id, until) in engine.leases() {
+        for (name, id, until) in engine.view().leases() {
             self.states.record_lease(&name, id, until);
         }
     }
 }
 
 fn left_running(engine: &Engine) -> Vec<(String, u64)> {
-    engine.left_running().map(|(takeover, service)| (takeover.to_owned(), service)).collect()
+    engine.view().left_running().map(|(takeover, service)| (takeover.to_owned(), service)).collect()
 }
 
 /// Returns the instances and sync groups that have notify settings.
 fn with_notify_scripts(engine: &Engine) -> Vec<InstanceId> {
     let (model, none) = (engine.model(), NotifyScripts::default());
     let instances = engine.ids().zip(model.instances.iter().map(|instance| &*instance.notify));
-    let groups = engine.groups().zip(&model.sync_groups).map(|((id, ..), group)| (id, &*group.notify));
+    let groups = engine.view().groups().zip(&model.sync_groups).map(|((id, ..), group)| (id, &*group.notify));
     instances.chain(groups).filter(|(_, scripts)| **scripts != none).map(|(id, _)| id).collect()
 }

@@ -90,12 +90,12 @@ impl SendErrors {
         }
         let instances = engine.ids().zip(engine.instances());
         let last_adverts: BTreeMap<_, _> =
-            instances.filter_map(|(id, instance)| Some((id, instance.last_advert()?))).collect();
+            instances.filter_map(|(id, instance)| Some((id, instance.election().last_advert()?))).collect();
         self.streaks.retain(|(id, _), streak| last_adverts.get(id).is_some_and(|at| streak.last >= *at));
     }
 
     fn problem(&self, id: InstanceId, instance: &Instance) -> Option<Problem> {
-        let (last_advert, name) = (instance.last_advert()?, &instance.settings().name);
+        let (last_advert, name) = (instance.election().last_advert()?, &instance.settings().name);
         let own = self.streaks.range((id, IpAddr::from([0; 4]))..).take_while(|((of, _), _)| *of == id);
         let ((_, to), streak) = own
             .filter(|(_, streak)| streak.is_problem(last_advert))

@@ -36,7 +36,7 @@ impl MasterTap {
         if self.update_at.take_if(|at| *at <= now).is_none() {
             return;
         }
-        let Err(error) = self.tap.listen_for(engine.taps().collect()) else {
+        let Err(error) = self.tap.listen_for(engine.view().taps().collect()) else {
             self.has_failed = false;
             return;
         };

@@ -39,7 +39,7 @@ fn effect(
         "rp_filter" if receives_adverts => Some((Severity::Critical, "drops adverts")),
         "rp_filter" => (setting.actual == "1").then_some((Severity::Critical, "drops packets for the VIPs")),
         // SLAAC derives the address from the virtual MAC address, so all nodes get the same one.
-        "disable_ipv6" => (matches!(own.kind, OwnKind::Vmac(_)) && engine.has_ipv6_address(&own.name))
+        "disable_ipv6" => (matches!(own.kind, OwnKind::Vmac(_)) && engine.view().has_ipv6_address(&own.name))
             .then_some((Severity::Warning, "has an unwanted IPv6 address")),
         _ => Some((Severity::Warning, "is not fully set up")),
     }

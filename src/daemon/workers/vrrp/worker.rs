@@ -373,7 +373,7 @@ impl Worker {
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();
-                let (mut problems, next) = self.driver.engine().problems(now, first);
+                let (mut problems, next) = self.driver.engine().view().problems(now, first);
                 if first == 0 {
                     problems.extend(self.driver.problems());
                     problems.extend(self.executor.problems(now, self.driver.engine()));
@@ -428,7 +428,7 @@ impl Worker {
     fn handle_link_event(&mut self, change: LinkChange) {
         let engine = self.driver.engine();
         if let LinkChange::Link(link) = &change
-            && !engine.has_interface(&link.name)
+            && !engine.view().has_interface(&link.name)
         {
             self.reporter.queue(FromVrrp::Interfaces(vec![link.name.clone()]));
         }
@@ -445,7 +445,7 @@ impl Worker {
         };
         self.handle(event);
         if let Some(gone) = removed
-            && self.driver.engine().lacks_virtual_address(gone.interface, gone.address)
+            && self.driver.engine().view().lacks_virtual_address(gone.interface, gone.address)
         {
             self.executor.mark_missing(&gone);
         }
@@ -596,7 +596,7 @@ impl Worker {
     /// Starts writing a dump on a background thread.
     fn dump(&mut self, dump: Dump) {
         dump.log();
-        self.dumps.write(dump.file(), self.driver.engine().snapshot());
+        self.dumps.write(dump.file(), self.driver.engine().view().snapshot());
         if dump == Dump::StatsThenClear {
             self.handle(Event::ClearCounters);
         }
@@ -637,7 +637,7 @@ impl Worker {
         }
         if self.executor.are_removals_verified() {
             self.executor.etcd().finish().await;
-        } else if engine.leases().next().is_some() {
+        } else if engine.view().leases().next().is_some() {
             error!(
                 "not revoking the lease, because a VIP could not be removed; another node can take over when \
                  the lease expires"

@@ -101,7 +101,7 @@ impl Commands {
         let moves = self.switchovers.iter().filter(|switchover| switchover.has_services());
         moves
             .flat_map(|switchover| switchover.slots(instances))
-            .flat_map(|slot| instances[slot].announceable())
+            .flat_map(|slot| instances[slot].vips().announceable())
     }
 
     /// Passes another host's VIP announcement to the switchovers that are waiting for a peer.
@@ -307,7 +307,7 @@ impl Commands {
         let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
         let id = unit.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
-        Some(if !instance.is_master() || instance.is_stalled(now) {
+        Some(if !instance.is_master() || instance.election().is_stalled(now) {
             TargetOutcome::NotMaster(instance.state(), instance.adverts(now))
         } else if self.announced.iter().any(|(other, _)| *other == id) {
             TargetOutcome::TooSoon

@@ -12,7 +12,7 @@ use vrrpd_model::units::Instant;
 use super::message::{Abort, AdminOverride, TargetOutcome};
 use super::peer_watch::{PeerChange, PeerWatch};
 use super::view::{CommandEffect, Unit};
-use crate::vrrp::{AdminState, Instance};
+use crate::vrrp::AdminState;
 
 /// The progress of a switchover or maintenance command that moves services to another node.
 #[derive(Debug)]
@@ -153,7 +153,8 @@ impl ServiceMove {
         self.released_at = Some(now);
         let is_clean = unit.is_master() && takeovers.is_stopped() && !takeovers.has_failed_stop();
         let is_brief = self.release && self.is_final() && is_clean;
-        let brief = unit.instances().map(Instance::handover_time).max().filter(|_| is_brief);
+        let brief =
+            unit.instances().map(|instance| instance.election().handover_time()).max().filter(|_| is_brief);
         self.until = now + brief.unwrap_or_else(|| time_to_elect(unit));
     }
 
@@ -166,7 +167,7 @@ impl ServiceMove {
         let takeovers = unit.takeovers();
         // The members of a sync group see the same peer under different addresses, so one member decides.
         let (&first, instance) = unit.slots().iter().zip(unit.instances()).next()?;
-        let master = instance.active_master();
+        let master = instance.election().active_master();
         let Phase::AwaitingPeer(watch) = &mut self.phase else { return None };
         let change = watch.observe(master.map(|(address, _)| address));
         let abort = watch.last_failed().map_or(Abort::NoPeer, Abort::PeerFailed);
@@ -261,7 +262,7 @@ fn is_confirmed(watch: &PeerWatch, unit: Unit<'_>) -> bool {
 fn expects_announcement(unit: Unit<'_>) -> bool {
     unit.instances().any(|instance| {
         matches!(instance.settings().transport, Transport::Multicast { .. })
-            && !instance.announceable().is_empty()
+            && !instance.vips().announceable().is_empty()
     })
 }
 

@@ -120,7 +120,7 @@ impl Switchover {
         out.extend(unit.set_switchover_role(|instance| {
             let degraded = degraded_priorities(instance.settings());
             // A node below its own floor, such as after a service failure, could not keep the VIPs from that peer.
-            let accepts_any = force || is_verified || instance.priority().get() < degraded.floor();
+            let accepts_any = force || is_verified || instance.election().priority().get() < degraded.floor();
             SwitchoverRole::Leaving {
                 is_maintenance: state == AdminState::Maintenance,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
@@ -243,7 +243,7 @@ impl Switchover {
         let matches =
             |vip: &Announcement| vip.interface == interface && vip.address == received.claim.address;
         for slot in instances.slots_of(&self.members) {
-            if instances[slot].announceable().iter().any(matches) {
+            if instances[slot].vips().announceable().iter().any(matches) {
                 watch.record(instances.id(slot), received.kind);
             }
         }
@@ -348,8 +348,9 @@ impl Switchover {
                 (is_late || !unit.awaits_priority()).then(|| handed_over(Duration::ZERO))
             }
             Stage::Released => {
-                let is_settled =
-                    |member: &Instance| member.follows_a_master() || member.state() == State::Fault;
+                let is_settled = |member: &Instance| {
+                    member.election().follows_a_master() || member.state() == State::Fault
+                };
                 (is_late || unit.instances().all(is_settled)).then(|| handed_over(elapsed))
             }
             Stage::Returning if is_master => Some(TargetOutcome::IsMaster),

@@ -98,10 +98,10 @@ impl<'a> Unit<'a> {
     /// Returns the peer that is taking over, if its priority for any instance suggests that its checks are failing.
     pub(super) fn degraded_peer(self) -> Option<DegradedPeer> {
         self.instances().find_map(|instance| {
-            let (address, priority) = match instance.switchover_role() {
+            let (address, priority) = match instance.election().switchover_role() {
                 SwitchoverRole::Refused(address, priority) => (address, priority),
                 SwitchoverRole::Leaving { refuses, .. } => {
-                    instance.active_master().filter(|(_, priority)| refuses.contains(*priority))?
+                    instance.election().active_master().filter(|(_, priority)| refuses.contains(*priority))?
                 }
                 SwitchoverRole::Idle | SwitchoverRole::Reclaiming => return None,
             };
@@ -112,9 +112,9 @@ impl<'a> Unit<'a> {
     /// Whether an instance with weighted checks has not received its new master's priority yet.
     pub(super) fn awaits_priority(self) -> bool {
         self.instances().any(|instance| {
-            matches!(instance.switchover_role(), SwitchoverRole::Leaving { refuses, .. } if !refuses.is_empty())
+            matches!(instance.election().switchover_role(), SwitchoverRole::Leaving { refuses, .. } if !refuses.is_empty())
                 && instance.state() == State::Backup
-                && instance.active_master().is_none()
+                && instance.election().active_master().is_none()
         })
     }
 
@@ -140,7 +140,7 @@ impl<'a> Unit<'a> {
 
     /// Whether the VRRP instances that an operator command targets hold their VIPs and have started all services.
     pub(super) fn is_fully_up(self) -> bool {
-        self.instances().any(|member| member.reported_state() == State::Master)
+        self.instances().any(|member| member.election().reported_state() == State::Master)
             && self.takeovers().is_started()
     }
 
@@ -152,8 +152,8 @@ impl<'a> Unit<'a> {
     /// Returns the peer that is MASTER, whether this node accepts that peer or is about to preempt it.
     pub(super) fn current_master(self) -> CurrentMaster {
         self.instances()
-            .find_map(Instance::master)
-            .or_else(|| self.instances().find_map(Instance::preempted_master))
+            .find_map(|instance| instance.election().master())
+            .or_else(|| self.instances().find_map(|instance| instance.election().preempted_master()))
     }
 
     /// Returns the master whose adverts any of the instances receives, even in FAULT.
@@ -178,7 +178,7 @@ impl<'a> Unit<'a> {
 
     /// Returns the lowest effective priority among the VRRP instances that an operator command targets.
     pub(super) fn priority(self) -> Priority {
-        self.instances().map(Instance::priority).min().unwrap_or(Priority::clamped(1))
+        self.instances().map(|instance| instance.election().priority()).min().unwrap_or(Priority::clamped(1))
     }
 
     /// Whether all VRRP instances that an operator command targets use preemption.

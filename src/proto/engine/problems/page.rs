@@ -223,7 +223,10 @@ fn endangers_master(problem: &Problem) -> bool {
 /// Whether an instance would take over from its master if it were not on hold.
 fn would_preempt(instance: &Instance) -> bool {
     instance.settings().preemption != Preemption::Never
-        && instance.active_master().is_some_and(|(_, priority)| priority < instance.priority())
+        && instance
+            .election()
+            .active_master()
+            .is_some_and(|(_, priority)| priority < instance.election().priority())
 }
 
 const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next restart of vrrpd. It is ignored only \

@@ -216,7 +216,7 @@ impl TakeoverEntry {
 
     /// Whether the `vrrp_takeover` block's instances hold their VIPs and all its services have started.
     pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
-        self.instances(view).any(|member| member.reported_state() == State::Master)
+        self.instances(view).any(|member| member.election().reported_state() == State::Master)
             && self.services.is_complete()
     }
 
@@ -267,7 +267,7 @@ impl TakeoverEntry {
                 conditions.faults.clear();
                 conditions.defers_fault = true;
                 if !is_resuming {
-                    conditions.priority = member.priority();
+                    conditions.priority = member.election().priority();
                 }
             }
         }
@@ -388,7 +388,9 @@ impl TakeoverEntry {
         let (valid_until, is_without_etcd) = (lease.valid_until(), lease.is_held_without_etcd());
         let (current, is_valid) = (AppliedLease { valid_until, is_without_etcd }, valid_until.is_some());
         let before = std::mem::replace(&mut self.applied, current);
-        if before == current && self.instances(cx.view).all(|member| member.lacks_lease() != is_valid) {
+        if before == current
+            && self.instances(cx.view).all(|member| member.election().lacks_lease() != is_valid)
+        {
             return false;
         }
         for slot in &self.members {
@@ -424,7 +426,7 @@ impl TakeoverEntry {
         let (can_be_fenced, is_fencing) = (self.can_be_fenced(), self.is_fencing());
         let Some(lease) = self.session.as_mut().map(EtcdSession::lease_mut) else { return };
         for slot in &self.members {
-            if view.instance(*slot).doubts_lease() {
+            if view.instance(*slot).election().doubts_lease() {
                 lease.record_rival();
                 cx.effects.push(TakeoverEffect::ClearDoubt(*slot));
             }
@@ -444,9 +446,13 @@ impl TakeoverEntry {
     /// Sends the etcd probe if it is due.
     pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let node = self.node_name(cx.view);
-        let followers = self.instances(cx.view).filter(|member| member.follows_a_master());
+        let followers = self.instances(cx.view).filter(|member| member.election().follows_a_master());
         let down_time = |member: &Instance| {
-            master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
+            master_down(
+                member.election().priority(),
+                member.election().master_interval(),
+                member.settings().down_timer_adverts,
+            )
         };
         let master_down = followers.map(down_time).max();
         let Some(session) = &mut self.session else { return };
@@ -477,11 +483,13 @@ impl TakeoverEntry {
         let is_backing_off = self.fencing().is_some_and(Fencing::is_backing_off);
         // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
-        let is_elected =
-            !is_backing_off && !is_stopping && self.instances(view).all(Instance::is_ready_to_claim);
+        let is_elected = !is_backing_off
+            && !is_stopping
+            && self.instances(view).all(|instance| instance.election().is_ready_to_claim());
         if is_master || is_elected {
-            let skews =
-                self.instances(view).map(|member| skew(member.priority(), member.settings().advert_interval));
+            let skews = self
+                .instances(view)
+                .map(|member| skew(member.election().priority(), member.settings().advert_interval));
             let skew = skews.max().unwrap_or_default();
             match self.preemption_claim(view).filter(|_| !is_master) {
                 Some(claim) => Intent::Preempt(skew, claim),
@@ -499,8 +507,8 @@ impl TakeoverEntry {
     fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Challenge> {
         // Each of these instances outranks its peer, so their minimum outranks the minimum of the peers.
         // Instances that receive no adverts have no peer to compare with.
-        let preempting = self.instances(view).filter(|member| member.preempted_master().is_some());
-        let priority = preempting.map(Instance::priority).min()?;
+        let preempting = self.instances(view).filter(|member| member.election().preempted_master().is_some());
+        let priority = preempting.map(|instance| instance.election().priority()).min()?;
         Some(Challenge { priority, is_manual: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
     }
 
@@ -546,7 +554,9 @@ impl TakeoverEntry {
             return Goal::Stop;
         }
         let must_leave = |slot| {
-            view.instance(slot).defers_fault() || view.is_in_maintenance(slot) || view.is_forced_away(slot)
+            view.instance(slot).election().conditions().defers_fault
+                || view.is_in_maintenance(slot)
+                || view.is_forced_away(slot)
         };
         let is_leaving = is_shutting_down || self.members.iter().copied().any(must_leave);
         let is_moving =
@@ -638,7 +648,7 @@ impl TakeoverEntry {
 
     /// Returns this node's name in etcd: the source address of the first instance's adverts.
     fn node_name(&self, view: &dyn InstanceView) -> String {
-        let source = self.instances(view).next().and_then(Instance::source);
+        let source = self.instances(view).next().and_then(|instance| instance.election().source());
         source.map_or_else(|| "a node without an address".to_owned(), |source| source.to_string())
     }
 }

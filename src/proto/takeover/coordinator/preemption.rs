@@ -57,11 +57,11 @@ impl LeasePreemption {
             *self = Self { damped_since: self.damped_since.map(|_| now), ..Self::default() };
             return;
         }
-        let own = members.clone().map(Instance::priority).min();
+        let own = members.clone().map(|instance| instance.election().priority()).min();
         self.highest = own.max(self.highest);
         let request = request.filter(|request| {
             own.is_some_and(|own| request.challenge.priority > own)
-                && members.clone().all(|member| member.source() != Some(request.address))
+                && members.clone().all(|member| member.election().source() != Some(request.address))
         });
         let name = &takeover.settings().name;
         if let Some((Challenger { address, .. }, last_seen)) = &mut self.challenger {

@@ -25,7 +25,7 @@ pub(crate) fn lease_problems<'a, I: Iterator<Item = &'a Instance>>(
 ) -> Vec<Problem> {
     let Some(session) = entry.session() else { return Vec::new() };
     let is_master = members().any(Instance::is_master);
-    let is_preempting = members().any(|member| member.preempted_master().is_some());
+    let is_preempting = members().any(|member| member.election().preempted_master().is_some());
     let has_no_master = session.lease().blocked_by().is_some() && !is_master && !is_preempting;
     let silence = members().map(silence_before_election).min().unwrap_or_default();
     let mut problems = fencing_problems(entry);
@@ -80,7 +80,8 @@ fn lease_missing(now: Instant, name: &str, session: &EtcdSession, silence: Durat
 
 /// Returns for how long a MASTER has at least been dead when its backup's master down timer expires.
 fn silence_before_election(backup: &Instance) -> Duration {
-    backup.master_interval().duration() * u32::from(backup.settings().down_timer_adverts.saturating_sub(1))
+    backup.election().master_interval().duration()
+        * u32::from(backup.settings().down_timer_adverts.saturating_sub(1))
 }
 
 fn fencing_problems(entry: &TakeoverEntry) -> Vec<Problem> {

@@ -56,8 +56,8 @@ impl Readiness {
                 schedule.remaining -= 1;
                 schedule.next_at = now + INTERVAL;
                 let members = takeover.members().iter().map(|slot| view.instance(*slot));
-                let active = members.filter(|member| !member.is_stalled(now));
-                let vips = active.filter_map(|member| member.announced().first().copied());
+                let active = members.filter(|member| !member.election().is_stalled(now));
+                let vips = active.filter_map(|member| member.vips().announced().first().copied());
                 cx.effects.extend(vips.map(TakeoverEffect::AnnounceReady));
             }
             self.schedules.push(schedule);

@@ -117,7 +117,7 @@ impl<W: Observer> Lan<W> {
     pub fn kill_worker(&mut self, host: usize) -> Done {
         self.require_state(host, &[HostState::Running, HostState::Paused])?;
         let host = &mut self.hosts[host];
-        host.resume = host.engine.take().map(|engine| engine.save()).unwrap_or_default();
+        host.resume = host.engine.take().map(|engine| engine.view().save()).unwrap_or_default();
         host.state = HostState::WorkerDead;
         host.wake = None;
         host.listens.clear();

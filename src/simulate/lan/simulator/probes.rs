@@ -16,7 +16,7 @@ impl<W: Observer> Lan<W> {
     /// Starts the checks with probes that a host's start or reload has added.
     pub(super) fn start_probes(&mut self, host: usize) {
         let node = &mut self.hosts[host];
-        for (id, _) in node.engine.iter().flat_map(|engine| engine.probed_checks()) {
+        for (id, _) in node.engine.iter().flat_map(|engine| engine.view().probed_checks()) {
             if node.probes.insert((node.worker, id)) {
                 self.queue.push(self.now + FIRST_RESULT, host, Scheduled::Probe(node.worker, id));
             }
@@ -28,7 +28,7 @@ impl<W: Observer> Lan<W> {
         let node = &mut self.hosts[host];
         let engine =
             node.engine.as_ref().filter(|_| node.worker == worker && node.state != HostState::Stopped);
-        let check = engine.and_then(|engine| engine.probed_checks().find(|(other, _)| *other == id));
+        let check = engine.and_then(|engine| engine.view().probed_checks().find(|(other, _)| *other == id));
         let Some(script) = check.map(|(_, check)| check.settings().clone()) else {
             node.probes.remove(&(worker, id));
             return;

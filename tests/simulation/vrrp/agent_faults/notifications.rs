@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use vrrpd_proto::engine::{Action, Engine};
-use vrrpd_proto::vrrp::{self, Instance, NoticeKind, State, Subject};
+use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use vrrpd_simulate::lan::{Cause, Step};
 
 use super::settings::SECOND;
@@ -42,7 +42,8 @@ impl Notifications {
 
     /// Describes an instance or sync group whose state differs from its last notification.
     pub(super) fn mismatch(&self, engine: &Engine) -> Option<String> {
-        let mut states: Vec<State> = engine.instances().map(Instance::reported_state).collect();
+        let mut states: Vec<State> =
+            engine.instances().map(|instance| instance.election().reported_state()).collect();
         if !engine.model().sync_groups.is_empty() && states[0] == states[1] {
             states.push(states[0]);
         }

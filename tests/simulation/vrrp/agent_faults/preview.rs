@@ -12,7 +12,7 @@ use vrrpd_simulate::lan::{Host, Step};
 use super::invariants::calls;
 
 pub(super) fn preview(host: &Host, new: &Model) -> Plan {
-    let (old, saved) = (host.model(), host.engine().unwrap().save());
+    let (old, saved) = (host.model(), host.engine().unwrap().view().save());
     let mut facts = Facts::default();
     for (instance, record) in old.instances.iter().zip(&saved.instances) {
         facts.states.insert(instance.name.clone(), record.state);

@@ -386,6 +386,7 @@ fn switchover_back_succeeds_only_when_the_services_run_here() {
             let engine = cluster.lan.hosts()[0].engine().unwrap();
             assert!(
                 engine
+                    .view()
                     .services()
                     .all(|(_, condition)| condition == vrrpd_proto::takeover::services::Condition::Running)
             );

@@ -496,7 +496,7 @@ fn state(host: &Host) -> Option<State> {
 
 fn priority(host: &Host) -> Option<Priority> {
     let instances = host.engine().into_iter().flat_map(Engine::instances);
-    instances.map(|instance| instance.priority()).next()
+    instances.map(|instance| instance.election().priority()).next()
 }
 
 fn is_up(host: &Host) -> bool {

@@ -263,7 +263,7 @@ fn states(host: &Host) -> [State; LINKS] {
 fn priorities(host: &Host) -> [u8; LINKS] {
     let mut priorities = [0; LINKS];
     for instance in host.engine().into_iter().flat_map(Engine::instances) {
-        priorities[number_in(&instance.settings().name)] = instance.priority().get();
+        priorities[number_in(&instance.settings().name)] = instance.election().priority().get();
     }
     priorities
 }

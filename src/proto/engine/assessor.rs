@@ -1,0 +1,132 @@
+//! Combines the state of the host, sync groups, commands and services into the inputs of an instance's election.
+
+use std::net::IpAddr;
+
+use vrrpd_model::config::Model;
+use vrrpd_model::units::Priority;
+
+use super::action::Listen;
+use super::assess::{self, HostView};
+use super::causes::Circumstances;
+use super::commands::AdminStates;
+use super::event::{FailedVirtualServers, IpvsStatus};
+use super::group::SyncGroups;
+use super::host::HostState;
+use super::index::Index;
+use super::instances::Instances;
+use super::tracking::Tracking;
+use crate::takeover::coordinator::Coordinator;
+use crate::vrrp::{AdminState, Fault, InstanceConditions, Reason};
+
+/// Everything that determines the priority and faults of the instances.
+#[derive(Clone, Copy)]
+pub(super) struct Assessor<'a> {
+    pub(super) model: &'a Model,
+    pub(super) index: &'a Index,
+    pub(super) host: &'a HostState,
+    pub(super) tracking: &'a Tracking,
+    pub(super) instances: &'a Instances,
+    pub(super) groups: &'a SyncGroups,
+    pub(super) admin: &'a AdminStates,
+    pub(super) takeovers: &'a Coordinator,
+}
+
+impl<'a> Assessor<'a> {
+    /// Returns an instance's priority, faults and advert interface, with its sync group, administrative state
+    /// and `vrrp_takeover` block taken into account.
+    pub(super) fn assess(&self, slot: usize) -> InstanceConditions {
+        self.restrict(slot, self.assess_own(slot))
+    }
+
+    /// Returns an instance's priority, faults and advert interface as determined by the host's interfaces and
+    /// tracked objects. Uses the newest configuration, even if a reload in progress has not reached the
+    /// instance yet.
+    pub(super) fn assess_own(&self, slot: usize) -> InstanceConditions {
+        let settings = &self.model.instances[slot];
+        let has_socket_failed = self.instances.socket_retry_at(slot).is_some();
+        let mut own = assess::assess(settings, has_socket_failed, &self.host_view(slot));
+        match self.host.balancer() {
+            // An address owner would become MASTER at once, and take the VIP from a node whose IPVS table is ready.
+            IpvsStatus::NotYet => own.waiting |= self.index.is_balanced(settings),
+            IpvsStatus::Except(unserved) if self.has_only_failed_servers(slot, unserved) => {
+                own.faults.push(Fault::CannotBalance(unserved.reason.clone()));
+            }
+            IpvsStatus::All | IpvsStatus::Except(_) => {}
+        }
+        own
+    }
+
+    /// Adds the restrictions from an instance's sync group, administrative state and `vrrp_takeover` block to
+    /// `conditions`.
+    pub(super) fn restrict(&self, slot: usize, mut conditions: InstanceConditions) -> InstanceConditions {
+        self.groups.restrict(slot, &mut conditions);
+        if !self.admin.is_empty() {
+            // The most restrictive administrative state in a sync group applies to all its members.
+            let members = self.groups.siblings(slot).into_iter().chain([slot]);
+            conditions.admin_state =
+                members.map(|slot| self.admin.state(self.instances.id(slot))).max().unwrap_or_default();
+            if conditions.admin_state == AdminState::Yielding {
+                conditions.priority = Priority::clamped(1);
+            }
+        }
+        self.takeovers.restrict(slot, &self.instances[slot], &mut conditions);
+        conditions
+    }
+
+    /// Whether an instance's VIPs belong to virtual servers, and IPVS has rejected all of those. Returns
+    /// `false` if any virtual server of the instance's sync group works, because FAULT would release every
+    /// VIP of the group, usually on all nodes.
+    fn has_only_failed_servers(&self, slot: usize, unserved: &FailedVirtualServers) -> bool {
+        // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
+        let Some(failed) = &unserved.addresses else {
+            return self.index.is_balanced(&self.model.instances[slot]);
+        };
+        let balanced = |slot: usize| self.index.balanced_vips(&self.model.instances[slot]);
+        let mut group = std::iter::once(slot).chain(self.groups.siblings(slot)).flat_map(balanced);
+        balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
+    }
+
+    /// Identifies the socket that an instance needs for receiving adverts, whether or not it is open.
+    pub(super) fn wanted_socket(&self, slot: usize) -> Option<Listen> {
+        Some(self.instances.socket_for(slot, &self.assess(slot).path?))
+    }
+
+    pub(super) fn host_view(&self, slot: usize) -> HostView<'a> {
+        let instance = &self.instances[slot];
+        let is_kept =
+            |source: &IpAddr| instance.is_master() && self.host.reconfiguration().keeps_source(*source);
+        HostView {
+            interfaces: self.host.interfaces(),
+            index: self.index,
+            tracking: self.tracking,
+            tracks: self.tracking.tracks(slot),
+            last_interface: instance.election().conditions().advert_interface(),
+            kept_source: instance.election().source().filter(is_kept),
+        }
+    }
+
+    /// Returns what may have caused an instance's last state change.
+    pub(super) fn circumstances(&self, slot: usize) -> Circumstances<'a> {
+        let instance = &self.instances[slot];
+        let command_of = |slot| self.admin.get(self.instances.id(slot)).map(|admin| &*admin.info);
+        let command = match instance.election().reason() {
+            Reason::Maintenance | Reason::MaintenanceHandover(..) | Reason::Switchover(_) => {
+                command_of(slot).or_else(|| self.groups.siblings(slot).into_iter().find_map(command_of))
+            }
+            _ => None,
+        };
+        let needs_member = matches!(instance.election().reason(), Reason::Fault | Reason::Services);
+        let failed_member = needs_member.then(|| self.groups.failed_member(slot)).flatten();
+        Circumstances {
+            id: self.instances.id(slot),
+            instance,
+            settings: &self.model.instances[slot],
+            host: self.host_view(slot),
+            group: self.groups.name(slot),
+            failed_member: failed_member
+                .map(|member| (&*self.model.instances[member], self.host_view(member))),
+            command,
+            takeover: self.takeovers.of_member(slot),
+        }
+    }
+}

@@ -1,0 +1,748 @@
+//! Passes events to the instances, keeps their sync groups consistent, and forwards their actions.
+
+use std::cmp::Reverse;
+use std::fmt::Display;
+use std::sync::Arc;
+
+use tracing::info;
+use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::units::{IfIndex, Instant};
+
+use super::action::{Action, Listen};
+use super::assess;
+use super::assessor::Assessor;
+use super::causes::Causes;
+use super::claims;
+use super::commands::CommandEffect;
+use super::foreign_routers::ForeignRouters;
+use super::group::SyncGroups;
+use super::host::HostState;
+use super::index::Index;
+use super::instances::{Instances, Recipient, Removed};
+use super::operator::Operator;
+use super::own_interfaces::parent_announcement;
+use super::pacing::Pacing;
+use super::problems::Impairments;
+use super::reload::ReloadStep;
+use super::taps;
+use super::tracking::Tracking;
+use crate::packet::vrrp::{stated_interval, vrid};
+use crate::packet::{Datagram, ReceivedClaim};
+use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
+use crate::track::Interfaces;
+use crate::vrrp::{
+    self, Conflict, Effects, Election, Instance, InstanceConditions, InstanceId, InterfaceAddress,
+    NoticeKind, ResumeState, State, StepDown, SwitchoverRole,
+};
+
+/// The rest of the engine during one event, and the list that receives its actions.
+pub(super) struct Environment<'a> {
+    pub(super) now: Instant,
+    pub(super) model: &'a Model,
+    pub(super) index: &'a Index,
+    pub(super) host: &'a mut HostState,
+    pub(super) tracking: &'a Tracking,
+    pub(super) operator: &'a mut Operator,
+    pub(super) takeovers: &'a Coordinator,
+    pub(super) out: &'a mut Vec<Action>,
+}
+
+/// All instances and sync groups of a node.
+#[derive(Debug, Default)]
+pub(super) struct Elections {
+    instances: Instances,
+    groups: SyncGroups,
+    pacing: Pacing,
+    foreign_routers: ForeignRouters,
+    impairments: Impairments,
+    causes: Causes,
+    /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
+    is_timer_only: bool,
+    /// Reused buffer for the actions of an instance.
+    instance_actions: Vec<vrrp::Action>,
+}
+
+/// Running an instance.
+impl Elections {
+    pub(super) fn instances(&self) -> &Instances {
+        &self.instances
+    }
+
+    pub(super) fn instances_mut(&mut self) -> &mut Instances {
+        &mut self.instances
+    }
+
+    pub(super) fn groups(&self) -> &SyncGroups {
+        &self.groups
+    }
+
+    pub(super) fn groups_mut(&mut self) -> &mut SyncGroups {
+        &mut self.groups
+    }
+
+    pub(super) fn pacing_mut(&mut self) -> &mut Pacing {
+        &mut self.pacing
+    }
+
+    pub(super) fn impairments(&self) -> &Impairments {
+        &self.impairments
+    }
+
+    pub(super) fn masters(&self) -> Vec<usize> {
+        (0..self.instances.len()).filter(|slot| self.instances[*slot].is_master()).collect()
+    }
+
+    /// Notifies the state of an instance's sync group, if that has changed.
+    pub(super) fn notify_group(&mut self, slot: usize, out: &mut Vec<Action>) {
+        self.groups.notify(slot, &self.instances, out);
+    }
+
+    pub(super) fn notify_all_groups(&mut self, out: &mut Vec<Action>) {
+        self.groups.notify_all(&self.instances, out);
+    }
+
+    /// Calls `act` on the instance at index `slot`, and forwards the instance's actions. The caller
+    /// must update the instance's sync group.
+    pub(super) fn run_instance(
+        &mut self,
+        slot: usize,
+        cx: &mut Environment<'_>,
+        act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
+    ) {
+        let id = self.instances.id(slot);
+        let instance = &mut self.instances[slot];
+        let before = (instance.state(), instance.election().reported_state());
+        act(instance, &mut self.instance_actions);
+        let after = (instance.state(), instance.election().reported_state());
+        self.is_timer_only &= self.instance_actions.is_empty() && after == before;
+        if after != before {
+            self.instances.record_transition(slot, cx.now);
+            self.attach_cause(slot, cx);
+            if after.0 == State::Master {
+                cx.operator.admin_mut().end_hold(id);
+            }
+        }
+        if after.0 == State::Fault {
+            self.causes.record_faults(id, self.instances[slot].election().conditions().faults.as_slice());
+        }
+        cx.operator.commands_mut().touch(id);
+        self.forward_actions(id, cx);
+        self.instances.reschedule(slot);
+    }
+
+    /// Like [`Self::run_instance`], for the instance's election.
+    pub(super) fn run_election(
+        &mut self,
+        slot: usize,
+        cx: &mut Environment<'_>,
+        act: impl FnOnce(&mut Election, &mut dyn Effects),
+    ) {
+        let now = cx.now;
+        self.run_instance(slot, cx, |instance, out| instance.run_election(now, out, act));
+    }
+
+    /// Adds the root cause to the buffered notification of the state change that an instance has just made.
+    fn attach_cause(&mut self, slot: usize, cx: &Environment<'_>) {
+        let is_entry = |action: &vrrp::Action| matches!(action, vrrp::Action::Notify(notice) if matches!(notice.kind, NoticeKind::Entered(_)));
+        let Some(index) = self.instance_actions.iter().rposition(is_entry) else { return };
+        let mut causes = std::mem::take(&mut self.causes);
+        let cause = causes.describe(cx.now, &self.assessor(cx).circumstances(slot));
+        self.causes = causes;
+        if let Some(vrrp::Action::Notify(notice)) = self.instance_actions.get_mut(index) {
+            notice.cause = cause;
+        }
+    }
+
+    /// Moves the buffered actions of the instance `id` to `cx.out`. Announcements go through the rate limiter.
+    fn forward_actions(&mut self, id: InstanceId, cx: &mut Environment<'_>) {
+        for action in self.instance_actions.drain(..) {
+            match action {
+                vrrp::Action::RemoveAddresses(removed) => {
+                    // The kernel's notifications of our own removals are not passed to the engine.
+                    cx.host.interfaces_mut().forget(removed.iter().map(InterfaceAddress::key));
+                    self.pacing.forget(id, &removed);
+                    let link_local = parent_announcement(&removed, cx.host.interfaces());
+                    cx.out.push(Action::Vrrp(id, vrrp::Action::RemoveAddresses(removed)));
+                    if let Some(address) = link_local {
+                        let addresses = Arc::new([address]);
+                        cx.out.push(Action::Vrrp(id, vrrp::Action::Announce { addresses, repeat: 1 }));
+                    }
+                }
+                vrrp::Action::Announce { addresses, repeat } => {
+                    self.pacing.announce(cx.now, id, addresses, repeat, cx.host.interfaces(), cx.out);
+                }
+                action => cx.out.push(Action::Vrrp(id, action)),
+            }
+        }
+    }
+
+    /// Calls `act` on an instance and keeps its sync group consistent: if the instance leaves MASTER, the
+    /// other members step down as `how` specifies.
+    pub(super) fn run_member(
+        &mut self,
+        slot: usize,
+        how: StepDown,
+        cx: &mut Environment<'_>,
+        act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
+    ) {
+        let now = cx.now;
+        let was_master = self.instances[slot].is_master();
+        let first = cx.out.len();
+        self.run_instance(slot, cx, act);
+        if !self.groups.is_member(slot) {
+            return;
+        }
+        let instance = &self.instances[slot];
+        let has_left = was_master && instance.state() == State::Backup;
+        // A member that a reload added runs its own election, and may find a master while its group is MASTER.
+        if has_left
+            || (instance.election().follows_a_master() && self.groups.has_master(slot, &self.instances))
+        {
+            for sibling in self.groups.siblings(slot) {
+                if self.instances[sibling].is_master() {
+                    self.run_election(sibling, cx, |election, out| election.step_down(now, how, out));
+                }
+            }
+            self.groups.notify(slot, &self.instances, cx.out);
+        } else if cx.out[first..].iter().any(is_lower_priority_notice) {
+            for sibling in self.groups.siblings(slot) {
+                self.run_instance(sibling, cx, |instance, out| {
+                    instance.announce_after_lower_priority(now, out)
+                });
+            }
+        }
+    }
+}
+
+/// Timers and packets.
+impl Elections {
+    /// Runs the expired timers of the instances.
+    pub(super) fn run_timers(&mut self, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        while let Some(slot) = self.instances.due(now) {
+            if self.instances.socket_retry_at(slot).is_some_and(|at| at <= now) {
+                // The instance stays in FAULT until `Event::Listening` confirms the new attempt.
+                self.instances.schedule_socket_retry(slot, now);
+                let wanted = self.assessor(cx).wanted_socket(slot);
+                cx.out.extend(wanted.map(Action::Listen));
+            }
+            self.run_instance_timer(slot, cx);
+            debug_assert!(self.instances.due(now) != Some(slot), "slot {slot} makes no progress");
+        }
+    }
+
+    /// Handles an expired timer of an instance. A backup becomes MASTER only when its whole sync group is
+    /// ready and it has its etcd lease.
+    fn run_instance_timer(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let election = self.instances[slot].election();
+        // An instance that waits for a lease still has other timers.
+        if !election.is_due_to_claim(now) || election.waits_for_lease() {
+            // A master that finds that it was stalled may step down, and its group with it.
+            return self.run_member(slot, StepDown::Silent, cx, |instance, out| instance.due(now, out));
+        }
+        let siblings = self.groups.siblings(slot);
+        let is_ready = |sibling: &Instance| sibling.is_master() || sibling.election().is_ready_to_claim();
+        if !siblings.iter().all(|sibling| is_ready(&self.instances[*sibling])) {
+            return self.run_election(slot, cx, |election, _| election.wait_for_group(now));
+        }
+        if election.lacks_lease() {
+            return self.run_election(slot, cx, |election, _| election.wait_for_lease(now));
+        }
+        for member in std::iter::once(slot).chain(siblings) {
+            self.run_election(member, cx, |election, out| election.claim(now, out));
+        }
+        self.groups.notify(slot, &self.instances, cx.out);
+    }
+
+    /// Sends the announcements that the rate limit has postponed until now.
+    pub(super) fn send_paced_announcements(&mut self, now: Instant, out: &mut Vec<Action>) {
+        if self.pacing.deadline().is_some_and(|at| at <= now) {
+            let instance = |id| self.instances.ids().zip(self.instances.iter()).find(|(own, _)| *own == id);
+            let may_announce =
+                |id| instance(id).is_some_and(|(_, instance)| !instance.election().is_stalled(now));
+            self.pacing.due(now, may_announce, out);
+        }
+    }
+
+    /// The fast path of a backup: accepts an advert that repeats the previous one. Returns `false` for any other packet.
+    pub(super) fn receive_fast(
+        &mut self,
+        now: Instant,
+        listen: Listen,
+        datagram: &Datagram<'_>,
+        index: &Index,
+        interfaces: &Interfaces,
+    ) -> bool {
+        let Ok(vrid) = vrid(datagram.payload) else { return false };
+        let recipient = self.instances.recipient(listen, vrid, datagram, index, interfaces);
+        let Recipient::Slot(slot) = recipient else { return false };
+        let is_repeat = !self.groups.has_master(slot, &self.instances)
+            && self.instances[slot].receive_repeated(now, datagram);
+        if is_repeat {
+            self.instances.reschedule(slot);
+        }
+        is_repeat
+    }
+
+    /// Passes a packet to its instance. Returns whether it did nothing but restart a timer.
+    pub(super) fn receive(
+        &mut self,
+        listen: Listen,
+        datagram: &Datagram<'_>,
+        cx: &mut Environment<'_>,
+    ) -> bool {
+        let now = cx.now;
+        self.is_timer_only = true;
+        let Ok(vrid) = vrid(datagram.payload) else { return true };
+        match self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces()) {
+            Recipient::Slot(slot) => {
+                self.run_member(slot, StepDown::Silent, cx, |instance, out| {
+                    instance.receive(now, datagram, out)
+                });
+                self.review_hold(slot, cx);
+                if self.instances[slot].is_master() {
+                    self.foreign_routers.record_delivery(now, slot, datagram.source);
+                }
+            }
+            Recipient::OtherSocket => {}
+            Recipient::None => {
+                if cx.model.global.log_unknown_vrids && cx.index.with_vrid(vrid).is_empty() {
+                    self.foreign_routers.log_unknown_vrid(now, vrid, datagram.source);
+                }
+                let shared = self.foreign_routers.inspect(now, vrid, datagram, cx.index, &self.instances);
+                let Some((slot, vip)) = shared else { return true };
+                let conflict =
+                    Conflict::ForeignRouter(datagram.source, vrid, vip, self.instances[slot].settings().vrid);
+                self.run_instance(slot, cx, |instance, out| {
+                    instance.record_router_conflict(now, conflict, stated_interval(datagram), out);
+                });
+            }
+        }
+        self.is_timer_only
+    }
+
+    /// Passes an advert that was captured ahead of the firewall to its master.
+    pub(super) fn count_tapped(
+        &mut self,
+        interface: IfIndex,
+        datagram: &Datagram<'_>,
+        cx: &mut Environment<'_>,
+    ) {
+        let now = cx.now;
+        let slot = taps::recipient(interface, datagram, &self.instances, cx.index, cx.host.interfaces());
+        let Some((slot, link)) = slot.zip(cx.host.interfaces().by_index(interface)) else { return };
+        let name = link.name.clone();
+        self.run_instance(slot, cx, |instance, out| instance.count_tapped(now, &name, datagram, out));
+    }
+
+    /// Passes an ARP or neighbor discovery message about a VIP to the master that holds the VIP.
+    pub(super) fn defend_vip(
+        &mut self,
+        interface: IfIndex,
+        received: &ReceivedClaim,
+        cx: &mut Environment<'_>,
+    ) {
+        let now = cx.now;
+        let Some(name) = cx.host.interfaces().by_index(interface).map(|link| link.name.clone()) else {
+            return;
+        };
+        // The index has only one instance for each VIP, but instances on different links may share one.
+        let others = cx.index.on_interface(&name).iter().copied();
+        let found = cx.index.with_vip(received.claim.address).into_iter().chain(others).find_map(|slot| {
+            let instance = &self.instances[slot];
+            Some((slot, claims::sighting(instance, interface, received, cx.host.interfaces(), cx.index)?))
+        });
+        if let Some((slot, seen)) = found {
+            self.run_instance(slot, cx, |instance, out| instance.handle_claim(now, &name, &seen, out));
+        }
+    }
+
+    pub(super) fn on_socket_failed(&mut self, listen: Listen, cx: &mut Environment<'_>) {
+        self.instances.record_failed_socket(listen);
+        for slot in 0..self.instances.len() {
+            if self.instances.socket(slot) == Some(listen) {
+                self.instances.schedule_socket_retry(slot, cx.now);
+                self.reassess(slot, cx);
+            }
+        }
+    }
+
+    pub(super) fn on_socket_opened(&mut self, listen: Listen, cx: &mut Environment<'_>) {
+        self.instances.record_open_socket(listen);
+        for slot in 0..self.instances.len() {
+            if self.instances.socket_retry_at(slot).is_some()
+                && self.assessor(cx).wanted_socket(slot) == Some(listen)
+            {
+                self.instances.cancel_socket_retry(slot);
+                self.reassess(slot, cx);
+            }
+        }
+        self.instances.close_if_unused(listen, cx.out);
+    }
+
+    /// Handles a VIP, route or rule of a master that another program has deleted. The instance leaves MASTER, unless that
+    /// program is a network manager or services run here. `kind` and `lost` describe the resource for the log.
+    pub(super) fn on_resource_deleted(
+        &mut self,
+        slot: usize,
+        kind: &str,
+        lost: &dyn Display,
+        by_manager: bool,
+        cx: &mut Environment<'_>,
+    ) {
+        let now = cx.now;
+        if by_manager && cx.host.reconfiguration_mut().schedule(now, self.instances.id(slot)) {
+            return;
+        }
+        let keeps_advertising =
+            cx.takeovers.of_member(slot).is_some_and(TakeoverEntry::must_keep_advertising);
+        self.run_member(slot, StepDown::Resign, cx, |instance, out| {
+            if keeps_advertising {
+                let why = format!(
+                    "{lost} was removed by another process; restoring it, because the services are running on this node"
+                );
+                instance.restore_resources(now, &why, out);
+            } else {
+                instance.run_election(now, out, |election, out| election.resign_for_removal(now, kind, out));
+            }
+        });
+    }
+}
+
+/// Priorities, faults and administrative states.
+impl Elections {
+    fn assessor<'a>(&'a self, cx: &'a Environment<'_>) -> Assessor<'a> {
+        let Environment { model, index, host, tracking, operator, takeovers, .. } = cx;
+        let (instances, groups, admin) = (&self.instances, &self.groups, operator.admin());
+        Assessor { model, index, host, tracking, instances, groups, admin, takeovers }
+    }
+
+    /// Recomputes the priority and faults of an instance, and those of its whole sync group if the group's
+    /// health has changed.
+    pub(super) fn reassess(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let own = self.assessor(cx).assess_own(slot);
+        self.record_impairments(slot, &own, self.instances.pending(slot).is_some(), cx);
+        let has_group_changed = self.groups.record_health(slot, &own);
+        self.apply_conditions(slot, self.assessor(cx).restrict(slot, own), cx);
+        if has_group_changed {
+            for sibling in self.groups.siblings(slot) {
+                self.apply_conditions(sibling, self.assessor(cx).assess(sibling), cx);
+            }
+            self.groups.notify(slot, &self.instances, cx.out);
+        }
+    }
+
+    fn apply_conditions(&mut self, slot: usize, conditions: InstanceConditions, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        if self.instances.pending(slot).is_some() {
+            return;
+        }
+        self.instances.update_socket(slot, conditions.path.as_ref(), cx.out);
+        if *self.instances[slot].election().conditions() == conditions {
+            self.instances.reschedule(slot);
+        } else {
+            // A master that finds that it was stalled may step down, and its group with it.
+            self.run_member(slot, StepDown::Silent, cx, |instance, out| {
+                instance.update(now, conditions, out)
+            });
+        }
+    }
+
+    /// Recomputes the priority and faults of one instance without updating its sync group. The caller does this for
+    /// every member of the group, so that each one sends its own priority 0 advert.
+    pub(super) fn reassess_without_group(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let conditions = self.assessor(cx).assess(slot);
+        self.run_instance(slot, cx, |instance, out| instance.update(now, conditions, out));
+    }
+
+    /// Records the health of all sync group members, before any of them acts on a new configuration.
+    pub(super) fn assess_groups(&mut self, cx: &Environment<'_>) {
+        for slot in 0..self.instances.len() {
+            if self.groups.is_member(slot) {
+                let own = self.assessor(cx).assess_own(slot);
+                self.groups.record_health(slot, &own);
+            }
+        }
+    }
+
+    /// Like [`Assessor::assess`], for an instance that is being started or reconfigured.
+    fn assess_new_settings(&mut self, slot: usize, cx: &Environment<'_>) -> InstanceConditions {
+        let own = self.assessor(cx).assess_own(slot);
+        self.record_impairments(slot, &own, true, cx);
+        self.assessor(cx).restrict(slot, own)
+    }
+
+    fn record_impairments(
+        &mut self,
+        slot: usize,
+        own: &InstanceConditions,
+        is_initial: bool,
+        cx: &Environment<'_>,
+    ) {
+        let penalties = assess::penalties(&cx.model.instances[slot], &self.assessor(cx).host_view(slot));
+        self.impairments.record(cx.now, self.instances.id(slot), &own.faults, penalties, is_initial);
+    }
+
+    /// Ends the hold of an instance and its sync group if the master's priority has fallen since the switchover.
+    fn review_hold(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let instance = &self.instances[slot];
+        // A switchover in progress judges the peer itself.
+        if cx.operator.admin().is_empty() || instance.election().switchover_role() != SwitchoverRole::Idle {
+            return;
+        }
+        let Some((master, priority)) = instance.election().master() else { return };
+        let Some(before) =
+            cx.operator.admin_mut().record_master(self.instances.id(slot), instance.settings(), priority)
+        else {
+            return;
+        };
+        let name = &instance.settings().name;
+        info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
+        for member in self.groups.siblings(slot).into_iter().chain([slot]) {
+            cx.operator.admin_mut().end_hold(self.instances.id(member));
+        }
+        self.is_timer_only = false;
+        self.apply_admin_states(&[slot], cx);
+    }
+
+    /// Applies changed administrative states (maintenance or switchover) to the given instances and their
+    /// sync groups.
+    pub(super) fn apply_admin_states(&mut self, slots: &[usize], cx: &mut Environment<'_>) {
+        let siblings = slots.iter().flat_map(|slot| self.groups.siblings(*slot));
+        let mut affected: Vec<usize> = slots.iter().copied().chain(siblings).collect();
+        affected.sort_unstable();
+        affected.dedup();
+        for slot in &affected {
+            self.reassess_without_group(*slot, cx);
+        }
+        for slot in affected {
+            self.groups.notify(slot, &self.instances, cx.out);
+        }
+    }
+
+    pub(super) fn apply_command_effect(&mut self, effect: CommandEffect, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        match effect {
+            CommandEffect::SetState(slots, state) => {
+                for slot in &slots {
+                    cx.operator.admin_mut().set(self.instances.id(*slot), &state);
+                }
+                self.apply_admin_states(&slots, cx);
+            }
+            CommandEffect::HandOver(slots) => {
+                for slot in &slots {
+                    self.run_election(*slot, cx, |election, out| election.hand_over(now, out));
+                }
+                if let Some(slot) = slots.first() {
+                    self.groups.notify(*slot, &self.instances, cx.out);
+                }
+            }
+            CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
+                self.instances[slot].set_switchover_role(switchover_role);
+                self.review_hold(slot, cx);
+            }
+            CommandEffect::Reclaim(slots) => {
+                for slot in &slots {
+                    self.run_election(*slot, cx, |election, out| election.reclaim(now, out));
+                }
+                if let Some(slot) = slots.first() {
+                    self.groups.notify(*slot, &self.instances, cx.out);
+                }
+            }
+            CommandEffect::Announce(slot) => {
+                self.run_instance(slot, cx, |instance, out| instance.vips().announce_again(out));
+            }
+            CommandEffect::DeferToBackups(slot) => {
+                self.run_election(slot, cx, |election, _| election.defer_to_other_backups());
+            }
+            CommandEffect::RefreshClaimFilter => cx.out.push(Action::RefreshClaimFilter),
+        }
+    }
+
+    /// Executes a command from the coordinator of the instance's `vrrp_takeover` block.
+    pub(super) fn run_member_command(
+        &mut self,
+        slot: usize,
+        command: MemberCommand,
+        cx: &mut Environment<'_>,
+    ) {
+        let now = cx.now;
+        match command {
+            MemberCommand::Claim => self.run_election(slot, cx, |one, out| one.claim(now, out)),
+            MemberCommand::Refresh => self.run_instance(slot, cx, |_, _| {}),
+            MemberCommand::LoseLease => {
+                self.run_election(slot, cx, |one, out| one.leave_without_lease(now, out))
+            }
+            MemberCommand::YieldTo(peer, priority) => {
+                self.run_election(slot, cx, |one, out| one.yield_lease_to(now, (peer, priority), out))
+            }
+            MemberCommand::Resign => {
+                self.run_election(slot, cx, |one, out| one.resign_for_services(now, out))
+            }
+            MemberCommand::AllowVips => self.run_election(slot, cx, Election::allow_vips),
+            MemberCommand::WithholdVips => self.run_election(slot, cx, Election::withhold_vips),
+            MemberCommand::ReapplyVips => {
+                self.run_instance(slot, cx, |one, out| one.vips().reapply_vips(out))
+            }
+            MemberCommand::Alert { alert, is_over } => {
+                self.run_instance(slot, cx, |one, out| one.notify_alert(alert, is_over, out))
+            }
+        }
+    }
+}
+
+/// Start, reload and shutdown.
+impl Elections {
+    /// Creates and reorders the instances and sync groups for `model`, and returns the instances that it removes.
+    pub(super) fn configure(
+        &mut self,
+        now: Instant,
+        model: &Model,
+        create: impl Fn(Arc<VrrpInstance>) -> Instance,
+    ) -> Vec<Removed> {
+        let removed = self.instances.configure(now, &model.instances, create);
+        self.groups.configure(model, &mut self.instances);
+        removed
+    }
+
+    /// Starts every instance, each with the state that a `previous` VRRP process has saved for it.
+    pub(super) fn start(&mut self, previous: &[Option<&ResumeState>], cx: &mut Environment<'_>) {
+        self.assess_groups(cx);
+        let first = cx.out.len();
+        // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.
+        let mut slots: Vec<usize> = (0..self.instances.len()).collect();
+        slots.sort_by_key(|slot| previous[*slot].is_none_or(|saved| saved.state != State::Master));
+        for slot in slots {
+            self.start_instance(slot, previous[slot], cx);
+        }
+        self.groups.notify_start(first, &self.instances, cx.out);
+    }
+
+    fn start_instance(&mut self, slot: usize, previous: Option<&ResumeState>, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let conditions = self.assess_new_settings(slot, cx);
+        let resources = assess::resources(self.instances[slot].settings(), cx.host.interfaces());
+        self.instances.update_socket(slot, conditions.path.as_ref(), cx.out);
+        let is_resuming = cx.takeovers.is_resuming(slot);
+        self.run_instance(slot, cx, |instance, out| {
+            instance.start(now, conditions, resources, previous, is_resuming, out)
+        });
+    }
+
+    /// Makes instances become MASTER without adding their VIPs if they have services that must start before the VIPs.
+    pub(super) fn withhold_vips(&mut self, now: Instant, takeovers: &Coordinator) {
+        for slot in takeovers.withheld_members() {
+            // An instance that is not MASTER has no VIPs to remove, so there are no actions.
+            if !self.instances[slot].is_master() {
+                self.instances[slot].run_election(now, &mut Vec::new(), Election::withhold_vips);
+            }
+        }
+    }
+
+    pub(super) fn run_reload_step(&mut self, step: ReloadStep, cx: &mut Environment<'_>) {
+        match step {
+            ReloadStep::Stop(removed) => {
+                let (id, mut instance, listen) = *removed;
+                instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
+                self.forward_actions(id, cx);
+
+                self.impairments.remove(id);
+                self.causes.remove(id);
+                self.instances.release_socket(listen, cx.out);
+            }
+            ReloadStep::EnsureInterfaces => cx.host.ensure_own_interfaces(cx.now, cx.out),
+            ReloadStep::Retire(slot) => self.retire(slot, cx),
+            ReloadStep::AddStatics => cx.host.reload_statics(cx.model, cx.out),
+            ReloadStep::Keep(slot) => self.keep_instance(slot, cx, Self::reassess),
+            ReloadStep::Reconfigure(slot) => {
+                // The instance may have become MASTER with its old settings since its `Retire` step.
+                self.retire(slot, cx);
+                self.instances.clear_pending(slot);
+                self.keep_instance(slot, cx, Self::reconfigure_instance);
+            }
+            ReloadStep::Start(slot) => {
+                self.instances.clear_pending(slot);
+                self.instances[slot].mark_from_reload();
+                self.start_instance(slot, None, cx);
+            }
+            ReloadStep::NotifyGroups => self.groups.notify_all(&self.instances, cx.out),
+            ReloadStep::RemoveInterface(interface) => cx.out.push(Action::RemoveInterface(interface)),
+        }
+    }
+
+    fn retire(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let next = self.assessor(cx).assess_own(slot);
+        self.run_instance(slot, cx, |instance, out| instance.retire(&next, out));
+    }
+
+    /// Applies a reload to a VRRP instance that is in both the old and the new configuration: calls `update`, and
+    /// restores missing routes. With `fifo_write_vrrp_states_on_reload`, it also writes an unchanged state to the
+    /// notify FIFOs.
+    ///
+    /// As in keepalived, a deleted `no_track` address or rule is not restored: the address may have moved to another
+    /// host.
+    fn keep_instance(
+        &mut self,
+        slot: usize,
+        cx: &mut Environment<'_>,
+        update: fn(&mut Self, usize, &mut Environment<'_>),
+    ) {
+        let instance = &self.instances[slot];
+        let before = instance.state();
+        let routes: Vec<_> =
+            instance.vips().held_routing().iter().filter(|routing| routing.is_route()).cloned().collect();
+        update(self, slot, cx);
+        if !routes.is_empty() {
+            // After `update`: a new address may be what makes a gateway reachable.
+            self.run_instance(slot, cx, |instance, out| instance.vips().restore_routes(&routes.into(), out));
+        }
+        if cx.model.global.fifo_states_on_reload && self.instances[slot].state() == before {
+            self.run_instance(slot, cx, |instance, out| instance.notify_kept_state(out));
+        }
+    }
+
+    fn reconfigure_instance(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let settings = cx.model.instances[slot].clone();
+        info!("({}) configuration changed", settings.name);
+        let conditions = self.assess_new_settings(slot, cx);
+        self.instances.update_socket(slot, conditions.path.as_ref(), cx.out);
+        let is_resized = settings.receive_buffer != self.instances[slot].settings().receive_buffer;
+        let path = conditions.path.clone();
+        self.run_instance(slot, cx, |instance, out| instance.reconfigure(now, settings, conditions, out));
+        // The socket also depends on the new settings, because `auth_type AH` is another IP protocol.
+        self.instances.update_socket(slot, path.as_ref(), cx.out);
+        if is_resized {
+            self.instances.resize_receive_buffer(slot, cx.out);
+        }
+    }
+
+    pub(super) fn stop(&mut self, cx: &mut Environment<'_>) {
+        let now = cx.now;
+
+        let first = cx.out.len();
+        for slot in 0..self.instances.len() {
+            self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
+        }
+        cx.out[first..].sort_by_key(shutdown_order);
+        self.groups.notify_stop(cx.out);
+    }
+}
+
+fn is_lower_priority_notice(action: &Action) -> bool {
+    matches!(action, Action::Vrrp(_, vrrp::Action::Notify(notice)) if notice.kind == NoticeKind::LowerPriorityAdvert)
+}
+
+/// Sort key for the actions of a shutdown: priority 0 adverts, then removals, then notifications.
+///
+/// The last instance removes its VIPs first. Removing the primary address of a subnet makes the kernel promote and re-add
+/// the secondaries, which takes a second for a thousand instances.
+fn shutdown_order(action: &Action) -> (u8, Option<Reverse<InstanceId>>) {
+    match action {
+        Action::Vrrp(_, vrrp::Action::Notify(_)) => (2, None),
+        Action::Vrrp(id, action) if !matches!(action, vrrp::Action::Send(_)) => (1, Some(Reverse(*id))),
+        _ => (0, None),
+    }
+}

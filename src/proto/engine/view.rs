@@ -1,0 +1,285 @@
+//! Queries about the state of the engine: for the daemon's kernel code, status output and the state file.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use vrrpd_model::config::{Model, OmittedScript};
+use vrrpd_model::units::{IfIndex, IfName, Instant};
+
+use super::action::ScriptId;
+use super::assess::{Contribution, contributions};
+use super::assessor::Assessor;
+use super::claims;
+use super::group::SyncGroups;
+use super::host::HostState;
+use super::index::Index;
+use super::instances::Instances;
+use super::operator::Operator;
+use super::problems::{Impairments, ProblemView};
+use super::resume::Resume;
+use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
+use super::takeover_status::TakeoverStatus;
+use super::taps::{self, Tap};
+use super::tracking::Tracking;
+use crate::health::Problem;
+use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
+use crate::takeover::lease::BlockedBy;
+use crate::takeover::services::Condition;
+use crate::track::ScriptMonitor;
+use crate::vrrp::{Announcement, Instance, InstanceId, InterfaceAddress, ResumeState, Routing, State};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Stage {
+    /// The engine collects interfaces, addresses and tracked values. No instance has started yet.
+    Gathering,
+    Running,
+    Stopped,
+}
+
+/// A read-only view of the engine.
+#[derive(Clone, Copy)]
+pub struct EngineView<'a> {
+    pub(super) model: &'a Arc<Model>,
+    pub(super) index: &'a Index,
+    pub(super) stage: Stage,
+    pub(super) host: &'a HostState,
+    pub(super) tracking: &'a Tracking,
+    pub(super) instances: &'a Instances,
+    pub(super) groups: &'a SyncGroups,
+    pub(super) impairments: &'a Impairments,
+    pub(super) operator: &'a Operator,
+    pub(super) takeovers: &'a Coordinator,
+    pub(super) unix_at_zero: Duration,
+}
+
+impl<'a> EngineView<'a> {
+    /// Returns the ID, name and state of every instance in configuration order.
+    pub fn states(self) -> impl Iterator<Item = (InstanceId, Arc<str>, State)> {
+        let instances = self.instances.ids().zip(self.instances.iter());
+        instances.map(|(id, instance)| (id, instance.settings().name.as_str().into(), instance.state()))
+    }
+
+    /// Whether an interface called `name` exists.
+    pub fn has_interface(self, name: &IfName) -> bool {
+        self.host.interfaces().by_name(name).is_some()
+    }
+
+    /// Whether `address` is a static address, or a VIP that an instance holds at the moment.
+    pub fn holds(self, address: &InterfaceAddress) -> bool {
+        self.held_addresses().any(|held| held == address)
+    }
+
+    /// Returns the static addresses, and the VIPs that the instances hold at the moment.
+    pub fn held_addresses(self) -> impl Iterator<Item = &'a InterfaceAddress> {
+        self.instances
+            .iter()
+            .flat_map(|instance| instance.vips().held().iter())
+            .chain(&*self.host.statics().held().addresses)
+    }
+
+    /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.
+    pub fn holds_routing(self, routing: &Routing) -> bool {
+        self.instances.iter().any(|instance| instance.vips().held_routing().contains(routing))
+            || self.host.statics().held().routing.contains(routing)
+    }
+
+    /// Whether `address` is a configured VIP that `interface` does not have with any prefix length.
+    pub fn lacks_virtual_address(self, interface: IfIndex, address: IpAddr) -> bool {
+        self.index.is_vip(address) && !self.host.interfaces().has_address(interface, address)
+    }
+
+    /// Whether the interface `name` exists and has any IPv6 address.
+    pub fn has_ipv6_address(self, name: &IfName) -> bool {
+        self.host
+            .interfaces()
+            .by_name(name)
+            .is_some_and(|link| self.host.interfaces().has_ipv6_address(link.index))
+    }
+
+    /// Returns the VIPs that masters currently announce.
+    pub fn announced(self) -> impl Iterator<Item = &'a Announcement> {
+        self.instances.iter().flat_map(|instance| instance.vips().announced())
+    }
+
+    /// Returns the VIPs to watch for other hosts' ARP and neighbour advertisements, which are reported as
+    /// `Event::Claimed`. These are the VIPs that this node defends as MASTER, and those that a switchover
+    /// is moving to a peer.
+    pub fn watched(self) -> impl Iterator<Item = (IfIndex, IpAddr)> {
+        let defended = self.instances.iter().flat_map(|instance| instance.vips().defended());
+        let moving = self.moving_vips().map(|vip| (vip.interface, vip.address));
+        defended.flat_map(move |vip| claims::watched(vip, self.host.interfaces())).chain(moving)
+    }
+
+    /// Returns the adverts to capture ahead of the firewall, which are reported as `Event::Tapped`: those for the
+    /// virtual routers of which this node is MASTER.
+    pub fn taps(self) -> impl Iterator<Item = Tap> {
+        (0..self.instances.len())
+            .filter_map(move |slot| taps::of(slot, self.instances, self.host.interfaces()))
+    }
+
+    /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
+    /// that the services have started by sending gratuitous ARP for these VIPs.
+    pub fn moving_vips(self) -> impl Iterator<Item = &'a Announcement> {
+        self.operator.commands().moving_vips(self.instances)
+    }
+
+    /// Returns the names of the `vrrp_takeover` blocks that have an etcd lease configured.
+    pub fn leased_takeovers(self) -> impl Iterator<Item = &'a str> {
+        self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
+    }
+
+    /// Returns why the instance at index `slot` cannot acquire its etcd lease although it won the election,
+    /// and since when.
+    pub fn lease_blocker(self, slot: usize) -> Option<(Instant, &'a BlockedBy)> {
+        self.takeovers.of_member(slot)?.lease_blocker()
+    }
+
+    /// Returns the `vrrp_script` blocks in configuration order.
+    pub fn checks(self) -> impl Iterator<Item = &'a ScriptMonitor> {
+        self.tracking.checks()
+    }
+
+    /// Returns the checks whose probes the checker process must run. Their results come as `Event::Probed`.
+    pub fn probed_checks(self) -> impl Iterator<Item = (ScriptId, &'a ScriptMonitor)> {
+        self.tracking.probed_checks()
+    }
+
+    /// Returns the names of the instances that track the `vrrp_script` at this index of [`Self::checks`].
+    pub fn check_trackers(self, check: usize) -> impl Iterator<Item = &'a str> {
+        self.tracking.check_trackers(check).iter().map(move |slot| self.model.instances[*slot].name.as_str())
+    }
+
+    /// Returns the track scripts that the configuration names but that are not in effect, each with the time since
+    /// which that is so.
+    pub fn omitted_checks(self) -> &'a [(Instant, OmittedScript)] {
+        self.tracking.omitted_checks()
+    }
+
+    /// Returns the value of each tracked file in configuration order; 0 for a file that has not been read.
+    pub fn file_values(self) -> impl Iterator<Item = i32> {
+        self.model.track_files.iter().map(move |file| self.tracking.file_value(&file.path))
+    }
+
+    /// Returns the process count of each `vrrp_track_process` and whether it meets the quorum, in configuration order.
+    pub fn quorums(self) -> impl Iterator<Item = (u32, bool)> {
+        self.tracking.quorums().iter().map(|quorum| (quorum.processes(), quorum.is_met()))
+    }
+
+    /// Returns a copy of the engine's state for dumps. It lacks the service, lease and fencing details that
+    /// [`Self::statuses`] returns.
+    pub fn snapshot(self) -> Snapshot {
+        let instance = |slot| InstanceSnapshot {
+            settings: self.instances[slot].settings().clone(),
+            status: self.basic_status(slot),
+        };
+        Snapshot {
+            model: self.model.clone(),
+            unix_at_zero: self.unix_at_zero,
+            instances: (0..self.instances.len()).map(instance).collect(),
+            checks: self.checks().cloned().collect(),
+            quorums: self.tracking.quorums().to_vec(),
+            file_values: self.tracking.file_values().clone(),
+            sessions: self.tracking.sessions().clone(),
+            interfaces: self.host.interfaces().clone(),
+        }
+    }
+
+    /// Returns the name, status and priority adjustments of up to `limit` instances, beginning at index
+    /// `first`.
+    pub fn statuses(self, first: usize, limit: usize) -> Vec<(Arc<str>, InstanceStatus, Vec<Contribution>)> {
+        let Self { model, index, host, tracking, instances, groups, takeovers, .. } = self;
+        let admin = self.operator.admin();
+        let assessor = Assessor { model, index, host, tracking, instances, groups, admin, takeovers };
+        let status = |slot| {
+            let instance = &self.instances[slot];
+            let mut status = self.basic_status(slot);
+            status.is_preempting = instance.election().preempted_master().is_some();
+            if let Some(entry) = self.takeovers.of_member(slot) {
+                let services =
+                    TakeoverStatus::of(entry.services(), instance.is_master(), self.operator.services());
+                status.add_takeover(entry, services);
+            }
+            let adjustments = contributions(&self.model.instances[slot], &assessor.host_view(slot));
+            (instance.settings().name.as_str().into(), status, adjustments)
+        };
+        (first..self.instances.len()).take(limit).map(status).collect()
+    }
+
+    /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
+    /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
+    pub fn problems(self, now: Instant, first: usize) -> (Vec<Problem>, Option<usize>) {
+        let view = ProblemView {
+            now,
+            unix_at_zero: self.unix_at_zero,
+            model: self.model,
+            instances: self.instances,
+            groups: self.groups,
+            impairments: self.impairments,
+            tracking: self.tracking,
+            interfaces: self.host.interfaces(),
+            admin: self.operator.admin(),
+            takeovers: self.takeovers,
+            service_commands: self.operator.services(),
+        };
+        if self.stage == Stage::Running { view.page(first) } else { (Vec::new(), None) }
+    }
+
+    fn basic_status(self, slot: usize) -> InstanceStatus {
+        let admin = self.operator.admin().get(self.instances.id(slot));
+        InstanceStatus::of(&self.instances[slot], self.instances.since(slot), admin)
+    }
+
+    /// Returns the name and last known state of every service.
+    pub fn services(self) -> impl Iterator<Item = (String, Condition)> {
+        let conditions = self.takeovers.entries().iter().flat_map(|entry| entry.services().conditions());
+        conditions.map(|(name, condition)| (name.to_owned(), condition))
+    }
+
+    /// Returns the services that a reload removed and that have not stopped, each as the name of its
+    /// `vrrp_takeover` block and a number that identifies the service.
+    pub fn left_running(self) -> impl Iterator<Item = (&'a str, u64)> {
+        let entries = self.takeovers.entries().iter();
+        entries.flat_map(|entry| entry.services().left_running().map(|service| (entry.name(), service)))
+    }
+
+    /// Returns the etcd leases to save, which a restarted VRRP process receives in [`Resume::leases`].
+    pub fn leases(self) -> impl Iterator<Item = SavedLease> {
+        self.takeovers.saved_leases()
+    }
+
+    /// Returns the state of the `vrrp_takeover` blocks to save for [`Resume::takeovers`]. Returns `None`
+    /// before `Event::Start`, while the state that the previous VRRP process saved is still valid.
+    pub fn saved_takeovers(self) -> Option<Vec<SavedTakeover>> {
+        let view = self.operator.takeover_view(self.instances, self.unix_at_zero);
+        (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
+    }
+
+    /// Returns the ID and name of each sync group, and the state that was last notified for it.
+    pub fn groups(self) -> impl Iterator<Item = (InstanceId, &'a Arc<str>, Option<State>)> {
+        self.groups.notified()
+    }
+
+    /// Returns the state from which another engine resumes, provided that all actions so far have been performed.
+    pub fn save(self) -> Resume {
+        let state = |instance: &Instance| ResumeState {
+            key: instance.settings().key(),
+            state: instance.notifier().notified_state(),
+            last_advert: instance.election().last_advert().unwrap_or(Instant::ZERO),
+            is_notify_pending: instance.notifier().must_renotify(),
+            replay: instance.replay_state(),
+        };
+        Resume {
+            instances: self.instances.iter().map(state).collect(),
+            groups: self.groups().filter_map(|(_, name, state)| Some((name.clone(), state?))).collect(),
+            admin_states: self.operator.admin().save(self.model, self.instances),
+            unmanaged: self.operator.services().save(),
+            checks: self.tracking.save_checks(),
+            services: self.services().collect(),
+            left_running: self.left_running().map(|(name, service)| (name.to_owned(), service)).collect(),
+            takeovers: self.saved_takeovers().unwrap_or_default(),
+            leases: self.leases().collect(),
+            is_stopping: self.takeovers.is_shutting_down(),
+        }
+    }
+}

@@ -1,0 +1,251 @@
+//! Recognizes an instance's conflicts in adverts, ARP and neighbor discovery, and reports when they begin and end.
+
+use std::net::IpAddr;
+use std::time::Duration;
+
+use tracing::warn;
+use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
+
+use super::action::{Action, NoticeKind};
+use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
+use super::conflict::{Claimant, Conflict, Difference};
+use super::conflicts::{Confirmation, Conflicts, Timing};
+use super::context::Context;
+use super::log_limiter::PacketMessage;
+use super::notifier::notice;
+use super::sighting::{Evidence, Sighting};
+use super::state::{Peer, State};
+use crate::packet::vrrp::{peek, stated_interval};
+use crate::packet::{Claim, Datagram, DecodeError, Freshness, HeaderError};
+
+/// The conflicts of one instance with other hosts.
+#[derive(Debug, Default)]
+pub(super) struct ConflictMonitor {
+    conflicts: Conflicts,
+}
+
+impl ConflictMonitor {
+    #[inline]
+    pub(super) fn conflicts(&self) -> &Conflicts {
+        &self.conflicts
+    }
+
+    /// Ends the conflicts that have expired, and sends a duplicate address probe if one is due.
+    pub(super) fn due(&mut self, cx: &mut Context<'_>) {
+        let now = cx.now;
+        self.end(|_, expires_at| now >= expires_at, cx);
+        cx.out.extend(self.conflicts.take_due_probe(now).map(Action::Probe));
+    }
+
+    /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
+    /// defends its VIPs and probes that one until the other host stops answering. `defend` returns whether its backoff
+    /// has reached the maximum.
+    pub(super) fn handle_claim(
+        &mut self,
+        interface: &IfName,
+        seen: &Sighting,
+        defend: impl FnOnce(&mut Context<'_>) -> bool,
+        cx: &mut Context<'_>,
+    ) {
+        if cx.election.is_stalled(cx.now) || !cx.election.is_master() {
+            return;
+        }
+        let Claim { address, mac } = seen.claim;
+        let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
+        let claimant = match seen.evidence {
+            Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
+            Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
+            Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
+            Evidence::Announcement => Claimant::Announcer,
+            Evidence::Use => Claimant::Host,
+        };
+        // Answering a message that may be this node's own would never end.
+        let is_verified = seen.evidence != Evidence::VirtualMacMessage;
+        let is_persistent = is_verified && defend(cx);
+        if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
+            return;
+        }
+        let what = Conflict::Claimed(address, mac, claimant);
+        // A host that answers probes is seen every second. Without this exception, any other would never be reported.
+        let is_silent = (is_persistent && !self.conflicts.is_continuous(cx.now, what))
+            || (seen.evidence == Evidence::Announcement && self.conflicts.has_silent_host());
+        let timing = if is_silent {
+            Timing::SILENT_HOST
+        } else {
+            Timing::of_claims(cx.election.settings().advert_interval.duration())
+        };
+        if let Some(probe) = seen.probe {
+            self.conflicts.start_probing(cx.now, what, timing, probe);
+        }
+        if is_verified && self.record(what, timing, cx) && cx.may_log(PacketMessage::Contested) {
+            warn!(
+                instance = %cx.election.name(),
+                "{mac} on {interface} also has VIP {address}: either a duplicate address, or split brain with a master \
+                 whose adverts do not arrive"
+            );
+        }
+    }
+
+    /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer
+    /// and no state: dropping it may be the operator's decision.
+    pub(super) fn count_tapped(
+        &mut self,
+        interface: &IfName,
+        datagram: &Datagram<'_>,
+        codec: &AdvertCodec,
+        cx: &mut Context<'_>,
+    ) {
+        if !cx.election.is_master() || cx.election.is_stalled(cx.now) || ignores_adverts(cx.election) {
+            return;
+        }
+        // A firewall may deliberately separate two clusters that use the same VRID.
+        if !shares_a_vip(cx.election.settings(), datagram) {
+            return;
+        }
+        let from = datagram.source;
+        let advert = match codec.inspect(cx.now, cx.election, datagram) {
+            Ok(Some(advert)) => advert,
+            // AH is another IP protocol, so the instance's socket never receives this packet.
+            Err(error @ DecodeError::Header(HeaderError::Presence)) => {
+                return self.record_rejected_advert(datagram, error, cx);
+            }
+            Ok(None) | Err(_) => return,
+        };
+        let WirePriority::Is(priority) = advert.priority else { return self.end_split_brain_with(from, cx) };
+        let what = Conflict::AdvertsBlocked(from, priority);
+        // One sender is followed at a time, because only a delivered packet from that sender refutes the suspicion.
+        if self.conflicts.suspects(cx.now, |other| other.is_kind_of(what) && !other.has_peer_of(what)) {
+            return;
+        }
+        let timing =
+            Timing::of_adverts(cx.election.settings().advert_interval.duration(), advert.interval.duration());
+        let is_fresh = match advert.freshness {
+            Freshness::Sequence(number) => self.conflicts.accept_sequence(cx.now, what, timing, number),
+            Freshness::None | Freshness::Stamp(_) => true,
+        };
+        if is_fresh && self.record(what, timing, cx) && cx.may_log(PacketMessage::Blocked) {
+            warn!(
+                instance = %cx.election.name(),
+                "Adverts from {from} reach {interface} but are dropped by this host; run `vrrpd doctor`"
+            );
+        }
+    }
+
+    /// Records the conflict that a rejected advert reveals, if any.
+    pub(super) fn record_rejected_advert(
+        &mut self,
+        datagram: &Datagram<'_>,
+        error: DecodeError,
+        cx: &mut Context<'_>,
+    ) {
+        let from = datagram.source;
+        let what = match (error, peek(datagram)) {
+            // The password is right. Two masters count AH sequence numbers by themselves, and one falls behind.
+            (DecodeError::Header(HeaderError::Replayed { .. }), Some((WirePriority::Is(priority), _)))
+                if cx.election.is_master() =>
+            {
+                Some(Conflict::SecondMaster(from, priority))
+            }
+            _ => Difference::of(error).map(|difference| {
+                // Another cluster with the same VRID is a mismatch, but no VIP is on two nodes.
+                let is_peer = shares_a_vip(cx.election.settings(), datagram);
+                Conflict::Disagreement(from, if is_peer { difference } else { Difference::Addresses })
+            }),
+        };
+        if let Some(what) = what {
+            self.record_router_conflict(what, stated_interval(datagram), cx);
+        }
+    }
+
+    /// Records an accepted advert whose list of VIPs differs from the instance's.
+    pub(super) fn record_other_addresses(
+        &mut self,
+        datagram: &Datagram<'_>,
+        interval: AdvertInterval,
+        cx: &mut Context<'_>,
+    ) {
+        let is_peer = shares_a_vip(cx.election.settings(), datagram);
+        let difference = if is_peer { Difference::SomeAddresses } else { Difference::Addresses };
+        self.record_router_conflict(
+            Conflict::Disagreement(datagram.source, difference),
+            interval.duration(),
+            cx,
+        );
+    }
+
+    /// Records an advert from a second master. Returns when the split brain began, once it is confirmed.
+    pub(super) fn record_second_master(
+        &mut self,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        cx: &mut Context<'_>,
+    ) -> Option<Instant> {
+        let what = Conflict::SecondMaster(from, priority);
+        self.record_router_conflict(what, interval.duration(), cx);
+        self.conflicts.confirmed().find(|(_, other)| other.is_kind_of(what)).map(|(since, _)| since)
+    }
+
+    /// Records an advert from a lower-priority master. One that receives this node's adverts yields before the conflict
+    /// is confirmed.
+    pub(super) fn record_lower_master(&mut self, peer: Peer, interval: AdvertInterval, cx: &mut Context<'_>) {
+        let ((from, priority), ours) = (peer, cx.election.priority());
+        if self.record_second_master(peer, interval, cx).is_some() && cx.may_log(PacketMessage::SecondMaster)
+        {
+            warn!(
+                instance = %cx.election.name(),
+                "Split brain: {from} stays MASTER with priority {priority} although ours is {ours}, so it does not \
+                 receive or accept our adverts; check its firewall, the switch and its authentication settings"
+            );
+        }
+    }
+
+    /// Records a conflicting advert from a router that advertises every `interval`.
+    pub(super) fn record_router_conflict(
+        &mut self,
+        what: Conflict,
+        interval: Duration,
+        cx: &mut Context<'_>,
+    ) {
+        let timing = Timing::of_adverts(cx.election.settings().advert_interval.duration(), interval);
+        self.record(what, timing, cx);
+    }
+
+    /// Returns whether the conflict has lasted long enough to be reported.
+    fn record(&mut self, what: Conflict, timing: Timing, cx: &mut Context<'_>) -> bool {
+        if matches!(cx.election.state(), State::Init | State::Fault) {
+            // In these states another router is expected to be MASTER.
+            return false;
+        }
+        let confirmation = self.conflicts.record(cx.now, what, timing);
+        if let Confirmation::New(what) = confirmation {
+            cx.out.push(notice(
+                cx.election,
+                NoticeKind::Conflict { what, state: cx.election.reported_state(), is_over: false },
+            ));
+        }
+        confirmation != Confirmation::Pending
+    }
+
+    /// Ends a split brain with the master at `from`, which has sent priority 0.
+    pub(super) fn end_split_brain_with(&mut self, from: IpAddr, cx: &mut Context<'_>) {
+        self.end(|what, _| what.needs_master() && what.router() == Some(from), cx);
+    }
+
+    pub(super) fn end(&mut self, is_over: impl Fn(Conflict, Instant) -> bool, cx: &mut Context<'_>) {
+        while let Some(what) = self.conflicts.take(&is_over) {
+            cx.out.push(notice(
+                cx.election,
+                NoticeKind::Conflict { what, state: cx.election.reported_state(), is_over: true },
+            ));
+        }
+    }
+}
+
+/// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
+fn shares_a_vip(settings: &VrrpInstance, datagram: &Datagram<'_>) -> bool {
+    peek(datagram).is_some_and(|(_, listing)| {
+        (listing.count() == 0 && settings.addresses.is_empty())
+            || listing.iter().any(|theirs| own_addresses(settings).any(|own| own == theirs))
+    })
+}

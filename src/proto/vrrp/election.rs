@@ -1,0 +1,1222 @@
+//! The election of one virtual router: the state machine of RFC 9568 §6.4, followed by the extensions of keepalived and
+//! vrrpd. It takes validated adverts, and requests everything outside the election as an [`Effect`].
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tracing::{debug, info, warn};
+use vrrpd_model::config::{InitialState, Preemption, Transport, VrrpInstance};
+use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriority, master_down, skew};
+
+use super::advert_watch::{AdvertWatch, Adverts};
+use super::conditions::{InstanceConditions, Path, ReleasePath};
+use super::effect::Effect;
+use super::log_limiter::PacketMessage;
+use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
+use super::reason::Reason;
+use super::state::{AdminState, Peer, State};
+use super::switchover_role::SwitchoverRole;
+use super::timing::{arrival_time, lead, stall_threshold};
+use crate::packet::{Datagram, ReceivedAdvert};
+
+/// Minimum time between two answers to lower-priority or priority 0 adverts.
+const ANSWER_GAP: Duration = Duration::from_millis(10);
+
+/// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
+/// the protocol's own delay is too short for a busy peer to take over.
+const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
+
+/// The priority from which a node computes its skew time when the peer that it switched over to has failed. Healthy
+/// backups then take over before this node, and backups with failed services (priority 1) after it.
+const DEFERRED_PRIORITY: i64 = 5;
+
+/// How long the holder of the etcd lease ignores another master's adverts. After that the other master is
+/// assumed not to use etcd, and the ordinary election decides.
+const LEASELESS_MASTER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Extra time that a peer gets to acquire the etcd lease after it has won the VRRP election.
+const LEASE_ACQUIRE_TIME: Duration = Duration::from_secs(1);
+
+/// Performs the effects of an election immediately, so that each sees the state in which it was requested.
+pub trait Effects {
+    fn apply(&mut self, election: &Election, effect: Effect<'_>);
+
+    /// Returns whether the rate limit admits a log message about a received advert.
+    fn may_log(&mut self, message: PacketMessage) -> bool;
+
+    /// Records an advert from a second master. Returns since when there has been one, once that is certain.
+    fn record_second_master(
+        &mut self,
+        election: &Election,
+        peer: Peer,
+        interval: AdvertInterval,
+    ) -> Option<Instant>;
+}
+
+/// The state and timers of one virtual router's election.
+#[derive(Debug)]
+pub struct Election {
+    settings: Arc<VrrpInstance>,
+    name: Arc<str>,
+    conditions: InstanceConditions,
+    phase: Phase,
+    /// The reason for the last state change.
+    reason: Reason,
+    /// The advert interval of the last master (VRRPv3 adopts it), or the instance's own if there was none.
+    master_interval: AdvertInterval,
+    master: Option<Peer>,
+    /// The priority of the last master, however long ago it advertised.
+    last_master: Option<Priority>,
+    /// End of `vrrp_startup_delay`.
+    quiet_until: Instant,
+    /// Whether the instance has left INIT before, in this or a previous VRRP process.
+    has_run: bool,
+    /// Whether the instance is in a sync group, which decides when it may become MASTER.
+    grouped: bool,
+    /// Whether the VIPs are withheld even in MASTER, because services must start first.
+    is_withheld: bool,
+    /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
+    lease: LeaseStatus,
+    switchover_role: SwitchoverRole,
+}
+
+/// How a member of a sync group leaves MASTER after another member has left it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StepDown {
+    /// Leave MASTER without a priority 0 advert, because a higher-priority router is MASTER already.
+    Silent,
+    /// The whole sync group resigns. Each member sends a priority 0 advert, and becomes MASTER again after its skew
+    /// time unless a peer takes over.
+    Resign,
+}
+
+/// The events that occur in every state.
+impl Election {
+    pub(super) fn new(settings: Arc<VrrpInstance>, quiet_until: Instant) -> Self {
+        Self {
+            name: settings.name.as_str().into(),
+            conditions: InstanceConditions::without_source(settings.priority),
+            phase: Phase::Init,
+            reason: Reason::Start,
+            master_interval: settings.advert_interval,
+            master: None,
+            last_master: None,
+            quiet_until,
+            has_run: false,
+            grouped: false,
+            is_withheld: false,
+            lease: LeaseStatus::default(),
+            switchover_role: SwitchoverRole::Idle,
+            settings,
+        }
+    }
+
+    /// Returns when to call [`Self::due`]; `None` means never.
+    pub(super) fn deadline(&self) -> Option<Instant> {
+        match &self.phase {
+            Phase::Init | Phase::Fault(_) => None,
+            Phase::Backup(_) if !self.conditions.may_be_master() && self.master.is_none() => None,
+            Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
+            Phase::Backup(backup) => Some(backup.since + self.wait(backup.wait)),
+            Phase::Master(master) => Some(master.next_advert),
+        }
+    }
+
+    /// Runs the timers that have expired. Calling it before the deadline does nothing.
+    pub(super) fn due(&mut self, now: Instant, out: &mut dyn Effects) {
+        match self.phase {
+            Phase::Init | Phase::Fault(_) => {}
+            Phase::Backup(_) if self.preempted_master().is_some() => self.expire_lower_master(now),
+            Phase::Backup(_) if !self.is_due_to_claim(now) => self.expire_master(now),
+            Phase::Backup(_) => self.claim(now, out),
+            Phase::Master(_) => {
+                self.detect_stall(now);
+                self.advertise_if_due(now, out);
+            }
+        }
+    }
+
+    /// Handles a valid advert. Returns whether [`Self::receive_repeated`] applies to its repetitions.
+    pub(super) fn receive(
+        &mut self,
+        now: Instant,
+        datagram: &Datagram<'_>,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut dyn Effects,
+    ) -> bool {
+        self.give_up_if_stalled(now, out);
+        let is_listening = self.detect_stall(now);
+        match self.phase {
+            Phase::Init => {}
+            Phase::Fault(_) => self.receive_in_fault(now, datagram.source, advert),
+            Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
+            Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
+            Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
+        }
+        false
+    }
+
+    /// The Shutdown event. A master sends priority 0 first (§6.4.3).
+    pub(super) fn shut_down(&mut self, now: Instant, out: &mut dyn Effects) {
+        if self.is_master() {
+            self.send(now, WirePriority::Release, out);
+            out.apply(self, Effect::RemoveVips);
+        }
+        self.has_run |= self.phase != Phase::Init;
+        self.phase = Phase::Init;
+        self.reason = Reason::Stop;
+    }
+}
+
+/// Initialize (§6.4.1).
+impl Election {
+    /// Leaves INIT (RFC 9568 §6.4.1). An address owner becomes MASTER at once, unless it has `state BACKUP`
+    /// or had yielded before a restart of the VRRP process. All other instances enter BACKUP.
+    fn leave_init(&mut self, now: Instant, out: &mut dyn Effects) {
+        let is_owner = self.settings.priority.is_owner();
+        let is_ordinary = self.conditions.admin_state == AdminState::Ordinary && self.may_claim();
+        if self.has_run || !(is_owner && is_ordinary && self.settings.initial_state == InitialState::Master) {
+            self.enter_backup(now, Wait::MasterDown, Reason::Start, out);
+        } else if self.is_quiet(now) {
+            self.phase = Phase::Backup(Backup::waiting(self.quiet_until, Wait::OwnInterval));
+        } else if self.grouped {
+            self.enter_backup(now, Wait::OwnInterval, Reason::Start, out);
+        } else {
+            self.become_master(now, out);
+        }
+    }
+}
+
+/// Backup (§6.4.2).
+impl Election {
+    fn enter_backup(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
+        self.reason = why;
+        let first = self.phase == Phase::Init;
+        self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), wait));
+        info!(instance = %self.name, "Entering BACKUP STATE{}", if first { " (init)" } else { "" });
+        out.apply(self, Effect::Entered(State::Backup));
+    }
+
+    fn wait(&self, wait: Wait) -> Duration {
+        let (priority, interval) = (self.conditions.priority, self.master_interval);
+        match wait {
+            Wait::MasterDown => master_down(priority, interval, self.settings.down_timer_adverts),
+            Wait::Skew => skew(priority, interval),
+            Wait::Handover => self.handover_time(),
+            Wait::Deferred => skew(priority.min(Priority::clamped(DEFERRED_PRIORITY)), interval),
+            Wait::Challenger => self.wait(Wait::MasterDown) + LEASE_ACQUIRE_TIME,
+            Wait::OwnInterval => self.settings.advert_interval.duration(),
+        }
+    }
+
+    /// Handles an advert in BACKUP. Returns whether the sender is accepted as master for as long as it
+    /// repeats this advert.
+    fn receive_in_backup(
+        &mut self,
+        now: Instant,
+        datagram: &Datagram<'_>,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut dyn Effects,
+    ) -> bool {
+        let Phase::Backup(mut backup) = self.phase else { return false };
+        let (from, since) = (datagram.source, arrival_time(now, datagram.waited, advert.interval));
+        let WirePriority::Is(priority) = advert.priority else {
+            debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
+            backup.is_ready &= self.preempted_master().is_none();
+            self.phase =
+                Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
+            return false;
+        };
+        let is_reclaiming =
+            self.switchover_role == SwitchoverRole::Reclaiming && priority < self.conditions.priority;
+        let is_offered = is_reclaiming || self.is_offered(from, priority);
+        let is_accepted = self.accepts_master(priority) && !is_offered;
+        let preempt_at = match self.settings.preemption {
+            Preemption::Delayed(delay) if !is_accepted && !is_offered => {
+                backup.preempt_at.or(Some(now + delay))
+            }
+            Preemption::Delayed(_) | Preemption::Immediate | Preemption::Never => None,
+        };
+        if is_accepted || preempt_at.is_some_and(|at| now < at) {
+            if self.master.is_none_or(|(master, _)| master != from) {
+                out.apply(self, Effect::MasterChanged);
+                debug!(instance = %self.name, %priority, "master set to {from}");
+            }
+            self.set_master((from, priority), advert.interval);
+            self.phase = Phase::Backup(Backup { preempt_at, ..Backup::waiting(since, Wait::MasterDown) });
+            return is_accepted;
+        }
+        let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
+        backup.lower_master = Some((from, priority));
+        backup.lower_master_until = Some(since + timeout);
+        // A backup that waits for this master's lease may extend its timer again after each advert.
+        backup.is_extended &= self.preempted_master().is_none();
+        self.phase = Phase::Backup(backup);
+        if out.may_log(PacketMessage::Discarded) {
+            info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
+        }
+        false
+    }
+
+    /// Restarts a backup's timer for a repetition of the last advert, which has `waited` in the socket buffer.
+    #[inline]
+    pub(super) fn receive_repeated(&mut self, now: Instant, waited: Duration) {
+        let arrived = arrival_time(now, waited, self.master_interval);
+        self.phase = Phase::Backup(Backup::waiting(arrived, Wait::MasterDown));
+    }
+
+    /// Whether a backup accepts a master with `priority` instead of preempting it.
+    fn accepts_master(&self, priority: Priority) -> bool {
+        priority >= self.conditions.priority
+            || self.settings.preemption == Preemption::Never
+            || self.conditions.admin_state == AdminState::Hold
+            || !self.conditions.may_be_master()
+    }
+
+    /// Accepts a peer as master, and adopts its advert interval.
+    fn set_master(&mut self, (from, priority): Peer, interval: AdvertInterval) {
+        self.master = Some((from, priority));
+        self.last_master = Some(priority);
+        self.master_interval = interval;
+    }
+
+    /// Whether the instance is a backup whose master-down timer has expired.
+    pub fn is_due_to_claim(&self, now: Instant) -> bool {
+        self.conditions.may_be_master()
+            && matches!(self.phase, Phase::Backup(backup) if now >= backup.since + self.wait(backup.wait))
+    }
+
+    /// Becomes MASTER, unless the instance is not in BACKUP, may not be MASTER, or lacks its lease.
+    pub fn claim(&mut self, now: Instant, out: &mut dyn Effects) {
+        if self.may_claim() && matches!(self.phase, Phase::Backup(_)) {
+            debug!(instance = %self.name, "Receive advertisement timeout");
+            self.become_master(now, out);
+        }
+    }
+
+    /// Whether the instance may become MASTER, and has its etcd lease if it needs one.
+    fn may_claim(&self) -> bool {
+        self.conditions.may_be_master() && !self.lacks_lease()
+    }
+
+    /// Enters MASTER (RFC 9568 §6.4.2). The advert is sent first, so that peers receive it before any slow
+    /// action runs.
+    fn become_master(&mut self, now: Instant, out: &mut dyn Effects) {
+        self.master_interval = self.settings.advert_interval;
+        let why = self.describe_claim();
+        self.reason = self.reason_to_claim(now);
+        self.enter_master_phase(now);
+        self.send(now, WirePriority::Is(self.conditions.priority), out);
+        if self.is_withheld {
+            info!(instance = %self.name, reason = %why, "taking over; starting the services before adding the VIPs");
+        } else {
+            info!(instance = %self.name, reason = %why, "Entering MASTER STATE");
+        }
+        out.apply(self, Effect::AddVips);
+        out.apply(self, Effect::Entered(State::Master));
+    }
+
+    /// Returns the reason for becoming MASTER as text for the log.
+    fn describe_claim(&self) -> String {
+        let Phase::Backup(backup) = self.phase else { return "address owner".to_owned() };
+        match (backup.wait, self.master) {
+            (Wait::Skew, Some((from, _))) => format!("{from} stepped down"),
+            (Wait::Handover | Wait::Deferred | Wait::Challenger, _) => "no other node took over".to_owned(),
+            (_, Some((from, _))) => {
+                format!("no advert from a higher-priority master; the last master was {from}")
+            }
+            (_, None) => "no advert from a higher-priority master".to_owned(),
+        }
+    }
+
+    /// Returns the reason for becoming MASTER for status output.
+    fn reason_to_claim(&self, now: Instant) -> Reason {
+        let Phase::Backup(backup) = self.phase else { return Reason::Start };
+        let last = self.master.map(|(from, _)| from);
+        if let (SwitchoverRole::Reclaiming, Some((from, priority))) =
+            (self.switchover_role, backup.lower_master)
+        {
+            return Reason::Preempted(from, priority);
+        }
+        if now < backup.since + self.wait(backup.wait) {
+            // The timer of another member of the sync group has expired.
+            return Reason::Group;
+        }
+        match (backup.wait, last, backup.lower_master) {
+            (Wait::Skew, Some(from), _) => Reason::Release(from),
+            (Wait::OwnInterval, ..) => Reason::Start,
+            (.., Some((from, priority))) => Reason::Preempted(from, priority),
+            (.., None) => Reason::MasterDown(now.since(backup.since), last),
+        }
+    }
+}
+
+/// Active, which keepalived and RFC 5798 call Master (§6.4.3).
+impl Election {
+    fn enter_master_phase(&mut self, last_advert: Instant) {
+        self.master = None;
+        if self.conditions.admin_state == AdminState::Hold {
+            // `Hold` ends when the instance becomes MASTER.
+            self.conditions.admin_state = AdminState::Ordinary;
+        }
+        self.phase = Phase::Master(Master::new(last_advert, self.settings.advert_interval.duration()));
+    }
+
+    fn advertise_if_due(&mut self, now: Instant, out: &mut dyn Effects) {
+        let Phase::Master(master) = &mut self.phase else { return };
+        if now < master.next_advert {
+            return;
+        }
+        if master.listening {
+            info!(
+                instance = %self.name,
+                "no advert from a higher-priority master after the stall; staying in MASTER STATE"
+            );
+            self.enter_master_phase(now);
+            out.apply(self, Effect::MasterChanged);
+            self.send(now, WirePriority::Is(self.conditions.priority), out);
+            out.apply(self, Effect::AddVips);
+        } else {
+            let interval = self.settings.advert_interval.duration();
+            let next = master.next_advert + interval;
+            let next = if next > now { next } else { now + interval };
+            self.advertise_until(now, next, out);
+        }
+    }
+
+    /// Restarts the advert timer for a periodic advert that is on time, and returns the next deadline. The caller sends
+    /// the advert. Returns `None`, and does nothing, in any other case.
+    ///
+    /// `ahead` counts the batches of adverts that other instances must send at the same time. If there are any, this
+    /// instance's next advert is scheduled slightly early, so that they do not delay each other.
+    #[inline]
+    pub(super) fn take_periodic_advert(&mut self, now: Instant, ahead: usize) -> Option<Instant> {
+        let Phase::Master(master) = &mut self.phase else { return None };
+        let interval = self.settings.advert_interval.duration();
+        let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
+        // A master that is late by a whole interval may have been stalled.
+        let is_ordinary = !master.listening && master.next_advert <= now && now < next;
+        if !is_ordinary || self.settings.timer_expired_backup.is_some() {
+            return None;
+        }
+        master.record_advert(now, next);
+        Some(next)
+    }
+
+    /// Sends an advert now, and restarts the advert timer.
+    fn advertise(&mut self, now: Instant, out: &mut dyn Effects) {
+        self.advertise_until(now, now + self.settings.advert_interval.duration(), out);
+    }
+
+    /// Sends an advert now, and schedules the next one for `next`. Periodic adverts count from their planned
+    /// time, so that delays do not accumulate.
+    fn advertise_until(&mut self, now: Instant, next: Instant, out: &mut dyn Effects) {
+        if let Phase::Master(master) = &mut self.phase {
+            master.record_advert(now, next);
+        }
+        self.send(now, WirePriority::Is(self.conditions.priority), out);
+    }
+
+    /// Sends one advert to the multicast group or to every unicast peer, except during `vrrp_startup_delay`.
+    fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn Effects) {
+        if !self.is_quiet(now) {
+            out.apply(self, Effect::SendAdvert(priority));
+        }
+    }
+
+    fn receive_in_master(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut dyn Effects,
+    ) {
+        let WirePriority::Is(priority) = advert.priority else {
+            debug!(instance = %self.name, %from, "Master received priority 0 message");
+            // A backup that gets no answer becomes MASTER after its skew time, which for most priorities is
+            // at least this gap.
+            let gap = ANSWER_GAP.min(self.settings.advert_interval.duration() / 256);
+            if self.take_answer_slot(now, gap, true) {
+                self.advertise(now, out);
+            }
+            return;
+        };
+        self.lease.set_doubted(true);
+        let ours = self.conditions.priority;
+        if priority == ours && self.source() == Some(from) {
+            if out.may_log(PacketMessage::OwnAddress) {
+                warn!(
+                    instance = %self.name, %from,
+                    "WARNING - equal priority advert received from remote host with our IP address."
+                );
+            }
+            out.record_second_master(self, (from, priority), advert.interval);
+            return;
+        }
+        if priority == ours && ours.is_owner() && out.may_log(PacketMessage::TwoOwners) {
+            warn!(
+                instance = %self.name,
+                "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
+            );
+        }
+        if let SwitchoverRole::Leaving { refuses, .. } = self.switchover_role
+            && self.conditions.admin_state == AdminState::Yielding
+            && refuses.contains(priority)
+        {
+            // The switchover restores the priority and calls `reclaim` in the same event.
+            self.switchover_role = SwitchoverRole::Refused(from, priority);
+            return;
+        }
+        let loses = self.peer_wins(priority, from);
+        if loses && self.stays_by_lease(now, (from, priority), advert.interval, out) {
+            // The advert makes the other master check its lease. The rate limit keeps two such masters from
+            // answering each other forever.
+            if self.take_answer_slot(now, self.settings.advert_interval.duration(), true) {
+                self.advertise(now, out);
+            }
+        } else if loses {
+            let why = if priority > ours {
+                format!("higher priority {priority}, ours {ours}")
+            } else {
+                format!("same priority {priority} but higher IP address than ours")
+            };
+            info!(instance = %self.name, "Master received advert from {from} with {why}");
+            if self.settings.higher_prio_send_advert {
+                self.advertise(now, out);
+            }
+            self.yield_to(now, (from, priority), advert.interval, out);
+        } else {
+            self.answer_lower_priority(now, (from, priority), advert.interval, out);
+        }
+    }
+
+    /// Whether the master at `from` wins the election against this instance (RFC 9568 §6.4.3).
+    fn peer_wins(&self, priority: Priority, from: IpAddr) -> bool {
+        let ours = self.conditions.priority;
+        let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
+        priority > ours || (priority == ours && higher_address())
+    }
+
+    /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
+    /// already.
+    fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
+        out.apply(self, Effect::RemoveVips);
+        self.set_master(peer, interval);
+        let why = if self.conditions.admin_state == AdminState::Yielding {
+            self.switchover_role.reason(Some(peer))
+        } else {
+            Reason::HigherPriority(peer.0, peer.1)
+        };
+        self.enter_backup(now, Wait::MasterDown, why, out);
+    }
+
+    /// Answers a lower-priority master at once (RFC 9568 §6.4.3), so that it yields and switches relearn this
+    /// node's port.
+    fn answer_lower_priority(
+        &mut self,
+        now: Instant,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        out: &mut dyn Effects,
+    ) {
+        let ours = self.conditions.priority;
+        if out.may_log(PacketMessage::Discarded) {
+            let relation = if priority == ours { "same" } else { "lower" };
+            info!(
+                instance = %self.name,
+                "Received advert from {from} with {relation} priority {priority}, ours {ours}, forcing new election"
+            );
+        }
+        out.apply(self, Effect::LowerMaster((from, priority), interval));
+        let advertises = !self.settings.lower_prio_no_advert;
+        let answers = self.take_answer_slot(now, ANSWER_GAP, advertises);
+        if answers && advertises {
+            self.advertise(now, out);
+        }
+        out.apply(self, Effect::DefendVips { is_answered: answers });
+    }
+
+    fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {
+        let Phase::Master(master) = &mut self.phase else { return false };
+        master.take_answer_slot(now, gap, by_advert)
+    }
+
+    /// Makes a master send priority 0, release its VIPs and enter BACKUP. It becomes MASTER again after `wait`
+    /// unless a peer does.
+    fn resign(&mut self, now: Instant, wait: Wait, why: Reason, out: &mut dyn Effects) {
+        if self.is_master() {
+            self.send(now, WirePriority::Release, out);
+            out.apply(self, Effect::RemoveVips);
+            self.enter_backup(now, wait, why, out);
+        }
+    }
+}
+
+/// Tracked objects and the FAULT state, which keepalived adds.
+impl Election {
+    /// Applies a changed priority, faults or other election inputs, which may change the instance's state.
+    pub(super) fn update(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn Effects) {
+        self.give_up_if_stalled(now, out);
+        self.detect_stall(now);
+        self.apply_conditions(now, conditions, out);
+    }
+
+    fn apply_conditions(&mut self, now: Instant, conditions: InstanceConditions, out: &mut dyn Effects) {
+        let before = std::mem::replace(&mut self.conditions, conditions);
+        if before.priority != self.conditions.priority && self.phase != Phase::Init {
+            info!(instance = %self.name, "Changing effective priority from {} to {}", before.priority, self.priority());
+            out.apply(self, Effect::PriorityChanged);
+        }
+        if self.conditions.defers_fault && !before.defers_fault {
+            warn!(instance = %self.name, "a tracked object has failed; stopping the services before entering FAULT");
+        }
+        let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
+        match self.phase {
+            Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, out),
+            Phase::Master(_) if faulty => {
+                self.release_under(before, out);
+                self.enter_fault(now, out);
+            }
+            Phase::Init if !waiting => self.leave_init(now, out),
+            Phase::Fault(_) if !faulty && !waiting => self.leave_fault(now, out),
+            Phase::Fault(_) if !before.can_advertise() => {
+                self.phase = Phase::Fault(self.watch(None, now, self.master_interval))
+            }
+            Phase::Master(_) if !self.conditions.may_be_master() => {
+                self.release_under(before, out);
+                self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
+            }
+            Phase::Master(_) => {
+                if let Some(path) = &before.path {
+                    out.apply(self, Effect::UpdateVips(path));
+                }
+            }
+            Phase::Backup(_) if !before.may_be_master() && self.conditions.may_be_master() => {
+                if before.admin_state == AdminState::Maintenance {
+                    info!(instance = %self.name, "maintenance mode has ended");
+                }
+                self.phase = Phase::Backup(Backup::waiting(now.max(self.quiet_until), Wait::MasterDown));
+            }
+            Phase::Init | Phase::Fault(_) | Phase::Backup(_) => {}
+        }
+    }
+
+    /// Removes the VIPs, routes and rules that the instance held before its conditions changed. First sends a priority
+    /// 0 advert, if any interface can still carry it.
+    fn release_under(&mut self, before: InstanceConditions, out: &mut dyn Effects) {
+        let conditions = std::mem::replace(&mut self.conditions, before);
+        self.send_release(conditions.release_path, out);
+        out.apply(self, Effect::RemoveVips);
+        self.conditions = conditions;
+    }
+
+    /// Sends a priority 0 advert on the given interface, if any, to tell peers that this master resigns. It is sent
+    /// even during `vrrp_startup_delay`.
+    fn send_release(&mut self, release_path: Option<ReleasePath>, out: &mut dyn Effects) {
+        if let (Some(release_path), Some(path)) = (release_path, &mut self.conditions.path) {
+            path.interface = release_path.interface;
+            out.apply(self, Effect::SendAdvert(WirePriority::Release));
+        }
+    }
+
+    fn enter_fault(&mut self, now: Instant, out: &mut dyn Effects) {
+        let why = self.conditions.faults.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        self.phase = Phase::Fault(self.watch(self.active_master(), now, self.master_interval));
+        self.reason = Reason::Fault;
+        self.master = None;
+        warn!(instance = %self.name, reason = %why, "Entering FAULT STATE");
+        out.apply(self, Effect::Entered(State::Fault));
+    }
+
+    fn leave_fault(&mut self, now: Instant, out: &mut dyn Effects) {
+        if matches!(self.settings.transport, Transport::Unicast(_)) {
+            // A peer whose neighbor entry for this node expired during the fault could not send its adverts here.
+            out.apply(self, Effect::AnnounceSource);
+        }
+        self.master_interval = self.settings.advert_interval;
+        self.enter_backup(now, Wait::MasterDown, Reason::Recovered, out);
+    }
+
+    /// Records the sender of an advert for [`Self::adverts`], and changes nothing else.
+    fn receive_in_fault(&mut self, now: Instant, from: IpAddr, advert: &ReceivedAdvert<'_>) {
+        let sender = match advert.priority {
+            WirePriority::Is(priority) => Some((from, priority)),
+            WirePriority::Release => None,
+        };
+        self.phase = Phase::Fault(self.watch(sender, now, advert.interval));
+    }
+
+    /// Resigns as MASTER and rejoins the election, because another program removed a VIP, route or rule.
+    pub fn resign_for_removal(&mut self, now: Instant, removed: &str, out: &mut dyn Effects) {
+        if self.is_master() {
+            warn!(instance = %self.name, "{removed} was removed by another process; returning to BACKUP");
+            self.resign(now, Wait::Skew, Reason::AddressRemoved, out);
+        }
+    }
+}
+
+/// Reloads, and restarts of the VRRP process.
+impl Election {
+    /// Switches to reloaded settings, and keeps the state.
+    pub(super) fn reconfigure(
+        &mut self,
+        now: Instant,
+        settings: Arc<VrrpInstance>,
+        conditions: InstanceConditions,
+        out: &mut dyn Effects,
+    ) {
+        // A stall is judged by the old interval, which the peers have been using.
+        let listening = self.detect_stall(now);
+        self.name = settings.name.as_str().into();
+        // Only VRRPv3 learns the interval from a master.
+        let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
+        if !(stays_v3 && matches!(self.phase, Phase::Backup(_)) && self.master.is_some()) {
+            self.master_interval = settings.advert_interval;
+        }
+        self.settings = settings;
+        self.apply_conditions(now, conditions, out);
+        if !listening && self.is_master() {
+            self.advertise(now, out);
+        }
+    }
+
+    /// Records which resources a master still holds while a reload is in progress.
+    pub(super) fn set_path(&mut self, path: Path) {
+        self.conditions.path = Some(path);
+    }
+
+    /// Records that a previous VRRP process left the instance in `state`. `vrrp_startup_delay` does not apply again.
+    pub(super) fn inherit(&mut self, now: Instant, state: State) {
+        self.quiet_until = now;
+        self.has_run = state != State::Init;
+    }
+
+    /// Continues as MASTER after a restart of the VRRP process, or else sends the priority 0 advert that it did not.
+    pub(super) fn resume(
+        &mut self,
+        now: Instant,
+        last_advert: Instant,
+        conditions: &InstanceConditions,
+        out: &mut dyn Effects,
+    ) {
+        if !conditions.faults.is_empty()
+            || conditions.admin_state == AdminState::Maintenance
+            || self.lacks_lease()
+        {
+            self.conditions.path = conditions.path.clone();
+            return self.send_release(conditions.release_path, out);
+        }
+        self.conditions = conditions.clone();
+        if self.is_withheld {
+            info!(
+                instance = %self.name,
+                "Resuming the adverts of the previous VRRP process; the VIPs are withheld until the services \
+                 run"
+            );
+        } else {
+            info!(instance = %self.name, "Resuming MASTER STATE of the previous VRRP process");
+        }
+        self.enter_master_phase(last_advert);
+        if self.detect_stall(now) {
+            out.apply(self, Effect::BlockVips);
+        } else {
+            self.advertise(now, out);
+            out.apply(self, Effect::AddVips);
+        }
+        out.apply(self, Effect::ReportState);
+    }
+}
+
+/// Stalls: periods in which this process or the whole machine did not run.
+impl Election {
+    /// Accounts for a system suspend of length `time`, which the monotonic clock left out. The next advert is
+    /// due that much earlier, unless a peer may have taken over.
+    pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn Effects) {
+        let Phase::Master(master) = &mut self.phase else { return };
+        master.asleep += time;
+        master.next_advert = if master.listening {
+            // No adverts were received during the suspend, so the listening period starts again.
+            now + self.settings.advert_interval.duration()
+        } else {
+            master.next_advert - time
+        };
+        self.give_up_if_stalled(now, out);
+        self.detect_stall(now);
+    }
+
+    /// Returns when the process should wake up to detect a pause: one advert interval before a backup declares the
+    /// master down.
+    ///
+    /// A pause that lasts until the master-down timer expires makes that wake-up at least one interval late. A wake-up at
+    /// the expiry itself could be late by as little as an ordinary scheduling delay.
+    pub fn pause_check(&self) -> Option<Instant> {
+        self.master_expiry().map(|expiry| expiry - self.master_interval.duration())
+    }
+
+    /// Returns when a backup declares the master down, or the lower-priority master that it is preempting.
+    fn master_expiry(&self) -> Option<Instant> {
+        let Phase::Backup(backup) = &self.phase else { return None };
+        match self.preempted_master() {
+            Some(_) => backup.lower_master_until,
+            None => (backup.wait == Wait::MasterDown).then(|| backup.since + self.wait(backup.wait)),
+        }
+    }
+
+    /// Handles a wake-up of the process that was delayed by `late`. Returns whether the master-down timer was
+    /// extended.
+    ///
+    /// A delay of half an advert interval or more is often a pause of the hypervisor, which paused the master too. A
+    /// backup then waits for at least twice the delay, up to two intervals. The timer is extended only once. The same
+    /// applies to the timeout for a lower-priority master that the backup is preempting.
+    pub fn handle_late_wakeup(&mut self, now: Instant, late: Duration) -> bool {
+        let interval = self.master_interval.duration();
+        let Phase::Backup(backup) = self.phase else { return false };
+        if late < interval / 2 || backup.is_extended {
+            return false;
+        }
+        let until = now + late.min(interval) * 2;
+        let Some(expiry) = self.master_expiry().filter(|expiry| *expiry < until) else { return false };
+        let extended = match self.preempted_master() {
+            Some(_) => Backup { lower_master_until: Some(until), ..backup },
+            None => Backup { since: backup.since + until.since(expiry), ..backup },
+        };
+        self.phase = Phase::Backup(Backup { is_extended: true, ..extended });
+        true
+    }
+
+    /// Detects a stall: the master has not advertised within its peers' timeout, and may have been replaced.
+    /// It then keeps the VIPs but listens for another master before it advertises again. Returns whether it
+    /// is listening.
+    fn detect_stall(&mut self, now: Instant) -> bool {
+        let stalls_after = stall_threshold(&self.settings);
+        let Phase::Master(master) = &mut self.phase else { return false };
+        let interval = self.settings.advert_interval.duration();
+        if !master.listening && master.since_last_advert(now) > stalls_after {
+            warn!(
+                instance = %self.name,
+                silent_ms = master.since_last_advert(now).as_millis(),
+                "this node was stalled; listening for another master before advertising again"
+            );
+            master.listening = true;
+            master.next_advert = now + interval;
+        }
+        master.listening
+    }
+
+    /// Whether the instance is a stalled master, which must listen for another master before it advertises or
+    /// announces its VIPs.
+    pub fn is_stalled(&self, now: Instant) -> bool {
+        let Phase::Master(master) = &self.phase else { return false };
+        master.listening || master.since_last_advert(now) > stall_threshold(&self.settings)
+    }
+
+    /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
+    /// not answered.
+    fn receive_in_stall(
+        &mut self,
+        now: Instant,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+        out: &mut dyn Effects,
+    ) {
+        let WirePriority::Is(priority) = advert.priority else { return };
+        self.lease.set_doubted(true);
+        let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
+        if loses && !self.stays_by_lease(now, (from, priority), advert.interval, out) {
+            info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
+            self.yield_to(now, (from, priority), advert.interval, out);
+        }
+    }
+
+    /// Implements `timer_expired_backup`: a master that was stalled for longer than its best peer's master-down
+    /// interval has certainly been replaced. It removes its VIPs at once, without a priority 0 advert.
+    pub(super) fn give_up_if_stalled(&mut self, now: Instant, out: &mut dyn Effects) {
+        let (Phase::Master(master), Some(best)) = (&self.phase, self.settings.timer_expired_backup) else {
+            return;
+        };
+        let timeout = master_down(best, self.settings.advert_interval, self.settings.down_timer_adverts);
+        let silent = master.since_last_advert(now);
+        if silent >= timeout {
+            warn!(
+                instance = %self.name,
+                silent_ms = silent.as_millis(),
+                "this node was stalled for so long that a peer has taken over; returning to BACKUP"
+            );
+            out.apply(self, Effect::RemoveVips);
+            self.enter_backup(now, Wait::MasterDown, Reason::Stalled, out);
+        }
+    }
+}
+
+/// Sync groups.
+impl Election {
+    /// Sets whether the instance is in a sync group, which then decides when it may become MASTER.
+    pub fn set_grouped(&mut self, grouped: bool) {
+        self.grouped = grouped;
+    }
+
+    /// Whether the instance would become MASTER now, but waits for its sync group or its lease.
+    pub fn is_ready_to_claim(&self) -> bool {
+        self.conditions.may_be_master() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
+    }
+
+    /// Whether the instance is a backup that accepts a current master.
+    pub fn follows_a_master(&self) -> bool {
+        matches!(self.phase, Phase::Backup(_)) && self.master().is_some()
+    }
+
+    /// Restarts the expired master-down timer, because other members of the sync group still have a master.
+    pub fn wait_for_group(&mut self, now: Instant) {
+        self.expire_lower_master(now);
+        if let Phase::Backup(backup) = &mut self.phase {
+            debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
+            backup.since = now;
+            backup.wait = Wait::MasterDown;
+            backup.is_ready = true;
+            self.master = None;
+        }
+    }
+
+    /// Leaves MASTER because another member of its sync group has left it.
+    pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn Effects) {
+        if how == StepDown::Resign {
+            self.resign(now, Wait::Skew, Reason::Group, out);
+        } else if self.is_master() {
+            out.apply(self, Effect::RemoveVips);
+            self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
+        }
+    }
+}
+
+/// Switchover and maintenance.
+impl Election {
+    /// Releases the VIPs for a peer, and takes them back if no peer does. The administrative state must be
+    /// [`AdminState::Hold`].
+    pub fn hand_over(&mut self, now: Instant, out: &mut dyn Effects) {
+        self.resign(now, Wait::Handover, self.switchover_role.reason(None), out);
+    }
+
+    pub fn switchover_role(&self) -> SwitchoverRole {
+        self.switchover_role
+    }
+
+    pub(super) fn set_switchover_role(&mut self, switchover_role: SwitchoverRole) {
+        self.switchover_role = switchover_role;
+    }
+
+    /// Takes the VIPs back at once from a lower-priority peer that has just become MASTER. An instance that lacks its
+    /// lease must preempt the peer instead, which [`SwitchoverRole::Reclaiming`] makes it do.
+    pub fn reclaim(&mut self, now: Instant, out: &mut dyn Effects) {
+        if self.is_advertising() {
+            self.advertise(now, out);
+            out.apply(self, Effect::AnnounceVips);
+        } else if self.may_claim()
+            && let Phase::Backup(backup) = &mut self.phase
+        {
+            backup.lower_master = self.master;
+            self.become_master(now, out);
+        }
+    }
+
+    /// After the master has sent priority 0, lengthens this backup's wait so that other healthy backups
+    /// become MASTER first.
+    pub fn defer_to_other_backups(&mut self) {
+        if let Phase::Backup(backup @ Backup { wait: Wait::Skew, .. }) = &mut self.phase {
+            backup.wait = Wait::Deferred;
+            self.master = None;
+        }
+    }
+
+    /// Returns how long other nodes may need to become MASTER after this node released the VIPs: the skew
+    /// time of the lowest priority.
+    pub(crate) fn handover_time(&self) -> Duration {
+        let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
+        if !self.is_withheld {
+            time
+        } else if self.lease == LeaseStatus::Unneeded {
+            // Without a margin, this node and a peer at priority 1 would become MASTER together and both
+            // start their services.
+            time + MIN_HANDOVER_TIME
+        } else {
+            // A peer that finds the lease still held waits its skew time again, and must then acquire the
+            // lease.
+            time * 2 + LEASE_ACQUIRE_TIME
+        }
+    }
+
+    /// Whether an advert shows the master handing the VIPs back after a switchover, by dropping its priority to 1.
+    /// Always false outside [`AdminState::Hold`], and for a master whose priority was already 1.
+    fn is_offered(&self, from: IpAddr, priority: Priority) -> bool {
+        let lowest = Priority::clamped(1);
+        self.conditions.admin_state == AdminState::Hold
+            && priority == lowest
+            && self.conditions.priority > lowest
+            && self.master.is_some_and(|(master, before)| master == from && before > lowest)
+    }
+
+    /// Forgets the last master once it has timed out. Applies only to a backup that may not become MASTER itself.
+    fn expire_master(&mut self, now: Instant) {
+        if let Phase::Backup(backup) = self.phase
+            && !self.conditions.may_be_master()
+            && now >= backup.since + self.wait(backup.wait)
+        {
+            self.master = None;
+        }
+    }
+}
+
+/// Services and the etcd lease. An instance that needs a lease stays BACKUP until it has a valid one.
+impl Election {
+    /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising.
+    pub fn withhold_vips(&mut self, out: &mut dyn Effects) {
+        if self.is_withheld {
+            return;
+        }
+        if self.is_master() {
+            out.apply(self, Effect::RemoveVips);
+            self.is_withheld = true;
+            let is_leaving = matches!(self.switchover_role, SwitchoverRole::Leaving { .. });
+            self.reason = if is_leaving { self.switchover_role.reason(None) } else { Reason::Services };
+            info!(instance = %self.name, "withholding the VIPs until the services run");
+            out.apply(self, Effect::ReportState);
+        }
+        self.is_withheld = true;
+    }
+
+    /// Stops withholding the VIPs for services that had to start first. A master adds the VIPs now.
+    pub fn allow_vips(&mut self, out: &mut dyn Effects) {
+        if std::mem::take(&mut self.is_withheld) && self.is_master() {
+            if self.is_advertising() {
+                out.apply(self, Effect::AddVips);
+            }
+            info!(instance = %self.name, "Entering MASTER STATE");
+            out.apply(self, Effect::ReportState);
+        }
+    }
+
+    /// Leaves MASTER because the services cannot run on this node. If no peer takes over, the instance
+    /// becomes MASTER again after the master-down interval.
+    pub fn resign_for_services(&mut self, now: Instant, out: &mut dyn Effects) {
+        self.resign(now, Wait::MasterDown, Reason::Services, out);
+    }
+
+    /// Gives access to the lease. A master that no longer has a valid one must then call [`Self::leave_without_lease`].
+    pub fn lease_mut(&mut self) -> &mut LeaseStatus {
+        &mut self.lease
+    }
+
+    /// Whether the instance needs a lease and does not have it.
+    pub fn lacks_lease(&self) -> bool {
+        self.lease == LeaseStatus::Lacking
+    }
+
+    /// Whether another master has advertised since the lease was last verified in etcd.
+    pub fn doubts_lease(&self) -> bool {
+        matches!(self.lease, LeaseStatus::Valid { is_doubted: true, .. })
+    }
+
+    /// Whether the instance has won the election and only waits for its lease.
+    pub fn waits_for_lease(&self) -> bool {
+        self.lacks_lease() && matches!(self.phase, Phase::Backup(Backup { is_ready: true, .. }))
+    }
+
+    /// Records that the master-down timer has expired. The etcd lease is then requested until a master advertises.
+    pub fn wait_for_lease(&mut self, now: Instant) {
+        self.expire_lower_master(now);
+        if let Phase::Backup(backup) = &mut self.phase {
+            match backup.lower_master.filter(|_| backup.lower_master_until.is_some()) {
+                Some((from, priority)) => {
+                    info!(
+                        instance = %self.name,
+                        "{from} is MASTER with the lower priority {priority}; requesting its lease"
+                    );
+                }
+                None => info!(instance = %self.name, "no advert from a master; requesting the lease"),
+            }
+            backup.is_ready = true;
+        }
+    }
+
+    /// Returns the lower-priority master whose etcd lease this instance is waiting for. That master stops its
+    /// services before it releases the lease.
+    pub fn preempted_master(&self) -> Option<Peer> {
+        let Phase::Backup(backup) = self.phase else { return None };
+        backup.lower_master.filter(|_| backup.lower_master_until.is_some() && self.waits_for_lease())
+    }
+
+    /// Clears the record of a lower-priority master that has timed out. The lease is then requested as after
+    /// any failed master.
+    fn expire_lower_master(&mut self, now: Instant) {
+        if let Phase::Backup(backup) = &mut self.phase {
+            backup.lower_master_until.take_if(|ends| *ends <= now);
+        }
+    }
+
+    /// Releases the VIPs for the higher-priority node that requested the lease, and takes them back if it
+    /// does not take over.
+    pub fn yield_lease_to(&mut self, now: Instant, (address, priority): Peer, out: &mut dyn Effects) {
+        self.resign(now, Wait::Challenger, Reason::HigherPriority(address, priority), out);
+    }
+
+    /// Returns whether this master stays MASTER despite a higher-priority advert, because it holds the etcd
+    /// lease. The sender may have been paused, and may not have checked its own lease yet.
+    fn stays_by_lease(
+        &self,
+        now: Instant,
+        (from, priority): Peer,
+        interval: AdvertInterval,
+        out: &mut dyn Effects,
+    ) -> bool {
+        if !matches!(self.lease, LeaseStatus::Valid { is_without_etcd: false, .. })
+            || self.conditions.admin_state == AdminState::Yielding
+        {
+            return false;
+        }
+        let since = out.record_second_master(self, (from, priority), interval);
+        if since.is_some_and(|since| now.since(since) >= LEASELESS_MASTER_TIMEOUT) {
+            warn!(
+                instance = %self.name,
+                "{from} keeps advertising without the lease; falling back to the VRRP election"
+            );
+            return false;
+        }
+        if out.may_log(PacketMessage::SecondMaster) {
+            info!(
+                instance = %self.name,
+                "{from} advertises with priority {priority}; staying MASTER, because this node holds the \
+                 lease"
+            );
+        }
+        true
+    }
+
+    /// Leaves MASTER and removes the VIPs at once, because this node's etcd lease has ended.
+    pub fn leave_without_lease(&mut self, now: Instant, out: &mut dyn Effects) {
+        if !self.is_master() {
+            return;
+        }
+        if !self.is_stalled(now) {
+            self.send(now, WirePriority::Release, out);
+        }
+        out.apply(self, Effect::RemoveVips);
+        self.enter_backup(now, Wait::Skew, Reason::Lease, out);
+    }
+}
+
+/// Queries.
+impl Election {
+    pub fn settings(&self) -> &Arc<VrrpInstance> {
+        &self.settings
+    }
+
+    pub(super) fn name(&self) -> &Arc<str> {
+        &self.name
+    }
+
+    pub fn conditions(&self) -> &InstanceConditions {
+        &self.conditions
+    }
+
+    /// Returns the instance's VRRP state. See also [`Self::reported_state`].
+    pub fn state(&self) -> State {
+        match self.phase {
+            Phase::Init => State::Init,
+            Phase::Fault(_) => State::Fault,
+            Phase::Backup(_) => State::Backup,
+            Phase::Master(_) => State::Master,
+        }
+    }
+
+    /// Returns the state that notify scripts and status output show: a master whose VIPs are withheld appears
+    /// as BACKUP.
+    pub fn reported_state(&self) -> State {
+        match self.state() {
+            State::Master if self.is_withheld => State::Backup,
+            state => state,
+        }
+    }
+
+    /// Whether the instance is MASTER, even if its VIPs are withheld.
+    pub fn is_master(&self) -> bool {
+        matches!(self.phase, Phase::Master(_))
+    }
+
+    /// Whether the instance is a master that is not listening for another one after a stall.
+    #[inline]
+    pub(super) fn is_advertising(&self) -> bool {
+        matches!(self.phase, Phase::Master(Master { listening: false, .. }))
+    }
+
+    /// Whether `vrrp_startup_delay` is still running, during which received packets are ignored.
+    pub(super) fn is_quiet(&self, now: Instant) -> bool {
+        now < self.quiet_until
+    }
+
+    pub fn reason(&self) -> Reason {
+        self.reason
+    }
+
+    pub fn priority(&self) -> Priority {
+        self.conditions.priority
+    }
+
+    /// Returns the source address of adverts, if there is one.
+    pub fn source(&self) -> Option<IpAddr> {
+        self.conditions.path.as_ref().map(|path| path.source)
+    }
+
+    /// Returns the address and priority of the master that the instance currently accepts.
+    pub fn master(&self) -> Option<Peer> {
+        self.master.filter(|_| !self.waits_for_lease())
+    }
+
+    /// Like [`Self::master`], but also while the instance waits for its lease.
+    #[inline]
+    pub(super) fn accepted_master(&self) -> Option<Peer> {
+        self.master
+    }
+
+    /// Returns the peer that currently advertises as master, unless it has sent priority 0.
+    pub fn active_master(&self) -> Option<Peer> {
+        let Phase::Backup(Backup { wait: Wait::MasterDown, .. }) = self.phase else { return None };
+        self.master().or_else(|| self.preempted_master())
+    }
+
+    /// Returns the priority of the last master that the instance accepted, even if that master is gone.
+    pub fn last_master(&self) -> Option<Priority> {
+        self.last_master
+    }
+
+    /// Returns the interval on which the master-down timer is based: the last master's, or the instance's
+    /// own.
+    pub fn master_interval(&self) -> AdvertInterval {
+        self.master_interval
+    }
+
+    /// Returns when the instance last advertised; `None` if it is not MASTER.
+    pub fn last_advert(&self) -> Option<Instant> {
+        if let Phase::Master(master) = self.phase { Some(master.last_advert) } else { None }
+    }
+
+    /// Returns whether the instance receives valid adverts from a master.
+    pub(super) fn adverts(&self, now: Instant) -> Adverts {
+        match self.phase {
+            Phase::Fault(watch) if self.conditions.can_advertise() => watch.at(now),
+            Phase::Init | Phase::Fault(_) => Adverts::Unknown,
+            Phase::Backup(Backup { lower_master, lower_master_until: Some(until), .. }) if now < until => {
+                AdvertWatch::new(lower_master, until).at(now)
+            }
+            Phase::Backup(backup) => {
+                self.watch(self.active_master(), backup.since, self.master_interval).at(now)
+            }
+            Phase::Master(_) => Adverts::Absent,
+        }
+    }
+
+    /// The timeout is that of the lowest priority, so that every backup has had the time to take over.
+    fn watch(&self, sender: Option<Peer>, since: Instant, interval: AdvertInterval) -> AdvertWatch {
+        let timeout = master_down(Priority::clamped(1), interval, self.settings.down_timer_adverts);
+        AdvertWatch::new(sender, since.max(self.quiet_until) + timeout)
+    }
+}

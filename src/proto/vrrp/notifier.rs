@@ -1,0 +1,80 @@
+//! Decides which of an instance's states and alerts are reported to notify scripts, FIFOs and email.
+
+use super::action::{Action, Notice, NoticeKind, Subject};
+use super::alert::TakeoverAlert;
+use super::election::Election;
+use super::state::{ResumeState, State};
+
+/// What has been notified for one instance.
+#[derive(Debug, Default)]
+pub struct Notifier {
+    /// The state that was last reported to the notify scripts.
+    notified: Option<State>,
+    /// Whether the next state is notified even if it equals `notified`: the previous VRRP process had yet to start the
+    /// scripts, or a reload gives the instance a name that was last notified with another state.
+    must_renotify: bool,
+    /// The lease, fencing and service alerts that are currently raised.
+    alerts: Vec<TakeoverAlert>,
+}
+
+impl Notifier {
+    /// Continues where a previous VRRP process has left off.
+    pub(super) fn resume(&mut self, saved: Option<&ResumeState>) {
+        self.notified = saved.map(|saved| saved.state);
+        self.must_renotify = saved.is_some_and(|saved| saved.is_notify_pending);
+    }
+
+    /// Returns the state that this or a previous VRRP process has notified last; INIT if there is none.
+    pub fn notified_state(&self) -> State {
+        self.notified.unwrap_or(State::Init)
+    }
+
+    /// Whether [`Self::notified_state`] has yet to be notified again.
+    pub fn must_renotify(&self) -> bool {
+        self.must_renotify
+    }
+
+    pub(super) fn renotify(&mut self) {
+        self.must_renotify = true;
+    }
+
+    /// Notifies the reported state, unless that has been done, as by a previous VRRP process.
+    pub(super) fn notify_state(&mut self, election: &Election, out: &mut Vec<Action>) {
+        let state = election.reported_state();
+        let is_repeat = self.notified.replace(state) == Some(state);
+        if std::mem::take(&mut self.must_renotify) || !is_repeat {
+            out.push(notice(election, NoticeKind::Entered(state)));
+        }
+    }
+
+    pub(super) fn notify_alert(
+        &mut self,
+        what: TakeoverAlert,
+        is_over: bool,
+        election: &Election,
+        out: &mut Vec<Action>,
+    ) {
+        self.alerts.retain(|alert| *alert != what);
+        self.alerts.extend((!is_over).then_some(what));
+        out.push(notice(election, NoticeKind::Alert { what, state: election.reported_state(), is_over }));
+    }
+
+    /// Clears all alerts, which would otherwise stay raised after the instance has stopped.
+    pub(super) fn end_alerts(&mut self, election: &Election, out: &mut Vec<Action>) {
+        for alert in std::mem::take(&mut self.alerts) {
+            self.notify_alert(alert, true, election, out);
+        }
+    }
+}
+
+/// Returns the action that notifies an event of the instance.
+pub(super) fn notice(election: &Election, kind: NoticeKind) -> Action {
+    Action::Notify(Notice {
+        name: election.name().clone(),
+        kind,
+        subject: Subject::Instance(election.priority()),
+        scripts: election.settings().notify.clone(),
+        reason: election.reason(),
+        cause: None,
+    })
+}
