@@ -4,7 +4,6 @@
 
 mod bfd;
 mod data;
-mod file;
 mod global;
 mod health_check;
 mod instance;

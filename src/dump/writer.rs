@@ -6,10 +6,10 @@ use std::time::Duration;
 use std::{mem, thread};
 
 use tracing::warn;
+use vrrpd_host::AtomicFile;
 use vrrpd_host::resources::{blocking, shortage};
 use vrrpd_model::units::any_bytes::{bytes_of, readable};
 
-use super::file::replace;
 use super::paths::default_directory;
 use super::source::render;
 use super::{DumpFile, DumpSource};
@@ -90,7 +90,7 @@ fn write(file: DumpFile, source: &DumpSource) {
         _ => bytes_of(&text),
     };
     for path in file.paths(&default_directory(), &source.snapshot.model.global) {
-        if let Err(error) = replace(&path, &bytes) {
+        if let Err(error) = AtomicFile::publish(&path, &bytes) {
             warn!("Can't write dump file {}: {error}; what was there stays", path.display());
         }
     }

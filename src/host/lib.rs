@@ -1,6 +1,6 @@
-//! Read-only queries about the local host: interfaces, addresses, accounts, programs and name databases.
+//! Queries about the local host: interfaces, addresses, accounts, programs and name databases.
 //!
-//! This code does not depend on the configuration and never changes the host.
+//! This code does not depend on the configuration. Only [`AtomicFile`] changes the host.
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -9,6 +9,7 @@ mod account;
 mod addresses;
 mod agent;
 pub mod any_path;
+mod atomic_file;
 mod fence_agent;
 mod files;
 mod host;
@@ -29,6 +30,7 @@ pub use self::access::Access;
 pub use self::account::{AccountError, Identity};
 pub use self::addresses::OwnAddresses;
 pub use self::agent::{AgentError, AgentMetadata};
+pub use self::atomic_file::{AtomicFile, sync_parent, with_suffix};
 pub use self::fence_agent::FenceMetadata;
 pub use self::files::{open_regular, read_regular};
 pub use self::host::{Host, Secret};

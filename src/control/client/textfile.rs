@@ -1,11 +1,10 @@
 //! `vrrpd metrics`: prints the Prometheus metrics, or writes them to a file for node_exporter's textfile collector.
 
-use std::fs::{self, File};
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, Write};
 use std::path::Path;
 use std::time::Duration;
 
+use vrrpd_host::AtomicFile;
 use vrrpd_model::config::MetricNames;
 
 use super::connection::{Response, get};
@@ -30,40 +29,28 @@ pub fn write_metrics(socket: &Path, output: Option<&Path>, out: &mut dyn Write) 
         _ => (metrics::render_down(&[MetricNames::Vrrpd, MetricNames::Mehdy], None), Written::DaemonDown),
     };
     match output {
-        Some(file) => replace(file, &text)?,
+        Some(file) => AtomicFile::publish(file, text.as_bytes())?,
         None => out.write_all(text.as_bytes())?,
     }
     Ok(written)
 }
 
-/// Replaces `file` atomically, so that the collector never reads a partial file.
-fn replace(file: &Path, text: &str) -> io::Result<()> {
-    let name = file.file_name().ok_or(io::ErrorKind::InvalidInput)?;
-    // Root may write to a directory of the collector's user, who must not be able to redirect that with a symbolic link.
-    let random = RandomState::new().build_hasher().finish();
-    let temporary = file.with_file_name(format!(".{}.{random:016x}", name.display()));
-    let written = File::create_new(&temporary)?.write_all(text.as_bytes());
-    let replaced = written.and_then(|()| fs::rename(&temporary, file));
-    if replaced.is_err() {
-        drop(fs::remove_file(&temporary));
-    }
-    replaced
-}
-
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]
     fn no_symbolic_link_in_the_directory_is_followed() {
         let directory = tempfile::tempdir().unwrap();
-        let guessed = format!(".vrrpd.prom.{}", std::process::id());
+        let guessed = format!("vrrpd.prom.{}", std::process::id());
         let [file, guessed, other] =
             ["vrrpd.prom", &guessed, "other"].map(|name| directory.path().join(name));
         for link in [&file, &guessed] {
             std::os::unix::fs::symlink(&other, link).unwrap();
         }
-        replace(&file, "metrics").unwrap();
+        AtomicFile::publish(&file, b"metrics").unwrap();
         assert_eq!(fs::read_to_string(file).unwrap(), "metrics");
         assert!(!other.exists());
     }

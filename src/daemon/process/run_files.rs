@@ -14,6 +14,7 @@ use std::time::Duration;
 use nix::sys::statfs::{TMPFS_MAGIC, statfs};
 use nix::unistd::geteuid;
 use serde::{Deserialize, Serialize};
+use vrrpd_host::{AtomicFile, with_suffix};
 
 use super::pid_file::lock_within;
 
@@ -39,8 +40,7 @@ impl RunFile {
     /// available.
     pub(crate) fn beside(pid_file: &Path, extension: &str) -> Option<Self> {
         let directory = pid_file.parent()?;
-        let mut name = pid_file.to_owned();
-        name.as_mut_os_string().push(format!(".{extension}"));
+        let name = with_suffix(pid_file, extension);
         if is_tmpfs(directory) {
             return Some(Self(name));
         }
@@ -82,15 +82,10 @@ impl RunFile {
 
     /// Replaces the runtime file atomically with what `write` writes, for content that is too large to build in memory.
     pub(crate) fn replace_with(&self, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<File> {
-        let mut new = self.0.clone().into_os_string();
-        new.push(".new");
-        // Left over if a previous daemon was killed at this point.
-        drop(fs::remove_file(&new));
-        let file = OpenOptions::new().read(true).write(true).create_new(true).mode(0o600).open(&new)?;
-        write(&file)?;
-        lock_within(&file, libc::F_WRLCK, Duration::ZERO)?;
-        fs::rename(&new, &self.0)?;
-        Ok(file)
+        let new = AtomicFile::private(&self.0)?;
+        write(new.file())?;
+        lock_within(new.file(), libc::F_WRLCK, Duration::ZERO)?;
+        new.commit()
     }
 
     /// Opens the runtime file for reading, unless another user could have written or write-locked it.

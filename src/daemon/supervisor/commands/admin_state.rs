@@ -4,9 +4,8 @@
 //! It is stored on disk, so that maintenance survives a reboot. A disk may be slow, so the file is written on
 //! a blocking thread.
 
-use std::fs::{self, File, OpenOptions};
+use std::fs;
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,6 +14,7 @@ use tokio::task::JoinSet;
 use tracing::warn;
 use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
+use vrrpd_host::{AtomicFile, sync_parent};
 use vrrpd_model::config::{InstanceKey, Model};
 use vrrpd_proto::engine::{AdminOverride, InstanceRef, OperatorCommand, Unmanaged};
 use vrrpd_proto::vrrp::AdminState;
@@ -166,8 +166,7 @@ impl AdminStore {
         self.writes.spawn(blocking::spawn_or_run(move || {
             // A concurrent write would use the same temporary file.
             let _written = saved.lock().unwrap_or_else(PoisonError::into_inner);
-            let result = write_temporary(&file, &vec![b' '; size])
-                .and_then(|_| fs::remove_file(temporary_path(&file)));
+            let result = write_temporary(&file, &vec![b' '; size]).and_then(|new| new.file().sync_all());
             (AfterWrite::Begin(command), result)
         }));
     }
@@ -266,33 +265,23 @@ pub(crate) fn parse(bytes: &[u8], boot: &str) -> io::Result<(Vec<(InstanceRef, A
 
 /// Atomically replaces `file` with `bytes`, or removes it if `bytes` is empty, and syncs the change to disk.
 fn replace(file: &Path, bytes: &[u8]) -> io::Result<()> {
-    if bytes.is_empty() {
-        match fs::remove_file(file) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            removed => removed?,
-        }
-    } else {
-        write_temporary(file, bytes)?;
-        fs::rename(temporary_path(file), file)?;
+    if !bytes.is_empty() {
+        return write_temporary(file, bytes)?.commit_durably();
     }
-    file.parent().map_or(Ok(()), |directory| File::open(directory)?.sync_all())
+    match fs::remove_file(file) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+        removed => removed.and_then(|()| sync_parent(file)),
+    }
 }
 
-/// Writes `bytes` to the temporary file next to `file` and syncs it.
-fn write_temporary(file: &Path, bytes: &[u8]) -> io::Result<()> {
+/// Writes `bytes` to the temporary file next to `file`.
+fn write_temporary<'a>(file: &'a Path, bytes: &[u8]) -> io::Result<AtomicFile<'a>> {
     if let Some(directory) = file.parent() {
         create_directory(directory)?;
     }
-    let new = temporary_path(file);
-    // Left over if a previous daemon was killed at this point.
-    drop(fs::remove_file(&new));
-    let mut open = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-    // A partial file would only take up space.
-    open.write_all(bytes).and_then(|()| open.sync_all()).inspect_err(|_| drop(fs::remove_file(&new)))
-}
-
-fn temporary_path(file: &Path) -> PathBuf {
-    file.with_extension("new")
+    let new = AtomicFile::private(file)?;
+    new.file().write_all(bytes)?;
+    Ok(new)
 }
 
 #[cfg(test)]

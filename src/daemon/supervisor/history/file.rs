@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use nix::unistd::{AccessFlags, access, geteuid};
+use vrrpd_host::{AtomicFile, with_suffix};
 
 use super::format::{HEADER, MAX_BATCH_LEN};
 use crate::cli::Options;
@@ -46,12 +47,6 @@ fn path_in(directory: Option<PathBuf>, pid_file: &Path) -> PathBuf {
     let flat = pid_file.display().to_string().trim_start_matches('/').replace('/', "-");
     let suffix: String = flat.chars().skip(flat.chars().count().saturating_sub(MAX_SUFFIX_LEN)).collect();
     directory.join(format!("{NAME}-{suffix}"))
-}
-
-fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.to_owned().into_os_string();
-    name.push(format!(".{suffix}"));
-    name.into()
 }
 
 /// Opens an existing regular file, without following a symbolic link or waiting for the other end of a FIFO.
@@ -97,22 +92,17 @@ pub(super) fn replace(path: &Path, lines: &[u8]) -> Result<usize, WriteError> {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => WriteError::NoDirectory(error),
         _ => WriteError::Io(error),
     })?;
-    let new = with_suffix(path, "new");
-    // Left over if a previous daemon was killed while writing.
-    drop(fs::remove_file(&new));
-    let mut file =
-        OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new).map_err(|error| {
-            let is_foreign = fs::metadata(directory).is_ok_and(|found| found.uid() != geteuid().as_raw());
-            if is_foreign && error.kind() == io::ErrorKind::PermissionDenied {
-                WriteError::NoDirectory(error)
-            } else {
-                WriteError::Io(error)
-            }
-        })?;
-    let written = file.write_all(HEADER).and_then(|()| file.write_all(lines)).and_then(|()| file.sync_all());
-    written.and_then(|()| fs::rename(&new, path)).inspect_err(|_| drop(fs::remove_file(&new)))?;
-    // Some file systems cannot sync a directory. The rename then reaches the disk a little later.
-    drop(File::open(directory).and_then(|directory| directory.sync_all()));
+    let new = AtomicFile::private(path).map_err(|error| {
+        let is_foreign = fs::metadata(directory).is_ok_and(|found| found.uid() != geteuid().as_raw());
+        if is_foreign && error.kind() == io::ErrorKind::PermissionDenied {
+            WriteError::NoDirectory(error)
+        } else {
+            WriteError::Io(error)
+        }
+    })?;
+    new.file().write_all(HEADER)?;
+    new.file().write_all(lines)?;
+    new.commit_durably()?;
     Ok(HEADER.len() + lines.len())
 }
 
