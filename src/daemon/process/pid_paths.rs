@@ -10,7 +10,6 @@ use vrrpd_model::config::GlobalDefs;
 
 use super::other_daemon::{OtherDaemon, Role};
 use super::pid_file::is_locked;
-use super::state_directory;
 use crate::cli::Options;
 
 /// Directory of the pid files with `use_pid_dir`, `instance` or `net_namespace`.
@@ -129,11 +128,6 @@ impl PidPaths {
             name.into()
         };
         directory.join("read.sock")
-    }
-
-    /// Returns the path of the file `name`, which should survive a reboot. Its directory may not exist yet.
-    pub(crate) fn state_file(&self, name: &str) -> PathBuf {
-        state_directory::state_file(&self.worker, name)
     }
 
     /// Removes the pid file directories if they are empty.

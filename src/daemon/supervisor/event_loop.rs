@@ -23,7 +23,7 @@ use super::children::{
 use super::commands::{Commands, Request};
 use super::global_script;
 use super::health::Collector;
-use super::history::{HistoryStore, history_path};
+use super::history::HistoryStore;
 use super::node_alerts::NodeAlerts;
 use super::recovery::Recovery;
 use super::reload::{OnNewErrors, Previews, Recipient, Reload, ReloadEvent, Running};
@@ -40,6 +40,7 @@ use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::heartbeat;
 use crate::daemon::process::pid_files::PidFiles;
 use crate::daemon::process::signals::{self, Signalled, Signals};
+use crate::daemon::process::state_directory::history_path;
 use crate::daemon::process::supervised::ChildExit;
 use crate::daemon::workers::config_reader::LoadedConfig;
 use crate::daemon::{dumps, systemd};

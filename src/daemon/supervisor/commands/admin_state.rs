@@ -22,9 +22,8 @@ use vrrpd_proto::vrrp::AdminState;
 use super::socket::CommandId;
 use crate::daemon::process::directory::create_directory;
 use crate::daemon::process::pid_paths::PidPaths;
-use crate::daemon::process::state_directory::is_volatile;
+use crate::daemon::process::state_directory::{is_volatile, maintenance_path};
 
-const NAME: &str = "maintenance";
 /// Format version of the maintenance file.
 const FORMAT: u32 = 1;
 /// The space that is reserved for one VRRP instance in the maintenance file.
@@ -77,7 +76,7 @@ pub(crate) struct AdminStore {
 impl AdminStore {
     /// Loads the maintenance file of the daemon with these pid files.
     pub(crate) fn load(paths: &PidPaths) -> Self {
-        let file = paths.state_file(NAME);
+        let file = maintenance_path(&paths.worker);
         // A node that wrongly leaves maintenance is better than a VIP that no node holds.
         let (instances, unmanaged) = read(&file, &boot_id()).unwrap_or_else(|error| {
             let file = file.display();
@@ -309,7 +308,7 @@ mod tests {
     #[test]
     fn a_reboot_ends_only_holds_and_maintenance_until_boot() {
         let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("deeper").join(NAME);
+        let file = directory.path().join("deeper").join("maintenance");
         assert_eq!(read(&file, "now").unwrap().0, []);
         let all = [
             admin(1, AdminState::Hold, false),
@@ -331,7 +330,7 @@ mod tests {
     #[test]
     fn unmanaged_services_outlive_a_boot_and_are_optional() {
         let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join(NAME);
+        let file = directory.path().join("maintenance");
         let unmanaged = Unmanaged::from([("db".to_owned(), admin(1, AdminState::Ordinary, false).1.info)]);
         replace(&file, &serialize(&[], &unmanaged).unwrap()).unwrap();
         assert_eq!(read(&file, "another").unwrap(), (Vec::new(), unmanaged));
@@ -342,7 +341,7 @@ mod tests {
     #[test]
     fn monotonic_time_limits_are_dropped_after_a_reboot() {
         let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join(NAME);
+        let file = directory.path().join("maintenance");
         let (key, without) = admin(1, AdminState::Maintenance, false);
         let info =
             Arc::new(CommandInfo { expires: Some(Instant::ZERO), ..CommandInfo::clone(&without.info) });

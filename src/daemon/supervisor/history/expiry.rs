@@ -7,8 +7,9 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
 
-use super::file::{self, NAME};
+use super::file;
 use super::format::HEADER;
+use crate::daemon::process::state_directory::HISTORY;
 
 /// The longest time for which a running daemon leaves a file that can expire unchanged.
 pub(super) const REFRESH_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
@@ -16,7 +17,7 @@ pub(super) const REFRESH_INTERVAL: Duration = Duration::from_secs(24 * 60 * 60);
 const MAX_AGE: Duration = REFRESH_INTERVAL.saturating_mul(30);
 
 pub(super) fn can_expire(path: &Path) -> bool {
-    let suffix = path.file_name().and_then(|name| name.as_bytes().strip_prefix(NAME.as_bytes()));
+    let suffix = path.file_name().and_then(|name| name.as_bytes().strip_prefix(HISTORY.as_bytes()));
     suffix.is_some_and(|suffix| suffix.starts_with(b"-"))
 }
 

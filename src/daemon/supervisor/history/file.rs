@@ -1,21 +1,16 @@
-//! Locates, reads and writes the history file. All functions here may block.
+//! Reads and writes the history file. All functions here may block.
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
-use nix::unistd::{AccessFlags, access, geteuid};
-use vrrpd_host::{AtomicFile, with_suffix};
+use nix::unistd::geteuid;
+use vrrpd_host::AtomicFile;
 
 use super::format::{HEADER, MAX_BATCH_LEN};
-use crate::cli::Options;
 use crate::daemon::process::directory::create_directory;
 
-const DIRECTORY: &str = "/var/lib/vrrpd";
-pub(super) const NAME: &str = "history";
-/// Limit on the characters of a pid file's path that become part of the history file's name.
-const MAX_SUFFIX_LEN: usize = 120;
 /// Size above which a file cannot have been written by vrrpd, in bytes.
 const MAX_FILE_LEN: usize = 4 * MAX_BATCH_LEN;
 
@@ -27,26 +22,6 @@ pub(super) enum WriteError {
     NoDirectory(io::Error),
     #[error(transparent)]
     Io(#[from] io::Error),
-}
-
-/// Returns the path of the history file for the daemon with this VRRP pid file. Unlike the maintenance file, it
-/// stays after every stop, so it is beside the pid file only if there is no state directory.
-pub(crate) fn history_path(pid_file: &Path) -> PathBuf {
-    // systemd sets this for `StateDirectory=`.
-    let listed = std::env::var_os("STATE_DIRECTORY").unwrap_or_default();
-    let directory = std::env::split_paths(&listed).find(|directory| directory.is_absolute());
-    let may_use_default = geteuid().is_root() || access(DIRECTORY, AccessFlags::W_OK).is_ok();
-    path_in(directory.or_else(|| may_use_default.then(|| DIRECTORY.into())), pid_file)
-}
-
-fn path_in(directory: Option<PathBuf>, pid_file: &Path) -> PathBuf {
-    let Some(directory) = directory else { return with_suffix(pid_file, NAME) };
-    if pid_file == Path::new(Options::VRRP_PID_FILE) {
-        return directory.join(NAME);
-    }
-    let flat = pid_file.display().to_string().trim_start_matches('/').replace('/', "-");
-    let suffix: String = flat.chars().skip(flat.chars().count().saturating_sub(MAX_SUFFIX_LEN)).collect();
-    directory.join(format!("{NAME}-{suffix}"))
 }
 
 /// Opens an existing regular file, without following a symbolic link or waiting for the other end of a FIFO.
@@ -111,21 +86,6 @@ mod tests {
     use std::os::unix::fs::symlink;
 
     use super::*;
-
-    #[test]
-    fn each_daemon_has_its_own_file() {
-        for (directory, pid_file, expected) in [
-            (Some(DIRECTORY), "/run/vrrp.pid", "/var/lib/vrrpd/history"),
-            (
-                Some(DIRECTORY),
-                "/run/keepalived/vrrp_a.pid",
-                "/var/lib/vrrpd/history-run-keepalived-vrrp_a.pid",
-            ),
-            (None, "/home/a/vrrp.pid", "/home/a/vrrp.pid.history"),
-        ] {
-            assert_eq!(path_in(directory.map(PathBuf::from), Path::new(pid_file)), Path::new(expected));
-        }
-    }
 
     #[test]
     fn a_fifo_a_link_and_a_huge_file_are_not_read_but_replaced() {

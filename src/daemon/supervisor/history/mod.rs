@@ -5,5 +5,4 @@ mod file;
 pub(super) mod format;
 mod store;
 
-pub(super) use file::history_path;
 pub(super) use store::HistoryStore;
