@@ -27,9 +27,9 @@ pub use api::{
 pub use dbus::{BusCommand, BusRequest, connect as connect_to_bus, relay as relay_bus, serve_bus};
 pub use privacy::redacted;
 pub use server::{
-    COMMAND_SOCKET, ControlService, StatusQuery, answer_handover_query, answer_reload_query,
-    confirmed_outcome_of, handed_over, named_peers, outcome_of, read_command, serve, serve_connection,
-    serve_privileged, serve_remote, write_outcome,
+    COMMAND_SOCKET, ControlService, MAX_REPORT_AGE, Needs, Poll, Polls, StatusQuery, answer_handover_query,
+    answer_reload_query, confirmed_outcome_of, handed_over, named_peers, outcome_of, read_command, serve,
+    serve_connection, serve_privileged, serve_remote, write_outcome,
 };
 pub use snmp::Agent;
 pub use state::{

@@ -19,7 +19,7 @@ use super::dispatch::{BusCommand, DAEMON, Dispatch, INSTANCE, dispatch, state};
 use super::event::InstanceEvent;
 use super::message::{Kind, Message};
 use super::objects::Objects;
-use crate::server::ControlService;
+use crate::server::{ControlService, Needs};
 use crate::state::{BusSettings, InstanceDescription};
 
 /// A D-Bus connection that lasted at least this long resets the reconnect backoff.
@@ -106,7 +106,7 @@ impl Connection<'_> {
             // A reload changed the settings while the connection was being opened.
             return Ok(());
         }
-        self.service.poll_instances().await;
+        self.service.refresh(Needs::Instances, Duration::ZERO).await;
         self.rebuild_objects();
         let mut events = self.service.bus_events();
         self.signal_daemon("VrrpStarted").await?;

@@ -1,8 +1,10 @@
 //! Checks `switchover`, `maintenance` and `reload` against the other nodes' reports.
 
-use tokio::time::Instant;
+use std::time::Duration;
+
 use vrrpd_proto::plan::ClusterFacts;
 
+use super::poll::Needs;
 use super::service::ControlService;
 use crate::nodes::{HandoverAnswer, HandoverQuery, NodeView, ReloadQuery};
 
@@ -20,6 +22,7 @@ pub async fn answer_reload_query(service: &ControlService, query: &ReloadQuery) 
 }
 
 async fn fresh_views(service: &ControlService) -> Option<Vec<NodeView>> {
-    let ((), is_fresh) = tokio::join!(service.refresh_nodes(), service.refresh(Instant::now()));
+    let refresh = |needs| service.refresh(needs, Duration::ZERO);
+    let (_, is_fresh) = tokio::join!(refresh(Needs::Nodes), refresh(Needs::Health(None)));
     is_fresh.then(|| service.cache().node_views())
 }

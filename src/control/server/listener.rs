@@ -17,8 +17,9 @@ use vrrpd_proto::health::Code;
 
 use super::http::{self, Response};
 use super::limits::{ConnectionGuard, Peer};
+use super::poll::Needs;
 use super::routes::{self, Route};
-use super::service::ControlService;
+use super::service::{ControlService, MAX_REPORT_AGE};
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
 use crate::privacy::{Client, Redact};
 use crate::state::StateCache;
@@ -152,7 +153,7 @@ async fn serve_local_request(
         Ok(Route::Page) => page_response(service, client).await,
         Ok(Route::Node) => report_response(service).await,
         Ok(Route::Nodes) => {
-            service.refresh_nodes().await;
+            service.refresh(Needs::Nodes, Duration::ZERO).await;
             nodes_response(service).await
         }
     };
@@ -196,7 +197,7 @@ async fn metrics_response(
     client: &Client,
     names: Option<Vec<MetricNames>>,
 ) -> Response {
-    let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+    let is_fresh = service.refresh(Needs::Health(None), MAX_STATUS_AGE).await;
     let cache = service.cache();
     let names = names.as_deref().unwrap_or(&cache.description().metric_names);
     let body = if is_fresh {
@@ -209,14 +210,14 @@ async fn metrics_response(
 
 /// Renders the HTML status page. If the VRRP process does not respond, the page reports that.
 async fn page_response(service: &ControlService, client: &Client) -> Response {
-    let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+    let is_fresh = service.refresh(Needs::Health(None), MAX_STATUS_AGE).await;
     let cache = service.cache();
     let body = web::document(&cache, cache.audience(client), is_fresh, Utc::now());
     Response { status: 200, content_type: web::CONTENT_TYPE, extra_headers: &web::SECURITY_HEADERS, body }
 }
 
 async fn report_response(service: &ControlService) -> Response {
-    if service.refresh_report().await {
+    if service.refresh(Needs::Report, MAX_REPORT_AGE).await {
         http::json(200, &service.cache().node_report())
     } else {
         http::json(503, &ErrorBody::vrrp_unresponsive())
@@ -225,7 +226,7 @@ async fn report_response(service: &ControlService) -> Response {
 
 /// Compares this node's current state with the last replies of the other nodes.
 async fn nodes_response(service: &ControlService) -> Response {
-    if service.cache().nodes.is_enabled() && !service.refresh_report().await {
+    if service.cache().nodes.is_enabled() && !service.refresh(Needs::Report, MAX_REPORT_AGE).await {
         return http::json(503, &ErrorBody::vrrp_unresponsive());
     }
     let Some(cluster) = service.cache().cluster() else {
@@ -248,7 +249,7 @@ async fn json_response<T: serde::Serialize + Redact>(
     name: Option<&str>,
     build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
 ) -> Response {
-    if !service.refresh_named(name, Instant::now() - MAX_STATUS_AGE).await {
+    if !service.refresh(Needs::Health(name), MAX_STATUS_AGE).await {
         return http::json(503, &view(service, client, service.cache().unavailable()));
     }
     match build(&service.cache()) {
@@ -275,7 +276,7 @@ async fn stream_events(
     loop {
         let line = tokio::select! {
             _ = health_poll.tick(), if with_health => {
-                let is_fresh = service.refresh(Instant::now() - MAX_STATUS_AGE).await;
+                let is_fresh = service.refresh(Needs::Health(None), MAX_STATUS_AGE).await;
                 let vips = if is_fresh { service.cache().vips() } else { Vec::new() };
                 let health = view(service, client, service.cache().health(&vips));
                 if sent_health.replace(health.clone()).is_some_and(|sent| sent == health) {
@@ -310,7 +311,7 @@ async fn wait(
     let until = Instant::now() + limit;
     let mut changes = service.subscribe();
     loop {
-        if !service.refresh_named(Some(name), Instant::now()).await {
+        if !service.refresh(Needs::Health(Some(name)), Duration::ZERO).await {
             return http::json(503, &ErrorBody::vrrp_unresponsive());
         }
         let node = match service.cache().node(Some(name)) {

@@ -5,13 +5,14 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::rc::Rc;
 use std::time::Duration;
 
-use tokio::sync::{Notify, broadcast, mpsc, watch};
-use tokio::time::{Instant, timeout_at};
+use tokio::sync::{broadcast, mpsc, watch};
+use tokio::time::Instant;
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
 use vrrpd_proto::vrrp::Rejection;
 
 use super::limits::ConnectionLimits;
+use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
 use crate::api::Change;
 use crate::dbus::InstanceEvent;
@@ -20,14 +21,8 @@ use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_
 
 /// Number of state changes queued for a slow subscriber.
 const EVENT_QUEUE_LEN: usize = 1024;
-/// Timeout for a status poll of the VRRP process or the checker process.
-const POLL_TIMEOUT: Duration = Duration::from_secs(2);
-/// Timeout for a poll of the health problems. It may have to wait for an earlier one, and each for a hung worker.
-const PROBLEM_POLL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Timeout for a poll of the other nodes. It may have to wait for an earlier one, and each for a silent node.
-const NODES_POLL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum age of the cached status in a report for other nodes. An old state would look like a split brain.
-const MAX_REPORT_AGE: Duration = Duration::from_millis(100);
+pub const MAX_REPORT_AGE: Duration = Duration::from_millis(100);
 
 /// What the latest health problems imply for the cached status.
 #[derive(Clone, Copy, Debug, Default)]
@@ -45,16 +40,9 @@ struct ProblemDigest {
 #[derive(Debug)]
 pub struct ControlService {
     cache: RefCell<StateCache>,
-    poll_requested: Notify,
-    instances_requested: Notify,
+    polls: Polls,
     queries: QueryQueue,
-    instances_polled: watch::Sender<Option<Instant>>,
-    servers_polled: watch::Sender<Option<Instant>>,
-    problems_requested: Notify,
-    problems_polled: watch::Sender<Option<Instant>>,
     problem_digest: Cell<ProblemDigest>,
-    nodes_requested: Notify,
-    nodes_polled: watch::Sender<Option<Instant>>,
     /// When the configuration last changed or an operator command last ended. Cached status from before that
     /// time is stale.
     invalidated_at: Cell<Option<Instant>>,
@@ -70,16 +58,9 @@ impl Default for ControlService {
     fn default() -> Self {
         Self {
             cache: RefCell::default(),
-            poll_requested: Notify::new(),
-            instances_requested: Notify::new(),
+            polls: Polls::default(),
             queries: QueryQueue::default(),
-            instances_polled: watch::Sender::new(None),
-            servers_polled: watch::Sender::new(None),
-            problems_requested: Notify::new(),
-            problems_polled: watch::Sender::new(None),
             problem_digest: Cell::default(),
-            nodes_requested: Notify::new(),
-            nodes_polled: watch::Sender::new(None),
             invalidated_at: Cell::default(),
             changes: broadcast::Sender::new(EVENT_QUEUE_LEN),
             bus_events: broadcast::Sender::new(EVENT_QUEUE_LEN),
@@ -108,7 +89,7 @@ impl ControlService {
         }
         self.invalidate();
         if self.cache().nodes.is_enabled() {
-            self.nodes_requested.notify_one();
+            self.polls.nodes.request();
         }
         self.generation.send_modify(|number| *number = number.map(|number| number.wrapping_add(1)));
     }
@@ -132,10 +113,6 @@ impl ControlService {
         // Closing the queue ends the AgentX session after the last trap.
         self.traps.take();
         self.generation.send_replace(None);
-        // Wake tasks that wait for a status poll, which will never be answered.
-        self.instances_polled.send_modify(|_| {});
-        self.servers_polled.send_modify(|_| {});
-        self.problems_polled.send_modify(|_| {});
     }
 
     pub(super) fn is_shut_down(&self) -> bool {
@@ -164,11 +141,6 @@ impl ControlService {
 
     pub(crate) fn cache(&self) -> Ref<'_, StateCache> {
         self.cache.borrow()
-    }
-
-    /// Polls the status of all instances, and returns when it has arrived or the poll has timed out.
-    pub(crate) async fn poll_instances(&self) {
-        self.await_status(&self.instances_polled, Instant::now()).await;
     }
 
     /// Records an instance's state change and publishes it to watchers, D-Bus and SNMP.
@@ -208,31 +180,14 @@ impl ControlService {
         }
     }
 
-    /// Waits until a client needs the status of all instances to be polled.
-    pub async fn poll_requested(&self) {
-        self.poll_requested.notified().await;
+    /// Returns the polls, for the tasks that fetch the status.
+    pub fn polls(&self) -> &Polls {
+        &self.polls
     }
 
     /// Waits until no client has been connected for `span`. Cancel-safe.
     pub async fn idle_for(&self, span: Duration) {
         self.connections.idle_for(span).await;
-    }
-
-    /// Records that the VRRP process has reported the status of all instances, for a poll that began at
-    /// `started`.
-    pub fn instances_polled(&self, started: Instant) {
-        self.instances_polled.send_replace(Some(started));
-    }
-
-    /// Records that the checker process has reported the status of all virtual servers, for a poll that began
-    /// at `started`.
-    pub fn servers_polled(&self, started: Instant) {
-        self.servers_polled.send_replace(Some(started));
-    }
-
-    /// Waits until a client needs the health problems to be polled. Cancel-safe.
-    pub async fn problems_requested(&self) {
-        self.problems_requested.notified().await;
     }
 
     /// Stores the health problems that the supervisor has collected for a poll that began at `started`.
@@ -249,7 +204,7 @@ impl ControlService {
         });
         self.problem_digest.set(ProblemDigest { hash, changed_at, is_vrrp_down });
         self.update(|cache| cache.set_problems(problems));
-        self.problems_polled.send_replace(Some(started));
+        self.polls.problems.complete(started);
     }
 
     /// Waits until clients need the status of particular instances. Cancel-safe.
@@ -257,66 +212,66 @@ impl ControlService {
         self.queries.next().await
     }
 
-    /// Polls the health problems, and the status like [`Self::refresh_status`]. Returns false if the supervisor or the
-    /// VRRP process does not respond. In the latter case the problems are up to date nevertheless.
-    pub(crate) async fn refresh(&self, since: Instant) -> bool {
-        self.refresh_named(None, since).await
+    /// Polls what a client `needs`, unless the cache is at most `max_age` old. Returns false if a poll times out.
+    /// A timeout of the checker process is only recorded in the cache.
+    pub async fn refresh(&self, needs: Needs<'_>, max_age: Duration) -> bool {
+        let since = Instant::now() - max_age;
+        let Polls { instances, problems, nodes, .. } = &self.polls;
+        match needs {
+            Needs::Instances => self.poll(instances, since).await,
+            Needs::Status => self.poll_status(None, since).await,
+            Needs::Health(name) => self.poll_health(name, since).await,
+            Needs::Report => {
+                tokio::join!(self.poll(instances, since), self.poll(problems, since)) == (true, true)
+            }
+            Needs::Nodes if self.cache().nodes.is_enabled() => self.poll(nodes, since).await,
+            Needs::Nodes => true,
+        }
     }
 
-    /// Polls the health problems unless the cached ones are at least as recent as `since`. Returns false if the
-    /// supervisor does not respond.
-    pub(crate) async fn refresh_problems(&self, since: Instant) -> bool {
-        self.await_poll(&self.problems_requested, &self.problems_polled, since, PROBLEM_POLL_TIMEOUT).await
-    }
-
-    /// Like [`Self::refresh`], but polls only the instance or sync group `name` if there is one.
-    pub(super) async fn refresh_named(&self, name: Option<&str>, since: Instant) -> bool {
+    /// The health problems are polled whatever their age, and are up to date even if the VRRP process does not respond.
+    async fn poll_health(&self, name: Option<&str>, since: Instant) -> bool {
         let arrived = Instant::now();
         let problems = async {
-            let is_polled = self.refresh_problems(arrived).await;
+            let is_polled = self.poll(&self.polls.problems, arrived).await;
             if is_polled && !self.problem_digest.get().is_vrrp_down { Ok(()) } else { Err(()) }
         };
-        let status = async { Ok(self.refresh_named_status(name, since).await) };
+        let status = async { Ok(self.poll_status(name, since).await) };
         if tokio::try_join!(problems, status) != Ok(((), true)) {
             return false;
         }
         // A status that was cached before the problems changed could contradict them.
         self.problem_digest.get().changed_at.is_none_or(|changed_at| changed_at < arrived)
-            || self.refresh_named_status(name, arrived).await
+            || self.poll_status(name, arrived).await
     }
 
-    /// Polls the status of instances and virtual servers unless the cache is at least as recent as `since`.
-    /// Returns false if the VRRP process does not respond. A timeout of the checker process is only recorded
-    /// in the cache.
-    pub(crate) async fn refresh_status(&self, since: Instant) -> bool {
-        let instances = self.await_status(&self.instances_polled, since);
-        tokio::join!(instances, self.refresh_servers(since)).0
+    async fn poll_status(&self, name: Option<&str>, since: Instant) -> bool {
+        tokio::join!(self.poll_instances(name, since), self.poll_servers(since)).0
     }
 
-    /// Refreshes the cached status of the instance or sync group `name`. Polls all instances if there is no
-    /// such name.
-    async fn refresh_named_status(&self, name: Option<&str>, since: Instant) -> bool {
-        let instances = name.and_then(|name| self.cache.borrow().find_instances(name));
-        let Some(instances) = instances else { return self.refresh_status(since).await };
-        let (responded, ()) =
-            tokio::join!(self.queries.query(instances, POLL_TIMEOUT), self.refresh_servers(since));
-        match responded {
-            Some(responded) => responded,
-            None => self.refresh_status(since).await,
+    /// Polls the instance or sync group `name`, or all instances if there is no such name or a reload has moved it.
+    async fn poll_instances(&self, name: Option<&str>, since: Instant) -> bool {
+        let named = name.and_then(|name| self.cache().find_instances(name));
+        if let Some(named) = named
+            && let Some(responded) = self.queries.query(named, WORKER_TIMEOUT).await
+        {
+            return responded;
         }
+        self.poll(&self.polls.instances, since).await
     }
 
-    async fn refresh_servers(&self, since: Instant) {
+    async fn poll_servers(&self, since: Instant) {
         let has_servers = self.cache().has_virtual_servers();
-        if has_servers && !self.await_status(&self.servers_polled, since).await && !self.is_shut_down() {
+        if has_servers && !self.poll(&self.polls.servers, since).await && !self.is_shut_down() {
             self.update(|cache| cache.virtual_servers.set_error("the checker process is not responding"));
         }
     }
 
     /// Whether the cached status of the instances is valid and at most `span` old.
     pub(crate) fn is_fresher_than(&self, span: Duration) -> bool {
-        self.instances_polled
-            .borrow()
+        self.polls
+            .instances
+            .latest()
             .is_some_and(|started| started.elapsed() < span && self.is_current(started))
     }
 
@@ -324,71 +279,22 @@ impl ControlService {
         self.invalidated_at.get().is_none_or(|invalidated_at| time >= invalidated_at)
     }
 
-    /// Starts a poll of the instances in the background if their cached status is older than `span`.
+    /// Polls the instances and virtual servers in the background if the cached status is older than `span`.
     pub(crate) fn poll_if_older_than(&self, span: Duration) {
         if !self.is_fresher_than(span) {
-            self.poll_requested.notify_one();
+            self.polls.instances.request();
+            self.polls.servers.request();
         }
     }
 
-    async fn await_status(&self, polled: &watch::Sender<Option<Instant>>, since: Instant) -> bool {
-        self.await_poll(&self.poll_requested, polled, since, POLL_TIMEOUT).await
-    }
-
-    /// Requests polls until one that began no earlier than `since` is complete. Returns false after `limit`.
-    async fn await_poll(
-        &self,
-        requested: &Notify,
-        polled: &watch::Sender<Option<Instant>>,
-        since: Instant,
-        limit: Duration,
-    ) -> bool {
-        let mut polled = polled.subscribe();
-        let until = Instant::now() + limit;
-        while !polled.borrow_and_update().is_some_and(|started| started >= since && self.is_current(started))
-        {
-            requested.notify_one();
-            if self.is_shut_down() || !matches!(timeout_at(until, polled.changed()).await, Ok(Ok(()))) {
-                return false;
-            }
+    /// Waits for a poll that began no earlier than `since`. Returns false on a timeout or at shutdown.
+    async fn poll(&self, poll: &Poll, since: Instant) -> bool {
+        let mut generation = self.generation();
+        tokio::select! {
+            biased;
+            is_fresh = poll.repeat_until(|started| started >= since && self.is_current(started)) => is_fresh,
+            _ = generation.wait_for(Option::is_none) => false,
         }
-        true
-    }
-}
-
-/// Polling between nodes.
-impl ControlService {
-    /// Polls the other nodes, and returns when each has answered or timed out. Concurrent callers share one poll. Not
-    /// for TCP clients, which must not be able to make this node send requests.
-    pub async fn refresh_nodes(&self) {
-        if self.cache().nodes.is_enabled() {
-            self.await_poll(&self.nodes_requested, &self.nodes_polled, Instant::now(), NODES_POLL_TIMEOUT)
-                .await;
-        }
-    }
-
-    /// Waits until the other nodes must be polled out of turn. Cancel-safe.
-    pub async fn nodes_requested(&self) {
-        self.nodes_requested.notified().await;
-    }
-
-    /// Records the end of a poll of the other nodes that began at `started`.
-    pub fn nodes_polled(&self, started: Instant) {
-        self.nodes_polled.send_replace(Some(started));
-    }
-
-    /// Polls what this node's report needs, which excludes the virtual servers. Returns false if the supervisor or the
-    /// VRRP process does not respond.
-    pub async fn refresh_report(&self) -> bool {
-        let since = Instant::now() - MAX_REPORT_AGE;
-        let instances =
-            self.await_poll(&self.instances_requested, &self.instances_polled, since, POLL_TIMEOUT);
-        tokio::join!(instances, self.refresh_problems(since)) == (true, true)
-    }
-
-    /// Waits until the status of all instances must be polled, without that of the virtual servers. Cancel-safe.
-    pub async fn instances_requested(&self) {
-        self.instances_requested.notified().await;
     }
 
     /// Returns what the last replies of the other nodes show, for the supervisor.

@@ -15,7 +15,7 @@ use super::notifications::{TrapEvent, needs_source_address, notifications};
 use super::resolve::resolve;
 use super::response::{general_error, respond};
 use super::value::Oid;
-use crate::server::ControlService;
+use crate::server::{ControlService, Needs};
 use crate::state::StateCache;
 
 /// Age of the cached status at which an SNMP request triggers a background poll. VRRP states need no poll,
@@ -65,7 +65,7 @@ impl Agent {
         let subtrees = self.service.cache().subtrees();
         let mut session = Session { stream, received: Vec::new(), ids: PduIds::default(), subtrees };
         // Poll first, because requests can arrive as soon as a MIB is registered.
-        self.service.refresh_status(Instant::now() - POLL_INTERVAL).await;
+        self.service.refresh(Needs::Status, POLL_INTERVAL).await;
         session.open().await?;
         Ok(session)
     }
@@ -136,7 +136,7 @@ impl Agent {
             other => matches!(other, TrapEvent::ServerChanged(_)),
         };
         if needs_poll && self.polled_at.is_none_or(|time| time.elapsed() > TRAP_POLL_INTERVAL) {
-            self.service.refresh_status(Instant::now()).await;
+            self.service.refresh(Needs::Status, Duration::ZERO).await;
             self.polled_at = Some(Instant::now());
         }
         self.service.update(StateCache::update_if_indexes);
@@ -149,9 +149,7 @@ impl Agent {
             self.service.poll_if_older_than(POLL_INTERVAL);
             return true;
         }
-        timeout(POLL_TIMEOUT, self.service.refresh_status(Instant::now() - MAX_STATUS_AGE))
-            .await
-            .unwrap_or(false)
+        timeout(POLL_TIMEOUT, self.service.refresh(Needs::Status, MAX_STATUS_AGE)).await.unwrap_or(false)
     }
 
     async fn handle_request(&self, session: &mut Session, ids: PduIds, request: &Request) -> io::Result<()> {

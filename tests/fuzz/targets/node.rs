@@ -130,9 +130,9 @@ impl Node {
             cache.nodes.find_own_addresses(|address| address == OWN);
         });
         let future = tokio::time::Instant::now() + Duration::from_secs(365 * 86_400);
-        service.instances_polled(future);
-        service.servers_polled(future);
-        service.nodes_polled(future);
+        service.polls().instances.complete(future);
+        service.polls().servers.complete(future);
+        service.polls().nodes.complete(future);
         service.problems_polled(future, self.engine.view().problems(self.now, 0).0);
         service
     }

@@ -85,7 +85,7 @@ impl InstanceQueries {
             return None;
         }
         if is_last {
-            service.instances_polled(query.started);
+            service.polls().instances.complete(query.started);
             self.all = None;
             return None;
         }
@@ -134,7 +134,7 @@ impl ServerQuery {
         let step = self.0.take_if(|step| step.from == page.requested)?;
         let next = service.update(|cache| cache.virtual_servers.add_page(page));
         if next.is_none() {
-            service.servers_polled(step.started);
+            service.polls().servers.complete(step.started);
         }
         next.map(|next| self.request(step.started, next))
     }

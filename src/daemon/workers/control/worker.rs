@@ -123,15 +123,14 @@ pub(super) async fn serve(
         let message = tokio::select! {
             biased;
             message = receiver.next() => message.context("read from the supervisor")?,
-            () = service.poll_requested() => {
+            () = service.polls().instances.requested() => {
                 requests = queries.query_all(service.update(|cache| cache.instance_count()));
+                continue;
+            }
+            () = service.polls().servers.requested() => {
                 if service.update(|cache| cache.has_virtual_servers()) {
                     requests.extend(server_query.begin());
                 }
-                continue;
-            }
-            () = service.instances_requested() => {
-                requests = queries.query_all(service.update(|cache| cache.instance_count()));
                 continue;
             }
             Some(round) = OptionFuture::from(poller.as_mut().map(Poller::next_round)) => {
@@ -142,7 +141,7 @@ pub(super) async fn serve(
                 requests.push(answer);
                 continue;
             }
-            () = service.problems_requested() => {
+            () = service.polls().problems.requested() => {
                 requests.extend(problem_query.begin());
                 continue;
             }

@@ -9,7 +9,7 @@ use futures_util::future::join_all;
 use tokio::sync::mpsc;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, MissedTickBehavior, interval, sleep};
-use vrrpd_control::{ControlService, PollRound};
+use vrrpd_control::{ControlService, MAX_REPORT_AGE, Needs, PollRound};
 use vrrpd_host::OwnAddresses;
 
 use super::request::request_report;
@@ -47,13 +47,14 @@ async fn run(service: Rc<ControlService>, rounds: mpsc::Sender<PollRound>) {
         tokio::select! {
             biased;
             _ = ticks.tick(), if service.update(|cache| cache.nodes.is_enabled()) => {
-                let ((), is_fresh) = tokio::join!(poll(&service), service.refresh_report());
+                let own_report = service.refresh(Needs::Report, MAX_REPORT_AGE);
+                let ((), is_fresh) = tokio::join!(poll(&service), own_report);
                 if is_fresh {
                     // This fails only when the process exits.
                     drop(rounds.send(service.poll_round()).await);
                 }
             }
-            () = service.nodes_requested() => poll(&service).await,
+            () = service.polls().nodes.requested() => poll(&service).await,
         }
         sleep(PAUSE).await;
     }
@@ -70,7 +71,7 @@ async fn poll(service: &ControlService) {
     }
     let others = service.update(|cache| cache.nodes.others());
     join_all(others.into_iter().map(|address| poll_node(service, address))).await;
-    service.nodes_polled(started);
+    service.polls().nodes.complete(started);
 }
 
 async fn poll_node(service: &ControlService, address: SocketAddr) {
