@@ -8,6 +8,7 @@ mod main_process;
 mod process;
 mod roles;
 mod startup;
+mod stored;
 mod supervisor;
 mod systemd;
 mod workers;

@@ -1,13 +1,8 @@
-//! Extracts and deserializes the part of a configuration that describes kernel state, such as VIPs and routes. It is
-//! saved for crash cleanup and for upgrades, so other vrrpd versions must be able to read it.
+//! Extracts the part of a configuration that describes kernel state, such as VIPs and routes.
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Deserializer};
-use vrrpd_model::config::{
-    Authentication, Balancing, FirewallTable, GlobalDefs, Model, RouteTable, Statics, VirtualServer,
-    VirtualServerGroup, VrrpInstance,
-};
+use vrrpd_model::config::{Authentication, GlobalDefs, Model, RouteTable};
 use vrrpd_model::units::IfName;
 
 /// Reduces `model` to its instances, static entries and firewall table, without passwords or notify scripts.
@@ -49,46 +44,4 @@ pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
         .chain(model.announce_limits.groups.iter().flat_map(|group| &group.interfaces))
         .chain(model.link_delays.iter().map(|delay| &delay.name))
         .chain(model.linkbeats.iter().map(|(name, _)| name))
-}
-
-/// The kernel-related fields of a saved configuration. Other fields are not deserialized and get their defaults.
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct StoredModel {
-    global: StoredGlobal,
-    instances: Vec<Arc<VrrpInstance>>,
-    statics: Statics,
-    virtual_server_groups: Vec<VirtualServerGroup>,
-    virtual_servers: Vec<VirtualServer>,
-}
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-struct StoredGlobal {
-    firewall: FirewallTable,
-    balancing: Balancing,
-}
-
-impl From<StoredModel> for Model {
-    fn from(stored: StoredModel) -> Self {
-        let StoredModel { global: StoredGlobal { firewall, balancing }, .. } = stored;
-        Self {
-            global: GlobalDefs { firewall, balancing, ..GlobalDefs::default() },
-            instances: stored.instances,
-            statics: stored.statics,
-            virtual_server_groups: stored.virtual_server_groups,
-            virtual_servers: stored.virtual_servers,
-            ..Self::default()
-        }
-    }
-}
-
-/// Deserializes the kernel-related part of a configuration, which another vrrpd version may have saved.
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(stored: D) -> Result<Model, D::Error> {
-    StoredModel::deserialize(stored).map(Model::from)
-}
-
-/// Deserializes the kernel-related parts of a list of configurations, which another vrrpd version may have saved.
-pub(super) fn deserialize_all<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<Model>, D::Error> {
-    Ok(Vec::<StoredModel>::deserialize(deserializer)?.into_iter().map(Model::from).collect())
 }

@@ -11,7 +11,8 @@ use vrrpd_sys::kernel::ChangedSetting;
 
 use crate::daemon::ipc::host_id::host_id;
 use crate::daemon::process::run_files::RunFile;
-use crate::daemon::supervisor::kernel_model::{self, kernel_part};
+use crate::daemon::stored;
+use crate::daemon::supervisor::kernel_model::kernel_part;
 
 /// What a daemon may have added to the kernel. It is saved as a sequence of JSON values, for cleanup after a crash.
 #[derive(Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -20,7 +21,8 @@ pub(crate) struct Inventory {
     #[serde(rename = "here")]
     host_id: u64,
     /// The daemon's configuration. During a reload, both the old and the new one are listed.
-    #[serde(deserialize_with = "kernel_model::deserialize_all")]
+    #[serde(serialize_with = "stored::model::serialize_all")]
+    #[serde(deserialize_with = "stored::model::deserialize_all")]
     pub(crate) models: Vec<Model>,
     /// The sysctls that the daemon changed.
     pub(crate) settings: Vec<ChangedSetting>,

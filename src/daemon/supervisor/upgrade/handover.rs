@@ -22,7 +22,8 @@ use crate::daemon::ipc::config_errors::ErrorBaseline;
 use crate::daemon::ipc::state_file::MAGIC;
 use crate::daemon::process::exec;
 use crate::daemon::process::pid_paths::PidPaths;
-use crate::daemon::supervisor::kernel_model::{self, interface_names, kernel_part};
+use crate::daemon::stored;
+use crate::daemon::supervisor::kernel_model::{interface_names, kernel_part};
 
 /// Version of the handover format.
 const FORMAT: u32 = 1;
@@ -62,7 +63,7 @@ pub(crate) struct Handover {
     pub(crate) instances: Vec<SavedInstance>,
     pub(crate) fifos: Vec<OpenFifo>,
     /// The parts of the running configuration that may have been added to the kernel.
-    #[serde(deserialize_with = "kernel_model::deserialize")]
+    #[serde(with = "stored::model")]
     pub(crate) model: Model,
     #[serde(rename = "balancing")]
     pub(crate) checker: CheckerState,

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use vrrpd_config::{Request, read};
 
 use super::*;
+use crate::daemon::supervisor::recovery::Inventory;
 
 fn fixtures() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/fixtures/stored")
@@ -57,6 +58,31 @@ fn what_earlier_versions_hand_over_can_be_read() {
             recorded["reason"],
             "a downgrade reads it too"
         );
+    }
+}
+
+/// Released versions read this JSON. Add a new field to the fixture, but never rename or remove one.
+#[test]
+fn the_written_json_does_not_change() {
+    let text = std::fs::read(fixtures().join("handover-written.json")).unwrap();
+    let handover: Value = serde_json::from_slice(&text).unwrap();
+    assert_written_as(&Handover::read(&text).unwrap(), &handover);
+
+    let expected =
+        serde_json::json!({"here": 1, "models": [handover["model"]], "settings": handover["settings"]});
+    let mut inventory = Inventory::default();
+    inventory.add(expected.to_string().as_bytes()).unwrap();
+    assert_written_as(&inventory, &expected);
+}
+
+/// Compares by line, so that a failure shows the field that differs.
+fn assert_written_as(value: &impl Serialize, expected: &Value) {
+    let [written, expected] = [serde_json::to_value(value).unwrap(), expected.clone()].map(|mut json| {
+        json.sort_all_objects();
+        format!("{json:#}")
+    });
+    for (written, expected) in written.lines().zip(expected.lines()) {
+        assert_eq!(written.trim_end_matches(','), expected.trim_end_matches(','));
     }
 }
 
