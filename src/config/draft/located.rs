@@ -16,6 +16,6 @@ impl<T> Located<T> {
 }
 
 /// Strips the positions from a list of values.
-pub(super) fn values<T>(list: Vec<Located<T>>) -> Vec<T> {
+pub(crate) fn values<T>(list: Vec<Located<T>>) -> Vec<T> {
     list.into_iter().map(|placed| placed.value).collect()
 }

@@ -1,11 +1,6 @@
 //! The parsed `vrrp_sync_group` block.
 
-use std::mem::take;
-use std::sync::Arc;
-
-use vrrpd_model::config::{NotifyScripts, SyncGroup};
-
-use super::located::{Located, values};
+use super::located::Located;
 use super::notification::NotifyDraft;
 use super::track::{MembersDraft, TrackDrafts};
 
@@ -22,21 +17,5 @@ pub(crate) struct SyncGroupDraft {
 impl SyncGroupDraft {
     pub(crate) fn new(name: Located<String>) -> Self {
         Self { name, ..Self::default() }
-    }
-
-    /// Moves the parsed settings of a `vrrp_sync_group` block into a [`SyncGroup`]. `notify` is passed in because it
-    /// also depends on `global_defs`.
-    pub(crate) fn take_group(&mut self, notify: Arc<NotifyScripts>) -> SyncGroup {
-        SyncGroup {
-            name: take(&mut self.name.value),
-            members: values(take(&mut self.members.names)),
-            track_interfaces: values(take(&mut self.tracks.interfaces)),
-            track_scripts: values(take(&mut self.tracks.scripts)),
-            track_files: values(take(&mut self.tracks.files)),
-            track_processes: values(take(&mut self.tracks.processes)),
-            track_bfds: values(take(&mut self.tracks.bfds)),
-            tracking_weight: self.tracking_weight,
-            notify,
-        }
     }
 }

@@ -7,12 +7,11 @@ use std::time::Duration;
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{
     HmacKey, HmacMode, InitialState, IpvlanMode, Password, Prefix, Route, Rule, UnicastPeer, VirtualAddress,
-    VrrpInstance,
 };
-use vrrpd_model::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid};
+use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
 use super::announcements::GarpDraft;
-use super::located::{Located, values};
+use super::located::Located;
 use super::notification::NotifyDraft;
 use super::track::TrackDrafts;
 use crate::text::Position;
@@ -115,27 +114,6 @@ pub(crate) struct InstanceDraft {
 impl InstanceDraft {
     pub(crate) fn new(name: Located<String>) -> Self {
         Self { name, ..Self::default() }
-    }
-
-    /// Moves the parsed values that need no validation into a [`VrrpInstance`]. The other fields get
-    /// defaults, which the caller replaces.
-    pub(crate) fn take_instance(&mut self, vrid: Vrid, advert_interval: AdvertInterval) -> VrrpInstance {
-        VrrpInstance {
-            vmac_for_addresses: self.use_vmac_addr,
-            addresses: values(take(&mut self.addresses)),
-            excluded: values(take(&mut self.excluded)),
-            promote_secondaries: self.promote_secondaries.is_some(),
-            reset_connections: self.reset_connections,
-            routes: take(&mut self.routes),
-            rules: take(&mut self.rules),
-            dont_track_primary: self.dont_track_primary,
-            track_interfaces: values(take(&mut self.tracks.interfaces)),
-            track_scripts: values(take(&mut self.tracks.scripts)),
-            track_files: values(take(&mut self.tracks.files)),
-            track_processes: values(take(&mut self.tracks.processes)),
-            track_bfds: values(take(&mut self.tracks.bfds)),
-            ..VrrpInstance::with_defaults("", vrid, advert_interval)
-        }
     }
 
     /// Returns the options of `use_vmac` or `use_ipvlan`, creating them if necessary.

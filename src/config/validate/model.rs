@@ -20,9 +20,30 @@ use crate::text::Position;
 
 /// Validates the whole configuration. Anything that cannot run is reported and omitted.
 pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
-    let Draft { mut global, scripts, mut instances, sync_groups, track_groups, statics, .. } = draft;
-    let (bfd_instances, virtual_server_groups, virtual_servers) =
-        (draft.bfd_instances, draft.virtual_server_groups, draft.virtual_servers);
+    let Draft {
+        mut global,
+        scripts,
+        checks_without_script,
+        link_delays,
+        linkbeats,
+        linkbeat_polling: all_polled,
+        track_files,
+        track_processes,
+        mut instances,
+        sync_groups,
+        track_groups,
+        services,
+        takeovers,
+        statics,
+        garp_groups,
+        bfd_instances,
+        bfd_interfaces,
+        virtual_server_groups,
+        virtual_servers,
+        ssl,
+        instance_names: _,
+        seen_in_global: _,
+    } = draft;
     let held =
         ConfiguredBlocks { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
     global_scripts::validate(&mut global, held, context);
@@ -40,7 +61,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let mut done = Vec::with_capacity(instances.len());
     let mut positions = Vec::with_capacity(instances.len());
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
-    let (all_polled, mut polled) = (draft.linkbeat_polling, Vec::new());
+    let mut polled = Vec::new();
     for mut draft in ShrinkingDrain(instances) {
         let tracker = || Tracker::Instance(draft.name.value.clone());
         scripts::remove_unusable(&mut draft.tracks.scripts, &names, tracker, context);
@@ -59,16 +80,15 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     sync_daemon::complete(&mut global, sync_interfaces, done.iter().map(|instance| &**instance), context);
     let statics = statics::complete(statics, &track_groups, &mut done);
     let sync_groups = sync_group::complete(sync_groups, &mut done, &names, &global, context);
-    let takeovers = takeover::complete(draft.services, draft.takeovers, &done, &sync_groups, context);
-    let link_delays = links::delays(draft.link_delays, &done, context);
-    let linkbeats = links::linkbeats(draft.linkbeats, polled.into_iter());
-    let (track_files, track_processes) = (draft.track_files, draft.track_processes);
+    let takeovers = takeover::complete(services, takeovers, &done, &sync_groups, context);
+    let link_delays = links::delays(link_delays, &done, context);
+    let linkbeats = links::linkbeats(linkbeats, polled.into_iter());
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
     let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
-    tls_client::validate(draft.ssl, &global.model.balancing.tls, &parsed, context);
+    tls_client::validate(ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
     virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
-    let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: draft.garp_groups };
+    let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: garp_groups };
     let omitted_scripts =
         std::mem::take(&mut context.defined.omitted_scripts).finish(&names, &done, &sync_groups);
     let base = BaseModel::new(Model {
@@ -76,7 +96,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         scripts,
         omitted_scripts,
         formerly_ignored_checks,
-        checks_without_script: draft.checks_without_script,
+        checks_without_script,
         track_files,
         track_processes,
         link_delays,
@@ -87,7 +107,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         takeovers,
         statics,
         bfd_instances,
-        bfd_interfaces: draft.bfd_interfaces,
+        bfd_interfaces,
         virtual_server_groups,
         virtual_servers: Vec::new(),
         allowed_lints: Default::default(),

@@ -13,7 +13,8 @@ pub(super) fn complete(
     groups: &[TrackGroupDraft],
     instances: &mut [Arc<VrrpInstance>],
 ) -> Statics {
-    for (name, dev) in &draft.tracked_interfaces {
+    let StaticsDraft { addresses, routes, rules, tracked_interfaces } = draft;
+    for (name, dev) in &tracked_interfaces {
         let members =
             groups.iter().filter(|group| group.name == *name).flat_map(|group| &group.members.names);
         for member in members {
@@ -22,7 +23,7 @@ pub(super) fn complete(
             }
         }
     }
-    Statics { addresses: draft.addresses, routes: draft.routes, rules: draft.rules }
+    Statics { addresses, routes, rules }
 }
 
 /// Makes the instance enter FAULT while `dev` is down, unless it already does.

@@ -9,7 +9,7 @@ use vrrpd_model::units::Weight;
 
 use super::notification;
 use crate::context::Context;
-use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft};
+use crate::draft::{GlobalDraft, InstanceDraft, SyncGroupDraft, TrackDrafts, values};
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -125,14 +125,29 @@ pub(super) fn complete(
         for member in &members {
             check_duplicate_interfaces(&group, &instances[*member], context);
         }
-        let notify = notification::complete(take(&mut group.notify), global);
-        let group = group.take_group(Arc::new(notify));
+        let group = build(group, global);
         for member in members {
             inherit_tracking(&group, Arc::make_mut(&mut instances[member]));
         }
         done.push(group);
     }
     done
+}
+
+fn build(draft: SyncGroupDraft, global: &GlobalDraft) -> SyncGroup {
+    let SyncGroupDraft { name, members, tracks, notify, tracking_weight } = draft;
+    let TrackDrafts { interfaces, scripts, files, processes, bfds } = tracks;
+    SyncGroup {
+        name: name.value,
+        members: values(members.names),
+        track_interfaces: values(interfaces),
+        track_scripts: values(scripts),
+        track_files: values(files),
+        track_processes: values(processes),
+        track_bfds: values(bfds),
+        tracking_weight,
+        notify: Arc::new(notification::complete(notify, global)),
+    }
 }
 
 /// Resets all tracking weights of a group to 0, as required when a member has priority 255.

@@ -13,7 +13,7 @@ use super::scripts::check_agent;
 use super::takeover_problem::{report, report_block};
 use super::{etcd_access, fence};
 use crate::context::Context;
-use crate::draft::{LeaseDraft, Located, ServiceDraft, ServiceEntry, TakeoverDraft};
+use crate::draft::{LeaseDraft, Located, ServiceDraft, ServiceEntry, TakeoverDraft, values};
 use crate::text::Position;
 
 /// Default timeout of an agent action and default monitor interval, if neither the configuration nor the
@@ -130,7 +130,19 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
     let position = draft.position;
     let here = Located::new(name.value.clone(), position);
     let access = etcd_access::complete(&here, &draft.value, context);
-    let LeaseDraft { has_etcd, servers, hosts, has_on_store_loss, on_loss, ttl, .. } = draft.value;
+    let LeaseDraft {
+        has_etcd,
+        servers,
+        hosts,
+        has_on_store_loss,
+        on_loss,
+        ttl,
+        // These fields are part of `access`.
+        encrypted: _,
+        tls: _,
+        user: _,
+        password_file: _,
+    } = draft.value;
     if !has_etcd {
         report(&here, "has a `lease` without `etcd` endpoints", None, context);
     }
@@ -159,15 +171,15 @@ fn lease(name: &Located<String>, draft: Located<LeaseDraft>, context: &mut Conte
 }
 
 fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService> {
-    let name = &draft.name;
+    let ServiceDraft { name, agent, params, start_timeout, stop_timeout, timeout, interval, on_fail } = draft;
     let mut wrong = |position: Position, what: &str, near: Option<String>| {
         report_block("vrrp_service", &name.value, position, what, near, context);
     };
-    let Some(Located { value: agent, position }) = draft.agent else {
+    let Some(Located { value: agent, position }) = agent else {
         wrong(name.position, "has no `agent`", None);
         return None;
     };
-    if let (Agent::Systemd(_), Some(param)) = (&agent, draft.params.first()) {
+    if let (Agent::Systemd(_), Some(param)) = (&agent, params.first()) {
         wrong(param.position, "has `params`, which systemd units do not support", None);
     }
     let metadata = match query_agent(&agent, context) {
@@ -178,7 +190,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
         }
     };
     if let Agent::Systemd(unit) = &agent {
-        let is_monitored = draft.interval != Some(Duration::ZERO);
+        let is_monitored = interval != Some(Duration::ZERO);
         for warning in context.host.unit_warnings(unit) {
             if is_monitored || !warning.concerns_only_monitoring() {
                 let what = format!("names the unit `{unit}`, which {warning}");
@@ -201,7 +213,7 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
                     unpromoted role";
         context.warn(position, "agent", what);
     }
-    for Located { value: (param, _), position } in &draft.params {
+    for Located { value: (param, _), position } in &params {
         if let Some(known) = &metadata.params
             && !known.contains(param)
             && !COMMON_PARAMS.contains(&param.as_str())
@@ -212,21 +224,20 @@ fn service(draft: ServiceDraft, context: &mut Context<'_>) -> Option<VrrpService
             report_block("vrrp_service", &name.value, *position, &what, near, context);
         }
     }
-    let missing =
-        metadata.required.iter().find(|one| !draft.params.iter().any(|known| known.value.0 == **one));
+    let missing = metadata.required.iter().find(|one| !params.iter().any(|known| known.value.0 == **one));
     if let Some(missing) = missing {
         let what = format!("lacks the parameter `{missing}`, which its agent requires");
         report_block("vrrp_service", &name.value, name.position, &what, None, context);
     }
     Some(VrrpService {
-        name: draft.name.value,
+        name: name.value,
         agent,
-        params: draft.params.into_iter().map(|param| param.value).collect(),
-        start_timeout: draft.start_timeout.or(metadata.start).unwrap_or(DEFAULT_DURATION),
-        stop_timeout: draft.stop_timeout.or(metadata.stop).unwrap_or(DEFAULT_DURATION),
-        timeout: draft.timeout.or(metadata.monitor).unwrap_or(DEFAULT_DURATION),
-        interval: draft.interval.or(metadata.interval).unwrap_or(DEFAULT_DURATION),
-        on_fail: draft.on_fail,
+        params: values(params),
+        start_timeout: start_timeout.or(metadata.start).unwrap_or(DEFAULT_DURATION),
+        stop_timeout: stop_timeout.or(metadata.stop).unwrap_or(DEFAULT_DURATION),
+        timeout: timeout.or(metadata.monitor).unwrap_or(DEFAULT_DURATION),
+        interval: interval.or(metadata.interval).unwrap_or(DEFAULT_DURATION),
+        on_fail,
     })
 }
 

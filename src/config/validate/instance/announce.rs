@@ -10,17 +10,19 @@ use crate::draft::{GarpDefaults, GarpDraft};
 /// Builds an instance's gratuitous ARP schedule. In strict mode, receiving a lower-priority advert triggers no
 /// gratuitous ARP.
 pub(super) fn schedule(draft: GarpDraft, global: &GarpDefaults, strict: bool) -> AnnounceSchedule {
+    let GarpDraft { delay, repeat, refresh, refresh_repeat, lower_prio_delay, lower_prio_repeat, extra } =
+        draft;
     let seconds = |value: u32| Duration::from_secs(u64::from(value));
     let lower_repeat = global.lower_prio_repeat.unwrap_or(global.repeat);
     let lower_delay = global.lower_prio_delay.unwrap_or(global.delay);
     AnnounceSchedule {
-        repeat: NonZeroU32::new(draft.repeat.unwrap_or(global.repeat)).unwrap_or(NonZeroU32::MIN),
-        delay: seconds(draft.delay.unwrap_or(global.delay)),
-        refresh: seconds(draft.refresh.unwrap_or(global.refresh)),
-        refresh_repeat: draft.refresh_repeat.unwrap_or(global.refresh_repeat),
-        lower_prio_repeat: if strict { 0 } else { draft.lower_prio_repeat.unwrap_or(lower_repeat) },
-        lower_prio_delay: seconds(if strict { 0 } else { draft.lower_prio_delay.unwrap_or(lower_delay) }),
-        extra: draft.extra.unwrap_or(global.extra),
+        repeat: NonZeroU32::new(repeat.unwrap_or(global.repeat)).unwrap_or(NonZeroU32::MIN),
+        delay: seconds(delay.unwrap_or(global.delay)),
+        refresh: seconds(refresh.unwrap_or(global.refresh)),
+        refresh_repeat: refresh_repeat.unwrap_or(global.refresh_repeat),
+        lower_prio_repeat: if strict { 0 } else { lower_prio_repeat.unwrap_or(lower_repeat) },
+        lower_prio_delay: seconds(if strict { 0 } else { lower_prio_delay.unwrap_or(lower_delay) }),
+        extra: extra.unwrap_or(global.extra),
     }
 }
 

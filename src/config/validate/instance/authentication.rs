@@ -72,17 +72,17 @@ fn resolve_hmac(
     interval: AdvertInterval,
     context: &mut Context<'_>,
 ) -> Option<Authentication> {
-    let position = hmac.position;
+    let signing_key = hmac.signing_key();
+    let HmacDraft { position, keys, active: _, mut mode, window, monotonic } = hmac;
     if *legacy != Authentication::None {
         context.harmless(position, "auth_hmac", "overrides `authentication`, which is ignored");
     }
-    let Some(active) = hmac.signing_key() else {
+    let Some(active) = signing_key else {
         let what = "has no `key` whose ID matches `active_key`; the instance stays in FAULT instead of running \
              without authentication";
         context.adjusted(position, "auth_hmac", what);
         return None;
     };
-    let mut mode = hmac.mode;
     if basics.strict && mode != HmacMode::Enforce {
         context.adjusted(
             position,
@@ -91,8 +91,8 @@ fn resolve_hmac(
         );
         mode = HmacMode::Enforce;
     }
-    let window = (!hmac.monotonic).then(|| hmac.window.unwrap_or_else(|| time_window(interval)));
-    Some(Authentication::Hmac(Hmac { keys: hmac.keys, active, mode, window }))
+    let window = (!monotonic).then(|| window.unwrap_or_else(|| time_window(interval)));
+    Some(Authentication::Hmac(Hmac { keys, active, mode, window }))
 }
 
 /// Default of `time_window`: three advert intervals in whole seconds, clamped to 5 to 300 s.

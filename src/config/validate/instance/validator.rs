@@ -13,7 +13,7 @@ use super::basics::Basics;
 use super::interval::{centiseconds, whole_seconds};
 use super::{addresses, announce, authentication, own_interface, packets, tracking, unicast_source};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, InstanceDraft, Located};
+use crate::draft::{GlobalDraft, InstanceDraft, Located, TrackDrafts, values};
 use crate::problem_kind::ProblemKind;
 use crate::validate::notification;
 
@@ -78,29 +78,90 @@ impl InstanceValidator<'_, '_> {
         let receive_buffer =
             packets::receive_buffer(&self.draft, basics, &authentication, self.global, self.context);
         let accept = self.accept();
-        let Self { mut draft, global, basics: Basics { strict, .. }, .. } = self;
-        let unvalidated = draft.take_instance(vrid, advert_interval);
+        let Self { draft, global, basics: Basics { strict, .. }, .. } = self;
+        let InstanceDraft {
+            name,
+            interface,
+            vrf,
+            source,
+            track_src_ip,
+            v3_checksum_as_v2,
+            notify,
+            garp,
+            skip_check_adv_addr,
+            use_vmac_addr,
+            addresses,
+            excluded,
+            promote_secondaries,
+            reset_connections,
+            routes,
+            rules,
+            dont_track_primary,
+            tracks,
+            // The parser and the validation steps have already applied these fields.
+            vrid: _,
+            vrid_given: _,
+            family: _,
+            state: _,
+            priority: _,
+            advert_int: _,
+            version: _,
+            down_timer_adverts: _,
+            nopreempt: _,
+            preempt_delay: _,
+            unicast: _,
+            peers: _,
+            unicast_ttl: _,
+            check_unicast_src: _,
+            unicast_fault_no_peer: _,
+            mcast_dst_ip: _,
+            auth_type: _,
+            auth_pass: _,
+            old_unicast_checksum: _,
+            receive_buffer: _,
+            listed: _,
+            no_virtual_ipaddress: _,
+            linkbeat_polling: _,
+            lower_prio_no_advert: _,
+            higher_prio_send_advert: _,
+            owner_ignore_adverts: _,
+            strict: _,
+            accept: _,
+            vmac: _,
+            vmac_mac: _,
+            ipvlan: _,
+            own: _,
+            grouped: _,
+            address_vmacs: _,
+            hmac: _,
+            vmac_xmit_base: _,
+            timer_expired_backup: _,
+            sync_interface: _,
+        } = draft;
+        let TrackDrafts { interfaces, scripts, files, processes, bfds } = tracks;
         Some(VrrpInstance {
-            name: draft.name.value,
+            name: name.value,
+            vrid,
+            advert_interval,
             family: basics.family,
-            interface: draft.interface.map(|interface| interface.value),
+            interface: interface.map(|interface| interface.value),
             xmit_base: own.xmit_base,
             own_interface: own.of_instance.map(Box::new),
             address_interfaces: own.of_addresses,
-            vrf: draft.vrf.map(|vrf| vrf.value),
+            vrf: vrf.map(|vrf| vrf.value),
             initial_state: basics.state,
             priority: basics.priority,
             down_timer_adverts,
             preemption,
             transport,
-            track_source: draft.track_src_ip && draft.source.is_some(),
-            source: draft.source.map(|source| source.value).or(own.source),
+            track_source: track_src_ip && source.is_some(),
+            source: source.map(|source| source.value).or(own.source),
             authentication,
             authentication_unusable,
-            v3_checksum_as_v2: draft.v3_checksum_as_v2.unwrap_or(global.v3_checksum_as_v2),
-            notify: Arc::new(notification::complete(draft.notify, global)),
-            announce: announce::schedule(draft.garp, &global.garp, strict),
-            skip_check_adv_addr: draft.skip_check_adv_addr || global.skip_check_adv_addr,
+            v3_checksum_as_v2: v3_checksum_as_v2.unwrap_or(global.v3_checksum_as_v2),
+            notify: Arc::new(notification::complete(notify, global)),
+            announce: announce::schedule(garp, &global.garp, strict),
+            skip_check_adv_addr: skip_check_adv_addr || global.skip_check_adv_addr,
             lower_prio_no_advert,
             higher_prio_send_advert,
             owner_ignore_adverts,
@@ -108,7 +169,19 @@ impl InstanceValidator<'_, '_> {
             strict,
             accept,
             receive_buffer,
-            ..unvalidated
+            vmac_for_addresses: use_vmac_addr,
+            addresses: values(addresses),
+            excluded: values(excluded),
+            promote_secondaries: promote_secondaries.is_some(),
+            reset_connections,
+            routes,
+            rules,
+            dont_track_primary,
+            track_interfaces: values(interfaces),
+            track_scripts: values(scripts),
+            track_files: values(files),
+            track_processes: values(processes),
+            track_bfds: values(bfds),
         })
     }
 
