@@ -15,7 +15,7 @@ use super::read::read_from;
 use super::source;
 use super::source::memory::Memory;
 use super::text::Position;
-use super::{Excerpt, Level, Reading, Request};
+use super::{Excerpt, Reading, Request};
 
 /// Asserts that every byte of every logical line maps to a position in a physical line.
 ///
@@ -113,12 +113,5 @@ fn assert_sound(model: &Model) {
 }
 
 fn request() -> Request<'static> {
-    Request {
-        file: Path::new(Memory::MAIN),
-        config_id: "node1",
-        strict_includes: false,
-        level: Level::Offline,
-        vrrp_only: false,
-        namespace: None,
-    }
+    Request { config_id: "node1", ..Request::offline(Path::new(Memory::MAIN)) }
 }
