@@ -1,7 +1,6 @@
 //! Gratuitous ARP and unsolicited neighbour advertisements, as captured at the other end of the link.
 
 use std::cell::Cell;
-use std::collections::HashSet;
 use std::future::poll_fn;
 use std::net::IpAddr;
 use std::pin::pin;
@@ -116,7 +115,7 @@ fn a_claim_to_a_vip_is_received_and_other_traffic_causes_no_wake_up() {
                 assert!(poll_count.get() <= 4, "polled {} times", poll_count.get());
             }
             // An empty set of addresses must be accepted too.
-            claims.listen_for(HashSet::new()).unwrap();
+            claims.listen_for(Box::default()).unwrap();
         });
     });
 }

@@ -271,7 +271,7 @@ impl Addresses {
 
     /// Checks that no removed address is among those `present` on the host, and removes any such address
     /// again.
-    pub fn verify<'a>(&mut self, now: Instant, present: impl Iterator<Item = &'a LinkAddress>) {
+    pub fn verify(&mut self, now: Instant, present: impl Iterator<Item = LinkAddress>) {
         let removed = self.pending_removals.take();
         let mut left = Vec::new();
         for found in present {

@@ -50,7 +50,12 @@ impl OwnRemovals {
 
     /// Records the kernel's notification of a new address. Returns whether this process was waiting for it.
     pub(crate) fn confirm_addition(&self, address: &LinkAddress) -> bool {
-        self.0.borrow_mut().added.remove(&key_of(address))
+        let added = &mut self.0.borrow_mut().added;
+        let was_waiting = added.remove(&key_of(address));
+        if added.is_empty() {
+            added.shrink_to_fit();
+        }
+        was_waiting
     }
 
     /// Takes the addresses that this process has added and whose netlink notification has not arrived.

@@ -20,13 +20,17 @@ pub(super) struct PendingRemovals {
 impl PendingRemovals {
     /// Records an address that has just been removed, in order to verify later that it is gone.
     pub(super) fn push(&mut self, placed: &InterfaceAddress) {
-        self.waiting.insert(key(placed), placed.clone());
+        self.waiting.insert(placed.key(), placed.clone());
         self.at = None;
     }
 
     /// Stops verifying that an address has been removed, because it is being added again.
     pub(super) fn forget(&mut self, placed: &InterfaceAddress) {
-        self.waiting.remove(&key(placed));
+        self.waiting.remove(&placed.key());
+        if self.waiting.is_empty() {
+            // No verification will follow to free the table, which held every VIP at startup.
+            self.waiting.shrink_to_fit();
+        }
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
@@ -49,8 +53,4 @@ impl PendingRemovals {
         self.at = Some(now + self.backoff.next_pause());
         is_first
     }
-}
-
-fn key(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
-    (placed.interface, placed.address.prefix.address())
 }

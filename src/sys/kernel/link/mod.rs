@@ -53,7 +53,7 @@ impl LinkMonitor {
             resync: Resync::of("all interfaces and addresses"),
         };
         monitor.resynchronise()?;
-        let initial = monitor.changes.drain(..).collect();
+        let initial = std::mem::take(&mut monitor.changes).into();
         Ok((monitor, initial))
     }
 
@@ -124,7 +124,7 @@ impl LinkMonitor {
 
     /// Returns the host's current IP addresses. Pending notifications are read first; [`Self::next`] still reports
     /// them.
-    pub fn addresses(&mut self) -> impl Iterator<Item = &LinkAddress> {
+    pub fn addresses(&mut self) -> impl Iterator<Item = LinkAddress> {
         while self.read() {}
         self.classify_removals();
         self.table.addresses()

@@ -14,7 +14,14 @@ use crate::kernel::netlink::{address_of, link_of};
 #[derive(Default)]
 pub(super) struct Table {
     links: HashMap<IfIndex, Link>,
-    addresses: HashMap<AddressKey, LinkAddress>,
+    addresses: HashMap<AddressKey, AddressState>,
+}
+
+/// The fields of a [`LinkAddress`] that are not in its key.
+#[derive(Clone, Copy, Default, PartialEq)]
+struct AddressState {
+    secondary: bool,
+    tentative: bool,
 }
 
 impl Table {
@@ -50,8 +57,11 @@ impl Table {
         }
     }
 
-    pub(super) fn addresses(&self) -> impl Iterator<Item = &LinkAddress> {
-        self.addresses.values()
+    pub(super) fn addresses(&self) -> impl Iterator<Item = LinkAddress> {
+        self.addresses.iter().map(|(&(interface, address, prefix_len), state)| {
+            let AddressState { secondary, tentative } = *state;
+            LinkAddress { interface, address, prefix_len, secondary, tentative }
+        })
     }
 
     /// Replaces the cached interfaces and addresses by a netlink dump. Adds the differences to `changes`, removals
@@ -67,12 +77,10 @@ impl Table {
         // An address that we added and another process removed must be reported as gone, even if both
         // notifications were lost.
         for key in own.take_unconfirmed().into_iter().filter(|key| !present.contains(key)) {
-            let (interface, address, prefix_len) = key;
-            let added = LinkAddress { interface, address, prefix_len, secondary: false, tentative: false };
-            self.addresses.entry(key).or_insert(added);
+            self.addresses.entry(key).or_default();
         }
         let gone: Vec<LinkAddress> =
-            self.addresses.values().filter(|address| !present.contains(&key_of(address))).copied().collect();
+            self.addresses().filter(|address| !present.contains(&key_of(address))).collect();
         for address in gone {
             changes.extend(self.drop_address(&address, own));
         }
@@ -93,8 +101,7 @@ impl Table {
 
     /// Removes an interface and its remaining addresses from the cache, and adds these removals to `changes`.
     fn drop_link(&mut self, index: IfIndex, own: &OwnRemovals, changes: &mut VecDeque<LinkChange>) {
-        let left: Vec<LinkAddress> =
-            self.addresses.values().filter(|address| address.interface == index).copied().collect();
+        let left: Vec<LinkAddress> = self.addresses().filter(|address| address.interface == index).collect();
         for address in left {
             changes.extend(self.drop_address(&address, own));
         }
@@ -102,8 +109,9 @@ impl Table {
     }
 
     fn put_address(&mut self, address: LinkAddress) -> Option<LinkChange> {
-        let before = self.addresses.insert(key_of(&address), address);
-        (before != Some(address)).then_some(LinkChange::Address(address))
+        let state = AddressState { secondary: address.secondary, tentative: address.tentative };
+        let before = self.addresses.insert(key_of(&address), state);
+        (before != Some(state)).then_some(LinkChange::Address(address))
     }
 
     fn drop_address(&mut self, gone: &LinkAddress, own: &OwnRemovals) -> Option<LinkChange> {

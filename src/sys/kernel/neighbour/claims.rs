@@ -5,7 +5,7 @@
 //! everything if no address is held: closing a packet socket blocks for milliseconds (an RCU grace period),
 //! which could delay adverts.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::net::IpAddr;
 use std::os::fd::{AsRawFd, OwnedFd};
@@ -32,7 +32,8 @@ const MESSAGE: usize = 512;
 /// Listens for conflicting address claims on the links where this node holds virtual IPs.
 #[derive(Default)]
 pub struct Claims {
-    held: HashSet<(IfIndex, IpAddr)>,
+    /// The watched addresses in ascending order.
+    held: Box<[(IfIndex, IpAddr)]>,
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
     received: VecDeque<(IfIndex, ReceivedClaim)>,
@@ -45,7 +46,8 @@ impl Claims {
     ///
     /// # Errors
     /// The kernel rejected a socket or its filter. Missing IPv6 support is not an error.
-    pub fn listen_for(&mut self, held: HashSet<(IfIndex, IpAddr)>) -> io::Result<()> {
+    pub fn listen_for(&mut self, mut held: Box<[(IfIndex, IpAddr)]>) -> io::Result<()> {
+        held.sort_unstable();
         if held == self.held {
             return Ok(());
         }
@@ -78,7 +80,7 @@ impl Claims {
     fn read_sockets(&mut self) {
         let Self { held, arp, na, received, paused_until } = self;
         let mut on_claim = |interface, claim: Option<ReceivedClaim>| {
-            let ours = |new: &ReceivedClaim| held.contains(&(interface, new.claim.address));
+            let ours = |new: &ReceivedClaim| held.binary_search(&(interface, new.claim.address)).is_ok();
             let new = claim.filter(ours).map(|claim| (interface, claim));
             received.extend(new.filter(|claim| !received.contains(claim)));
         };
