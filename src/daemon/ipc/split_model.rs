@@ -6,7 +6,7 @@ use rustc_hash::{FxHashMap, FxHashSet};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
 use vrrpd_config::BaseModel;
-use vrrpd_model::config::{GlobalDefs, Model, NotifyScripts, Test, VrrpInstance, VrrpScript};
+use vrrpd_model::config::{GlobalDefs, Model, Test, VrrpInstance, VrrpScript};
 use vrrpd_sys::kernel;
 
 use crate::daemon::ipc::state_file::build_hash;
@@ -133,14 +133,12 @@ impl Instances {
         &self,
         running: impl Iterator<Item = Option<Arc<VrrpInstance>>>,
     ) -> Vec<Arc<VrrpInstance>> {
-        let mut scripts = Arc::<NotifyScripts>::default();
+        let (mut scripts, mut interface) = (Arc::default(), None);
         let mut new = |bytes| {
             let mut instance: VrrpInstance = unpack(bytes);
-            // Adjacent instances usually have identical notify scripts, or none, so they share them.
-            if instance.notify == scripts {
-                instance.notify = scripts.clone();
-            }
-            scripts = instance.notify.clone();
+            // Adjacent instances usually have the same interface and the same notify scripts, or none.
+            share(&mut instance.notify, &mut scripts);
+            share(&mut instance.interface, &mut interface);
             Arc::new(instance)
         };
         self.0.iter().zip(running).map(|(bytes, running)| running.unwrap_or_else(|| new(bytes))).collect()
@@ -155,8 +153,15 @@ impl Instances {
     }
 }
 
+/// Makes the reference-counted `value` share the allocation of `previous` if they are equal, and otherwise replaces
+/// `previous`.
+fn share<T: Clone + PartialEq>(value: &mut T, previous: &mut T) {
+    if value == previous { value.clone_from(previous) } else { previous.clone_from(value) }
+}
+
 #[cfg(test)]
 mod tests {
+    use vrrpd_model::config::NotifyScripts;
     use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
 
     use super::*;

@@ -1,6 +1,7 @@
 //! Interface indexes, interface names and MAC addresses.
 
 use std::fmt;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -23,7 +24,7 @@ impl IfIndex {
 /// An interface name: 1 to 15 bytes without `/`, `:` or white space (`IFNAMSIZ`).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
-pub struct IfName(Box<str>);
+pub struct IfName(Arc<str>);
 
 impl IfName {
     /// Maximum length of an interface name in bytes.
@@ -51,7 +52,7 @@ impl TryFrom<String> for IfName {
 
 impl From<IfName> for String {
     fn from(name: IfName) -> Self {
-        name.0.into()
+        name.as_str().to_owned()
     }
 }
 
