@@ -124,7 +124,7 @@ impl Reporter {
             (state != ReplayState::default()).then(|| (instance.settings().key(), state))
         };
         let states: HashMap<_, _> = engine.ids().zip(engine.instances()).filter_map(changed).collect();
-        self.replay_changed.clear();
+        self.replay_changed = FxHashSet::default();
         if !states.is_empty() {
             self.queue(FromVrrp::ReplayStates(states));
         }

@@ -56,6 +56,9 @@ const DUMP_TIMEOUT: Duration = Duration::from_secs(1);
 const REPORT_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long a termination signal waits for [`ToVrrp::Stop`] if there are BFD sessions.
 const SIGNAL_DELAY: Duration = Duration::from_secs(1);
+/// Number of actions after which free heap memory is returned to the kernel. When thousands of instances change state,
+/// their queued jobs, log lines and reports briefly take megabytes.
+const ACTIONS_PER_TRIM: usize = 2048;
 
 /// Runs the VRRP process until it is stopped or the supervisor exits. Returns the exit status.
 pub(crate) fn run(name: ProgramName, log: &LogSettings) -> Exit {
@@ -123,6 +126,8 @@ struct Worker {
     has_log_backlog: bool,
     /// The thread that writes the log file. It is dropped after `driver`, so that the last messages are written.
     log_thread: Option<LogThread>,
+    /// Number of actions that the executor has received since free heap memory was last returned to the kernel.
+    untrimmed_actions: usize,
 }
 
 /// What ended a wait of the event loop.
@@ -144,6 +149,7 @@ enum Wake {
 }
 
 impl Worker {
+    /// Returns the worker in a box, because each future that it passes through would otherwise hold a copy of it.
     async fn start(
         start: Start,
         sender: Sender<FromVrrp>,
@@ -151,7 +157,7 @@ impl Worker {
         sessions: Listener,
         probes: ProbeResults,
         hang_timer: HangTimer,
-    ) -> io::Result<Self> {
+    ) -> io::Result<Box<Self>> {
         let (mut config, fingerprints) = start.config.unpack_after(&Default::default());
         // The serialized configuration must be freed before the heap is trimmed.
         drop(start.config);
@@ -176,7 +182,7 @@ impl Worker {
         let (watches, tracked) = Watches::start(&model);
         let mut engine = Engine::new(model, kernel::now());
         engine.set_virtual_services(virtual_servers);
-        let mut worker = Self {
+        let mut worker = Box::new(Self {
             driver: Driver::new(engine, sockets, log)?,
             executor,
             saved,
@@ -196,7 +202,8 @@ impl Worker {
             delayed_stop: None,
             has_log_backlog: true,
             log_thread,
-        };
+            untrimmed_actions: 0,
+        });
         let engine = worker.driver.engine();
         worker.probes.configure(engine);
         worker.reporter.set_identities(engine, Identity::of_all(&engine.model().instances));
@@ -470,6 +477,10 @@ impl Worker {
         self.report();
         self.saved.states().heartbeat(kernel::now());
         self.has_log_backlog = self.driver.write_log();
+        if self.untrimmed_actions >= ACTIONS_PER_TRIM && self.is_idle() {
+            self.untrimmed_actions = 0;
+            os::trim_heap();
+        }
         if self.is_retiring
             && self.queued_scripts != QueuedScripts::Unsaved
             && !self.has_log_backlog
@@ -482,6 +493,14 @@ impl Worker {
             // Any other exit would tell a supervisor that is stopping that the VIPs have been released.
             signals::raise_sigkill();
         }
+    }
+
+    /// Whether no reload step, kernel change, log line or report is queued.
+    fn is_idle(&self) -> bool {
+        !self.driver.engine().is_reloading()
+            && self.executor.is_backlog_empty()
+            && !self.has_log_backlog
+            && !self.reporter.is_blocked()
     }
 
     fn handle_packets_and_timers(&mut self) {
@@ -538,6 +557,7 @@ impl Worker {
         loop {
             self.save_takeovers();
             self.driver.drain_actions(|action, driver| {
+                self.untrimmed_actions = self.untrimmed_actions.saturating_add(1);
                 self.saved.record(&action);
                 self.reporter.record(&action, driver.engine());
                 results.extend(self.executor.perform(action, driver, self.saved.states()));
