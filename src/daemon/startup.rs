@@ -212,12 +212,12 @@ fn resume_after_exec(
 }
 
 fn run_supervisor(options: &Options, prepare: impl FnOnce() -> io::Result<Startup>) -> Result<(), Exit> {
-    runtime()?.block_on(async {
-        let supervisor = prepare().and_then(|startup| Supervisor::new(options, startup));
-        let supervisor =
-            supervisor.map_err(|error| fatal(format!("cannot start the VRRP process: {error}")))?;
-        supervisor.supervise().await
-    })
+    let runtime = runtime()?;
+    let _context = runtime.enter();
+    // Boxed, because the future would otherwise hold several copies of this large value.
+    let supervisor = prepare().and_then(|startup| Supervisor::new(options, startup)).map(Box::new);
+    let supervisor = supervisor.map_err(|error| fatal(format!("cannot start the VRRP process: {error}")))?;
+    runtime.block_on(supervisor.supervise())
 }
 
 /// Reads the configuration in a child process. Returns `None` if the daemon is asked to stop meanwhile.

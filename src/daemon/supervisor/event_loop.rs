@@ -192,7 +192,7 @@ impl<'a> Supervisor<'a> {
     }
 
     /// Runs until the daemon is stopped or gives up, then sends the remaining notifications. An error is the exit status.
-    pub(crate) async fn supervise(mut self) -> Result<(), Exit> {
+    pub(crate) async fn supervise(mut self: Box<Self>) -> Result<(), Exit> {
         let result = self.run().await;
         if let Some(inherited) = self.upgrade.inherited() {
             inherited.dismiss_rollback_process();
