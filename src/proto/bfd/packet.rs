@@ -3,6 +3,8 @@
 use std::fmt;
 use std::time::Duration;
 
+use nom::Parser;
+use nom::number::complete::{be_u8, be_u32};
 use serde::{Deserialize, Serialize};
 
 /// Length of a BFD control packet. vrrpd does not support the optional authentication section.
@@ -53,7 +55,6 @@ impl fmt::Display for State {
 
 /// Why a BFD session last left the Up state. The variants are in the order of their wire codes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-
 pub enum Diagnostic {
     #[default]
     None,
@@ -115,10 +116,11 @@ pub struct Packet {
 }
 
 /// Why a received BFD packet is discarded. The variants are in validation order.
+///
+/// The messages are labels in `keepalived_bfd.data`, so they must keep their wording.
 #[derive(
     Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize, thiserror::Error,
 )]
-
 pub enum PacketError {
     #[error("its length is not that of a packet")]
     Length,
@@ -149,11 +151,12 @@ impl Packet {
     /// # Errors
     /// The first check that fails, in keepalived's order.
     pub fn decode(bytes: &[u8]) -> Result<(Self, bool), PacketError> {
-        let number = |at: usize| {
-            let word = bytes.get(at..at + 4).and_then(|word| word.try_into().ok());
-            word.map(u32::from_be_bytes).ok_or(PacketError::Length)
-        };
-        let &[first, flags, multiplier, length, ..] = bytes else { return Err(PacketError::Length) };
+        let truncated = |_: nom::Err<()>| PacketError::Length;
+        let interval = || be_u32.map(|micros| Duration::from_micros(micros.into()));
+        let (rest, (first, flags, multiplier, length)) =
+            (be_u8, be_u8, be_u8, be_u8).parse(bytes).map_err(truncated)?;
+        let (_, (my_discriminator, your_discriminator, desired_tx, required_rx)) =
+            (be_u32, be_u32, interval(), interval()).parse(rest).map_err(truncated)?;
         // Bytes after the packet are padding (RFC 5880 §6.8.6, RFC 9764).
         if !(LENGTH..=bytes.len()).contains(&usize::from(length)) {
             return Err(PacketError::Length);
@@ -167,11 +170,11 @@ impl Packet {
         if flags & MULTIPOINT != 0 {
             return Err(PacketError::Multipoint);
         }
-        let (mine, yours, state) = (number(4)?, number(8)?, State::from_bits(flags >> 6));
-        if mine == 0 {
+        let state = State::from_bits(flags >> 6);
+        if my_discriminator == 0 {
             return Err(PacketError::NoSender);
         }
-        if yours == 0 && !matches!(state, State::Down | State::AdminDown) {
+        if your_discriminator == 0 && !matches!(state, State::Down | State::AdminDown) {
             return Err(PacketError::NoReceiver);
         }
         if flags & (POLL | FINAL) == POLL | FINAL {
@@ -181,7 +184,6 @@ impl Packet {
         // get new variants.
         let entry = Diagnostic::ALL.get(usize::from(first & 0x1f));
         let diagnostic = entry.map_or(Diagnostic::None, |(diagnostic, _)| *diagnostic);
-        let interval = |at| number(at).map(|micros| Duration::from_micros(micros.into()));
         let packet = Self {
             diagnostic,
             state,
@@ -189,10 +191,10 @@ impl Packet {
             is_final: flags & FINAL != 0,
             demand: flags & DEMAND != 0,
             multiplier,
-            my_discriminator: mine,
-            your_discriminator: yours,
-            desired_tx: interval(12)?,
-            required_rx: interval(16)?,
+            my_discriminator,
+            your_discriminator,
+            desired_tx,
+            required_rx,
         };
         Ok((packet, flags & AUTHENTICATION != 0))
     }

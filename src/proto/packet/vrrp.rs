@@ -7,8 +7,9 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 use std::time::Duration;
 
-use nom::Parser;
 use nom::bytes::complete::take;
+use nom::number::complete::{be_u8, be_u16};
+use nom::{IResult, Parser};
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, Version, Vrid, WirePriority};
 
 use super::Datagram;
@@ -198,13 +199,33 @@ struct Header {
     vrid: u8,
     priority: u8,
     count: u8,
-    /// Bytes 4 and 5 of the VRRP header. In VRRPv2 they are the authentication type and the interval in
-    /// seconds; in VRRPv3, four reserved bits and the interval in centiseconds.
-    fifth_and_sixth: u16,
+    /// The authentication type. In VRRPv3 this byte belongs to the interval.
+    auth_type: u8,
+    /// The advert interval: seconds in VRRPv2, and centiseconds in VRRPv3.
+    interval: u16,
     checksum: u16,
 }
 
 impl Header {
+    #[inline]
+    fn parse(input: &[u8]) -> IResult<&[u8], Self, ()> {
+        let (input, (version, kind)) = be_u8.map(|byte| (byte >> 4, byte & 0x0f)).parse(input)?;
+        let (input, (vrid, priority, count)) = (be_u8, be_u8, be_u8).parse(input)?;
+        let (input, (interval, checksum)) = (be_u16, be_u16).parse(input)?;
+        let [auth_type, seconds] = interval.to_be_bytes();
+        // The reserved bits of VRRPv3 are ignored (RFC 9568 §5.2.6).
+        let interval =
+            if version == Version::V2.number() { seconds.into() } else { interval & Centiseconds::MAX };
+        Ok((input, Self { version, kind, vrid, priority, count, auth_type, interval, checksum }))
+    }
+
+    /// Parses the address list that follows this header.
+    fn parse_addresses<'a>(&self, family: Family, input: &'a [u8]) -> IResult<&'a [u8], Listing<'a>, ()> {
+        take(usize::from(self.count) * family.address_len())
+            .map(|bytes| Listing::new(family, bytes))
+            .parse(input)
+    }
+
     /// Returns the message length that follows from the version and address count.
     fn message_len(&self, family: Family) -> usize {
         let authenticated = self.version == Version::V2.number() && family == Family::V4;
@@ -213,21 +234,9 @@ impl Header {
     }
 }
 
+#[inline]
 fn header(payload: &[u8]) -> Result<(&[u8], Header), DecodeError> {
-    let fields = take::<_, _, ()>(HEADER_LEN).parse(payload);
-    let Ok((rest, &[first, vrid, priority, count, fifth, sixth, high, low])) = fields else {
-        return Err(DecodeError::Truncated { got: payload.len(), need: HEADER_LEN });
-    };
-    let header = Header {
-        version: first >> 4,
-        kind: first & 0x0f,
-        vrid,
-        priority,
-        count,
-        fifth_and_sixth: u16::from_be_bytes([fifth, sixth]),
-        checksum: u16::from_be_bytes([high, low]),
-    };
-    Ok((rest, header))
+    Header::parse(payload).map_err(|_| DecodeError::Truncated { got: payload.len(), need: HEADER_LEN })
 }
 
 /// Returns the VRID of a packet without validating anything else.
@@ -236,8 +245,7 @@ fn header(payload: &[u8]) -> Result<(&[u8], Header), DecodeError> {
 /// [`DecodeError::Truncated`] if the header is incomplete, [`DecodeError::Vrid`] if the VRID is 0.
 #[inline]
 pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
-    let truncated = DecodeError::Truncated { got: payload.len(), need: HEADER_LEN };
-    let [_, vrid, ..] = *payload.first_chunk::<HEADER_LEN>().ok_or(truncated)?;
+    let (_, Header { vrid, .. }) = header(payload)?;
     Vrid::new(vrid).ok_or(DecodeError::Vrid(vrid))
 }
 
@@ -245,9 +253,7 @@ pub fn vrid(payload: &[u8]) -> Result<Vrid, DecodeError> {
 /// packet is truncated or not an advert.
 pub fn peek<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> {
     let (rest, header) = header(datagram.payload).ok()?;
-    let family = Family::of(datagram.source);
-    let addresses = rest.get(..usize::from(header.count) * family.address_len())?;
-    let listing = Listing::new(family, addresses);
+    let (_, listing) = header.parse_addresses(Family::of(datagram.source), rest).ok()?;
     (header.kind == ADVERTISEMENT).then_some((WirePriority::from_byte(header.priority), listing))
 }
 
@@ -256,9 +262,9 @@ pub fn peek<'a>(datagram: &Datagram<'a>) -> Option<(WirePriority, Listing<'a>)> 
 pub fn stated_interval(datagram: &Datagram<'_>) -> Duration {
     match header(datagram.payload) {
         Ok((_, header)) if header.version == Version::V2.number() => {
-            Duration::from_secs((header.fifth_and_sixth & 0xff).into())
+            Duration::from_secs(header.interval.into())
         }
-        Ok((_, header)) => Duration::from_millis(u64::from(header.fifth_and_sixth & Centiseconds::MAX) * 10),
+        Ok((_, header)) => Duration::from_millis(u64::from(header.interval) * 10),
         Err(_) => Duration::ZERO,
     }
 }
@@ -285,17 +291,19 @@ pub fn decode<'a>(
     let (rest, header) = header(datagram.payload)?;
     let vrid = Vrid::new(header.vrid).ok_or(DecodeError::Vrid(header.vrid))?;
     check_presence(datagram, requirements)?;
-    let (message, trailer) = message(datagram.payload, &header, requirements)?;
+    let message_len = header.message_len(requirements.family);
+    let wrong_length = DecodeError::Length { got: datagram.payload.len(), want: message_len };
+    let (after_list, listing) =
+        header.parse_addresses(requirements.family, rest).map_err(|_| wrong_length)?;
+    let (message, trailer) = message(datagram.payload, message_len, requirements).ok_or(wrong_length)?;
     check_hop_limit(datagram, requirements)?;
     let want = requirements.interval.version().number();
     if header.version != want {
         return Err(DecodeError::Version { got: header.version, want });
     }
     let mut freshness = check_trailer(datagram, requirements, message, trailer)?;
-    let list_len = usize::from(header.count) * requirements.family.address_len();
-    let (addresses, after_list) = rest.split_at(list_len);
     if requirements.interval.version() == Version::V2 {
-        check_type(header.fifth_and_sixth, &requirements.proof)?;
+        check_auth_type(header.auth_type, &requirements.proof)?;
         match requirements.proof {
             // IPv6 VRRPv2 packets have an authentication type but no authentication data.
             RequiredAuthentication::Pass(password) if requirements.family == Family::V4 => {
@@ -309,7 +317,7 @@ pub fn decode<'a>(
             | RequiredAuthentication::Trailer(_) => {}
         }
     }
-    let interval = interval(header.fifth_and_sixth, requirements.interval)?;
+    let interval = interval(header.interval, requirements.interval)?;
     if header.kind != ADVERTISEMENT {
         return Err(DecodeError::Type(header.kind));
     }
@@ -328,7 +336,7 @@ pub fn decode<'a>(
         interval,
         form,
         freshness,
-        listing: Listing::new(requirements.family, addresses),
+        listing,
     })
 }
 
@@ -339,22 +347,19 @@ fn check_presence(datagram: &Datagram<'_>, requirements: &Requirements<'_>) -> R
     if datagram.sealed.is_some() == wanted { Ok(()) } else { Err(DecodeError::Header(HeaderError::Presence)) }
 }
 
-/// Splits the payload into the message and its HMAC trailer, dropping padding. The length must match the
-/// version and address count.
+/// Splits the payload into a message of `want` bytes and its HMAC trailer, dropping padding. Returns `None` if the
+/// payload has another length.
 fn message<'a>(
     payload: &'a [u8],
-    header: &Header,
+    want: usize,
     requirements: &Requirements<'_>,
-) -> Result<(&'a [u8], Option<&'a [u8]>), DecodeError> {
-    let want = header.message_len(requirements.family);
+) -> Option<(&'a [u8], Option<&'a [u8]>)> {
     let got = payload.len();
     let has_trailer =
         matches!(requirements.proof, RequiredAuthentication::Trailer(_)) && got == want + hmac_trailer::LEN;
-    match payload.split_at_checked(want) {
-        Some((message, trailer)) if has_trailer => Ok((message, Some(trailer))),
-        Some((message, _)) if got == want || is_padding(got, want, requirements) => Ok((message, None)),
-        Some(_) | None => Err(DecodeError::Length { got, want }),
-    }
+    let (message, rest) = payload.split_at_checked(want)?;
+    let is_valid = has_trailer || got == want || is_padding(got, want, requirements);
+    is_valid.then_some((message, has_trailer.then_some(rest)))
 }
 
 /// Whether a packet's excess bytes are padding. Short Ethernet and VLAN frames may carry padding inside the
@@ -397,9 +402,8 @@ fn check_trailer(
 }
 
 /// Checks the VRRPv2 authentication type (RFC 2338 §5.3.6).
-fn check_type(type_and_interval: u16, proof: &RequiredAuthentication<'_>) -> Result<(), DecodeError> {
-    let [got, _] = type_and_interval.to_be_bytes();
-    let want = proof.kind();
+fn check_auth_type(got: u8, required: &RequiredAuthentication<'_>) -> Result<(), DecodeError> {
+    let want = required.kind();
     if got > 2 {
         return Err(DecodeError::AuthenticationType(got));
     }
@@ -419,16 +423,13 @@ fn check_header(datagram: &Datagram<'_>, password: &Password, after: u32) -> Res
     sequence.map(Freshness::Sequence).map_err(DecodeError::Header)
 }
 
-/// Parses the advert interval. In VRRPv2 it must equal ours. In VRRPv3 it must be nonzero, and the reserved
-/// bits are ignored (RFC 9568 §5.2.6).
-fn interval(field: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeError> {
+/// Validates the advert interval of a packet with our VRRP version. In VRRPv2 it must equal ours, and in VRRPv3 it
+/// must be nonzero.
+fn interval(got: u16, own: AdvertInterval) -> Result<AdvertInterval, DecodeError> {
     match own {
-        AdvertInterval::V2(seconds) => {
-            let [_, got] = field.to_be_bytes();
-            let error = DecodeError::Interval { got: got.into(), want: seconds.get().into() };
-            if got == seconds.get() { Ok(own) } else { Err(error) }
-        }
-        AdvertInterval::V3(centiseconds) => Centiseconds::new(field & Centiseconds::MAX)
+        AdvertInterval::V2(seconds) if got == u16::from(seconds.get()) => Ok(own),
+        AdvertInterval::V2(seconds) => Err(DecodeError::Interval { got, want: seconds.get().into() }),
+        AdvertInterval::V3(centiseconds) => Centiseconds::new(got)
             .map(AdvertInterval::V3)
             .ok_or(DecodeError::Interval { got: 0, want: centiseconds.get() }),
     }
