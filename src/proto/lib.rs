@@ -16,4 +16,4 @@ pub mod track;
 pub mod vrrp;
 
 #[doc(hidden)]
-pub use packet::invariants::hold as check_packet_invariants;
+pub use packet::invariants::check as check_packet_invariants;

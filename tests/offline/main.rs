@@ -1,7 +1,8 @@
-//! Tests of the command line, the documentation and the source tree. They need no root, peer or network.
+//! Tests of the command line, library, documentation and source tree. They need no root, peer or network.
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
 mod command_line;
+mod deprecated_names;
 mod docs;
 mod tidy;

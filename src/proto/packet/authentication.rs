@@ -5,7 +5,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::authentication_header::HeaderSeal;
+use super::authentication_header::AhSigner;
 use super::hmac_trailer::{Stamp, TrailerKey, TrailerRequirements};
 use super::password::AUTH_DATA_LEN;
 
@@ -17,7 +17,7 @@ pub enum Authentication {
     /// VRRP authentication type 1: a plain text password, padded with zeros (RFC 2338 §5.3.6.2).
     Pass([u8; AUTH_DATA_LEN]),
     /// VRRP authentication type 2: an IP authentication header before the VRRP message (RFC 2338 §5.3.6.3).
-    Header(HeaderSeal),
+    Header(AhSigner),
     /// An `auth_hmac` trailer after the VRRP message. The authentication type is 0.
     Trailer(Arc<TrailerKey>, Stamp),
 }
@@ -88,7 +88,7 @@ impl fmt::Debug for Authentication {
         match self {
             Self::None => f.write_str("None"),
             Self::Pass(_) => f.write_str("Pass(..)"),
-            Self::Header(seal) => seal.fmt(f),
+            Self::Header(signer) => signer.fmt(f),
             Self::Trailer(_, stamp) => write!(f, "Trailer(.., {stamp:?})"),
         }
     }
@@ -101,7 +101,7 @@ impl fmt::Debug for RequiredAuthentication<'_> {
             Self::None => f.write_str("None"),
             Self::Pass(_) => f.write_str("Pass(..)"),
             Self::Header { after, .. } => write!(f, "Header(.., after {after})"),
-            Self::Trailer(proof) => proof.fmt(f),
+            Self::Trailer(requirements) => requirements.fmt(f),
         }
     }
 }

@@ -29,7 +29,7 @@ const SOURCE_AT: usize = 12;
 
 /// The key and sequence number from which an authentication header is computed.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub struct HeaderSeal {
+pub struct AhSigner {
     /// The password, padded with zeros, which is the HMAC key of the IP authentication header.
     pub password: [u8; AUTH_DATA_LEN],
     /// The sequence number to send in the IP authentication header, which protects against replay.
@@ -37,13 +37,13 @@ pub struct HeaderSeal {
 }
 
 /// Formats the authentication header settings without the password.
-impl fmt::Debug for HeaderSeal {
+impl fmt::Debug for AhSigner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Header(.., sequence {})", self.sequence)
     }
 }
 
-impl HeaderSeal {
+impl AhSigner {
     /// Writes the authentication header into a packet that consists of an IPv4 header without options,
     /// [`LEN`] reserved bytes and the VRRP message. A packet too short for both headers is left unchanged.
     pub fn fill(&self, packet: &mut [u8]) {
@@ -55,14 +55,14 @@ impl HeaderSeal {
         header[4..8].copy_from_slice(&ip[SOURCE_AT..SOURCE_AT + 4]);
         header[8..12].copy_from_slice(&self.sequence.to_be_bytes());
         let check =
-            check_value(&self.password, &SealedPacket { ip_header: ip, ip_options: &[], header, message });
+            check_value(&self.password, &AhPacket { ip_header: ip, ip_options: &[], header, message });
         header[CHECK_AT..].copy_from_slice(&check);
     }
 }
 
 /// The parts of a received packet that its authentication header covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SealedPacket<'a> {
+pub struct AhPacket<'a> {
     /// The IP header without its options.
     pub ip_header: &'a [u8; IP_HEADER],
     /// The options of the packet's IPv4 header.
@@ -103,8 +103,8 @@ pub enum HeaderError {
 ///
 /// # Errors
 /// The first check that fails, in keepalived's order.
-pub(super) fn check(packet: &SealedPacket<'_>, password: &Password, after: u32) -> Result<u32, HeaderError> {
-    let SealedPacket { ip_header, header, .. } = *packet;
+pub(super) fn check(packet: &AhPacket<'_>, password: &Password, after: u32) -> Result<u32, HeaderError> {
+    let AhPacket { ip_header, header, .. } = *packet;
     if header[0] != VRRP || header[1] != PAYLOAD_LEN {
         return Err(HeaderError::Malformed);
     }
@@ -123,7 +123,7 @@ pub(super) fn check(packet: &SealedPacket<'_>, password: &Password, after: u32) 
 }
 
 /// Computes the integrity check value of a packet. The packet's own check value counts as zero.
-fn check_value(password: &Password, packet: &SealedPacket<'_>) -> [u8; CHECK_LEN] {
+fn check_value(password: &Password, packet: &AhPacket<'_>) -> [u8; CHECK_LEN] {
     let mut immutable = *packet.ip_header;
     let multicast = immutable[16] >> 4 == 0xe;
     immutable[1] = 0;
@@ -140,6 +140,12 @@ fn check_value(password: &Password, packet: &SealedPacket<'_>) -> [u8; CHECK_LEN
     check.copy_from_slice(&mac.finalize().into_bytes()[..CHECK_LEN]);
     check
 }
+
+#[deprecated(note = "renamed to `AhSigner`")]
+pub type HeaderSeal = AhSigner;
+
+#[deprecated(note = "renamed to `AhPacket`")]
+pub type SealedPacket<'a> = AhPacket<'a>;
 
 #[cfg(test)]
 #[path = "authentication_header_tests.rs"]

@@ -65,7 +65,7 @@ fn the_header_is_keepalived_s_byte_by_byte() {
         ours[20..44].fill(0);
         // The kernel fills in the IP checksum later.
         ours[10..12].fill(0);
-        HeaderSeal { password: PASSWORD, sequence }.fill(&mut ours);
+        AhSigner { password: PASSWORD, sequence }.fill(&mut ours);
         assert_eq!(ours[20..44], packet[20..44], "{sequence}");
     }
 }
@@ -107,7 +107,7 @@ fn an_index_that_is_not_the_source_is_refused_although_the_check_value_is_right(
     let (ip, rest) = packet.split_first_chunk::<20>().unwrap();
     let mut header: [u8; LEN] = *rest.first_chunk().unwrap();
     header[CHECK_AT..].fill(0);
-    let parts = SealedPacket { ip_header: ip, ip_options: &[], header: &header, message: &rest[LEN..] };
+    let parts = AhPacket { ip_header: ip, ip_options: &[], header: &header, message: &rest[LEN..] };
     let check = check_value(&PASSWORD, &parts);
     packet[32..44].copy_from_slice(&check);
     assert_eq!(receive(&packet, 0), Err(DecodeError::Header(HeaderError::Index)));
@@ -139,8 +139,8 @@ fn a_packet_cut_short_anywhere_is_refused() {
 
 #[test]
 fn the_password_does_not_show() {
-    let seal = HeaderSeal { password: PASSWORD, sequence: 7 };
-    assert_eq!(format!("{seal:?}"), "Header(.., sequence 7)");
+    let signer = AhSigner { password: PASSWORD, sequence: 7 };
+    assert_eq!(format!("{signer:?}"), "Header(.., sequence 7)");
     assert_eq!(format!("{:?}", requirements(7, true).proof), "Header(.., after 7)");
 }
 
@@ -154,7 +154,7 @@ proptest! {
         if unicast {
             packet[16..20].copy_from_slice(&[10, 0, 0, 2]);
         }
-        HeaderSeal { password, sequence }.fill(&mut packet);
+        AhSigner { password, sequence }.fill(&mut packet);
         let proof = RequiredAuthentication::Header { password, after: sequence - 1 };
         let own = Requirements { proof, ..requirements(0, !unicast) };
         let decoded = |packet: &[u8]| decode(&ipv4_datagram(packet)?, &own).map(|received| received.freshness);

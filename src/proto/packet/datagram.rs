@@ -4,7 +4,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use super::DecodeError;
-use super::authentication_header::{self, SealedPacket};
+use super::authentication_header::{self, AhPacket};
 use super::checksum::{Sum, VRRP};
 
 /// A received VRRP packet whose IP header, and authentication header if any, have been parsed.
@@ -21,7 +21,7 @@ pub struct Datagram<'a> {
     /// The VRRP message, including any padding.
     pub payload: &'a [u8],
     /// The authentication header that preceded the message, with the data that it covers.
-    pub sealed: Option<SealedPacket<'a>>,
+    pub sealed: Option<AhPacket<'a>>,
     /// How long the packet was queued in the socket; zero if the kernel gave no timestamp.
     pub waited: Duration,
 }
@@ -73,7 +73,7 @@ pub fn ipv4_datagram(bytes: &[u8]) -> Result<Datagram<'_>, DecodeError> {
     };
     let claimed_len = datagram.claimed_len.checked_sub(ah.len()).ok_or(DecodeError::IpHeader)?;
     let message = payload.get(..claimed_len).unwrap_or(payload);
-    let sealed = Some(SealedPacket { ip_header: header, ip_options: options, header: ah, message });
+    let sealed = Some(AhPacket { ip_header: header, ip_options: options, header: ah, message });
     Ok(Datagram { claimed_len, payload, sealed, ..datagram })
 }
 

@@ -96,15 +96,15 @@ fn datagram<'a>(payload: &'a [u8], way: [&str; 2]) -> Datagram<'a> {
     Datagram::new(source, destination, payload)
 }
 
-fn proof<'d>(keys: &'d [Arc<TrailerKey>], unix: Duration) -> TrailerRequirements<'d> {
+fn trailer_rules<'d>(keys: &'d [Arc<TrailerKey>], unix: Duration) -> TrailerRequirements<'d> {
     TrailerRequirements { keys, unix, window: Some(WINDOW), after: None, may_be_missing: false }
 }
 
-fn requirements<'d>(golden: &Golden, proof: TrailerRequirements<'d>) -> Requirements<'d> {
+fn requirements<'d>(golden: &Golden, trailer_rules: TrailerRequirements<'d>) -> Requirements<'d> {
     Requirements {
         family: Family::V4,
         interval: golden.interval,
-        proof: RequiredAuthentication::Trailer(proof),
+        proof: RequiredAuthentication::Trailer(trailer_rules),
         multicast: golden.way[1] == "224.0.0.18",
         old_group: None,
     }
@@ -145,7 +145,7 @@ fn over_ipv6_the_hash_is_that_of_keepalived_s_vector_and_the_checksum_covers_the
     let own = Requirements {
         family: Family::V6,
         interval,
-        proof: RequiredAuthentication::Trailer(proof(&keys, seconds(0x6800_0000_8000_0000))),
+        proof: RequiredAuthentication::Trailer(trailer_rules(&keys, seconds(0x6800_0000_8000_0000))),
         multicast: false,
         old_group: None,
     };
@@ -167,9 +167,9 @@ fn a_packet_signed_by_keepalived_is_accepted_once() {
     let keys = keys();
     for golden in golden() {
         let payload = bytes(golden.hex);
-        let proof = proof(&keys, seconds(golden.stamp));
+        let trailer_rules = trailer_rules(&keys, seconds(golden.stamp));
         let received = |after| {
-            let own = requirements(&golden, TrailerRequirements { after, ..proof });
+            let own = requirements(&golden, TrailerRequirements { after, ..trailer_rules });
             decode(&datagram(&payload, golden.way), &own).map(|received| received.freshness)
         };
         let stamp = Stamp(golden.stamp);
@@ -189,7 +189,7 @@ fn trailer_errors_are_reported_in_keepalived_s_order() {
     let received = |change: &dyn Fn(&mut Vec<u8>), unix| {
         let mut payload = bytes(live.hex);
         change(&mut payload);
-        let own = requirements(live, proof(&keys, unix));
+        let own = requirements(live, trailer_rules(&keys, unix));
         decode(&datagram(&payload, live.way), &own).map(|received| received.freshness)
     };
     let trailer = |error| Err(DecodeError::Trailer(error));
@@ -207,7 +207,7 @@ fn trailer_errors_are_reported_in_keepalived_s_order() {
     }
     assert!(matches!(received(&flip(6), now), Err(DecodeError::Checksum { .. })), "the hash leaves it out");
     let elsewhere = bytes(live.hex);
-    let own = requirements(live, proof(&keys, now));
+    let own = requirements(live, trailer_rules(&keys, now));
     let foreign = decode(&datagram(&elsewhere, ["10.0.0.9", "224.0.0.18"]), &own);
     assert_eq!(foreign.map(|received| received.freshness), trailer(TrailerError::Hash));
 }
@@ -218,7 +218,7 @@ fn monotonic_mode_checks_only_the_order_of_timestamps() {
     let live = golden.last().unwrap();
     let payload = bytes(live.hex);
     let received = |window, after, unix| {
-        let own = requirements(live, TrailerRequirements { window, after, ..proof(&keys, unix) });
+        let own = requirements(live, TrailerRequirements { window, after, ..trailer_rules(&keys, unix) });
         decode(&datagram(&payload, live.way), &own).map(|received| received.freshness)
     };
     let (now, year) = (seconds(live.stamp), Duration::from_secs(31_536_000));
@@ -232,8 +232,10 @@ fn monotonic_mode_checks_only_the_order_of_timestamps() {
 fn a_trailer_may_be_missing_where_that_is_allowed_but_must_be_right_where_there_is_one() {
     let (keys, golden) = (keys(), golden());
     let live = golden.last().unwrap();
-    let own =
-        requirements(live, TrailerRequirements { may_be_missing: true, ..proof(&keys, seconds(live.stamp)) });
+    let own = requirements(
+        live,
+        TrailerRequirements { may_be_missing: true, ..trailer_rules(&keys, seconds(live.stamp)) },
+    );
     let mut payload = bytes(live.hex);
     let bare = decode(&datagram(&payload[..12], live.way), &own).map(|received| received.freshness);
     assert_eq!(bare, Ok(Freshness::None));
@@ -266,7 +268,7 @@ proptest! {
     #[test]
     fn no_trailer_makes_the_check_panic(message: Vec<u8>, trailer: Vec<u8>, stamp: u64) {
         let keys = keys();
-        let proof = TrailerRequirements { after: Some(Stamp(stamp)), ..proof(&keys, Duration::ZERO) };
-        prop_assert!(proof.check(IpAddr::from([10, 0, 0, 1]), &message, &trailer).is_err());
+        let trailer_rules = TrailerRequirements { after: Some(Stamp(stamp)), ..trailer_rules(&keys, Duration::ZERO) };
+        prop_assert!(trailer_rules.check(IpAddr::from([10, 0, 0, 1]), &message, &trailer).is_err());
     }
 }

@@ -21,7 +21,7 @@ const PEER6: IpAddr = IpAddr::V6(Ipv6Addr::new(0xfe80, 0, 0, 0, 0, 0, 0, 1));
 ///
 /// # Panics
 /// If a decoded advert does not survive a round trip, or a correct checksum is rejected.
-pub fn hold(bytes: &[u8]) {
+pub fn check(bytes: &[u8]) {
     let Some((settings, packet)) = bytes.split_first() else { return };
     let requirements = requirements(*settings, packet.first().copied().unwrap_or_default());
     if let Ok(datagram) = ipv4_datagram(packet) {

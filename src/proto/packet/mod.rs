@@ -16,7 +16,7 @@ mod password;
 pub mod vrrp;
 
 pub use authentication::{Authentication, Freshness, RequiredAuthentication};
-pub use authentication_header::{HeaderError, HeaderSeal, SealedPacket};
+pub use authentication_header::{AhPacket, AhSigner, HeaderError};
 pub use claim::{Claim, ClaimKind, ReceivedClaim, claim_by_arp, claim_by_na};
 pub use datagram::{Datagram, captured_datagram, ipv4_datagram};
 pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerRequirements};
@@ -26,4 +26,9 @@ pub use vrrp::{Addresses, Advert, ChecksumForm, DecodeError, ReceivedAdvert, Req
 /// The deprecated former name of [`RequiredAuthentication`]. Variants cannot be imported through a type alias.
 pub use authentication::RequiredAuthentication as Proof;
 #[expect(deprecated, reason = "part of the stable API")]
-pub use {hmac_trailer::TrailerProof, listing::in_words, vrrp::Demands, vrrp::Heard};
+pub use {
+    authentication_header::{HeaderSeal, SealedPacket},
+    hmac_trailer::TrailerProof,
+    listing::in_words,
+    vrrp::{Demands, Heard},
+};

@@ -106,7 +106,7 @@ impl Advert {
     ///
     /// Except for the HMAC trailer, `authentication` applies only to IPv4 VRRPv2. `form` applies only to IPv4
     /// VRRPv3. An authentication header is added later, once the IP header exists
-    /// ([`super::HeaderSeal::fill`]).
+    /// ([`super::AhSigner::fill`]).
     pub fn encode(
         &self,
         authentication: &Authentication,
@@ -390,11 +390,11 @@ fn check_trailer(
     trailer: Option<&[u8]>,
 ) -> Result<Freshness, DecodeError> {
     match (requirements.proof, trailer) {
-        (RequiredAuthentication::Trailer(proof), Some(trailer)) => {
-            let stamp = proof.check(datagram.source, message, trailer);
+        (RequiredAuthentication::Trailer(required), Some(trailer)) => {
+            let stamp = required.check(datagram.source, message, trailer);
             stamp.map(Freshness::Stamp).map_err(DecodeError::Trailer)
         }
-        (RequiredAuthentication::Trailer(proof), None) if !proof.may_be_missing => {
+        (RequiredAuthentication::Trailer(required), None) if !required.may_be_missing => {
             Err(DecodeError::Trailer(TrailerError::Missing))
         }
         _ => Ok(Freshness::None),
@@ -418,8 +418,8 @@ fn check_password(password: Password, after_list: &[u8]) -> Result<(), DecodeErr
 }
 
 fn check_header(datagram: &Datagram<'_>, password: &Password, after: u32) -> Result<Freshness, DecodeError> {
-    let sealed = datagram.sealed.ok_or(HeaderError::Presence);
-    let sequence = sealed.and_then(|sealed| authentication_header::check(&sealed, password, after));
+    let packet = datagram.sealed.ok_or(HeaderError::Presence);
+    let sequence = packet.and_then(|packet| authentication_header::check(&packet, password, after));
     sequence.map(Freshness::Sequence).map_err(DecodeError::Header)
 }
 

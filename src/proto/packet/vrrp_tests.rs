@@ -184,7 +184,7 @@ fn golden() -> Vec<Golden> {
 }
 
 /// Returns the authentication that a receiver with the same configuration requires.
-fn proof_of(authentication: &Authentication) -> RequiredAuthentication<'static> {
+fn required_for(authentication: &Authentication) -> RequiredAuthentication<'static> {
     match authentication {
         Authentication::Pass(password) => RequiredAuthentication::Pass(*password),
         Authentication::None | Authentication::Header(_) | Authentication::Trailer(..) => {
@@ -193,11 +193,11 @@ fn proof_of(authentication: &Authentication) -> RequiredAuthentication<'static> 
     }
 }
 
-fn golden_demands(golden: &Golden) -> Requirements<'static> {
+fn golden_requirements(golden: &Golden) -> Requirements<'static> {
     Requirements {
         family: golden.advert.addresses.family(),
         interval: golden.advert.interval,
-        proof: proof_of(&golden.authentication),
+        proof: required_for(&golden.authentication),
         multicast: ip(golden.destination).is_multicast(),
         old_group: None,
     }
@@ -218,7 +218,8 @@ fn adverts_of_keepalived_and_frr_are_decoded() {
     for golden in golden() {
         let payload = bytes(golden.hex);
         let received =
-            decode(&datagram(&payload, golden.source, golden.destination), &golden_demands(&golden)).unwrap();
+            decode(&datagram(&payload, golden.source, golden.destination), &golden_requirements(&golden))
+                .unwrap();
         assert_eq!(owned(&received, golden.advert.addresses.family()), golden.advert, "{}", golden.what);
         assert_eq!(received.form, golden.form, "{}", golden.what);
     }
@@ -428,7 +429,8 @@ proptest! {
         let mut wire = Vec::new();
         sent.encode(&authentication, form, source, destination, &mut wire);
         let datagram = Datagram::new(source, destination, &wire);
-        let requirements = Requirements { family, interval, proof: proof_of(&authentication), multicast: true, old_group: None };
+        let required = required_for(&authentication);
+        let requirements = Requirements { family, interval, proof: required, multicast: true, old_group: None };
         prop_assert_eq!(Priority::new(priority).is_none(), sent.priority == WirePriority::Release);
         prop_assert_eq!(owned(&decode(&datagram, &requirements).unwrap(), family), sent);
     }
@@ -445,7 +447,7 @@ proptest! {
         let _ = vrid(&payload);
         let _ = decode(&datagram(&payload, "10.0.0.1", GROUP4), &requirements);
         let _ = decode(&datagram(&payload, "fe80::1", GROUP6), &requirements);
-        crate::packet::invariants::hold(&payload);
+        crate::packet::invariants::check(&payload);
     }
 
     #[test]
@@ -462,7 +464,7 @@ proptest! {
 fn the_authentication_type_is_sent_over_ipv6() {
     // Found by fuzzing: over IPv6 the authentication type was required but not sent.
     let found = "07 2133960101213e660a00000f0000000000000064 0101010101010101 010101010101 01";
-    crate::packet::invariants::hold(&bytes(found));
+    crate::packet::invariants::check(&bytes(found));
 }
 
 #[test]

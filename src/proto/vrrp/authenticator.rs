@@ -15,7 +15,7 @@ use vrrpd_model::units::Instant;
 
 use super::last_stamps::LastStamps;
 use crate::packet::{
-    Authentication, Freshness, HeaderSeal, RequiredAuthentication, Stamp, TrailerKey, TrailerRequirements,
+    AhSigner, Authentication, Freshness, RequiredAuthentication, Stamp, TrailerKey, TrailerRequirements,
 };
 
 /// The number of AH sequence numbers that a restarted VRRP process skips, so that it repeats none that the
@@ -61,7 +61,7 @@ enum Kind {
 /// The state of `auth_type AH`.
 #[derive(Clone, Copy, Debug)]
 struct Header {
-    seal: HeaderSeal,
+    seal: AhSigner,
     /// The highest AH sequence number that a previous VRRP process may have used.
     skip_to: u32,
     /// Whether no advert has been sent or received yet, so that the sequence number of an earlier run is
@@ -251,7 +251,7 @@ impl Kind {
                 Self::Plain(Authentication::Pass(*password.wire_bytes()))
             }
             model::Authentication::Ah(password) => Self::Header(Header {
-                seal: HeaderSeal { password: *password.wire_bytes(), sequence: 0 },
+                seal: AhSigner { password: *password.wire_bytes(), sequence: 0 },
                 skip_to: 0,
                 is_fresh: true,
             }),

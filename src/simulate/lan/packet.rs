@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_proto::packet::authentication_header::{IP_HEADER, LEN};
-use vrrpd_proto::packet::{Advert, Authentication, ChecksumForm, Datagram, SealedPacket};
+use vrrpd_proto::packet::{Advert, AhPacket, Authentication, ChecksumForm, Datagram};
 
 /// The kernel's default TTL, for packets whose sender sets none.
 const DEFAULT_HOP_LIMIT: u8 = 64;
@@ -45,7 +45,7 @@ impl Packet {
 
     /// Returns the IP header and the authentication header if `authentication` is AH.
     fn ah_headers(&self, authentication: &Authentication) -> Option<([u8; IP_HEADER], [u8; LEN])> {
-        let (Authentication::Header(seal), IpAddr::V4(from), IpAddr::V4(to)) =
+        let (Authentication::Header(signer), IpAddr::V4(from), IpAddr::V4(to)) =
             (authentication, self.source, self.destination)
         else {
             return None;
@@ -56,7 +56,7 @@ impl Packet {
         whole[12..16].copy_from_slice(&from.octets());
         whole[16..20].copy_from_slice(&to.octets());
         whole.extend(&self.payload);
-        seal.fill(&mut whole);
+        signer.fill(&mut whole);
         let (ip, rest) = whole.split_first_chunk()?;
         Some((*ip, *rest.first_chunk()?))
     }
@@ -66,7 +66,7 @@ impl Packet {
         Datagram {
             hop_limit: self.hop_limit,
             waited,
-            sealed: self.headers.as_ref().map(|(ip_header, header)| SealedPacket {
+            sealed: self.headers.as_ref().map(|(ip_header, header)| AhPacket {
                 ip_header,
                 ip_options: &[],
                 header,

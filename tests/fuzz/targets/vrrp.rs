@@ -17,7 +17,7 @@ use vrrpd_proto::doctor::{Examination, Observation, Shell};
 use vrrpd_proto::engine::{Event, ListenTo};
 use vrrpd_proto::packet::vrrp::decode;
 use vrrpd_proto::packet::{
-    Addresses, Advert, Authentication, ChecksumForm, Datagram, HeaderSeal, ReceivedClaim,
+    Addresses, Advert, AhSigner, Authentication, ChecksumForm, Datagram, ReceivedClaim,
     RequiredAuthentication, Requirements, Stamp, TrailerKey, TrailerRequirements, authentication_header,
     captured_datagram, ipv4_datagram,
 };
@@ -91,14 +91,14 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
     let (&[vrid, priority, interval, sender, sequence, damage], addresses) = fields.split_first_chunk()?;
     let keys = [Arc::new(TrailerKey::new(1, KEY))];
     let unix = BOOT + host.node.now.since(Instant::ZERO);
-    let seal = HeaderSeal { password: PASSWORD, sequence: u32::from_be_bytes([sequence.max(1); 4]) };
+    let signer = AhSigner { password: PASSWORD, sequence: u32::from_be_bytes([sequence.max(1); 4]) };
     let v2 = Seconds::new(interval).map(AdvertInterval::V2);
     let v3 = Centiseconds::new(u16::from(interval) * 16).map(AdvertInterval::V3);
     let (interval, authentication, proof) = match vrid {
         51 => (v2?, Authentication::Pass(PASSWORD), RequiredAuthentication::Pass(PASSWORD)),
         53 => (
             v2?,
-            Authentication::Header(seal),
+            Authentication::Header(signer),
             RequiredAuthentication::Header { password: PASSWORD, after: 0 },
         ),
         54 => {
@@ -115,12 +115,12 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
         Advert { vrid: Vrid::new(vrid)?, priority: WirePriority::from_byte(priority), interval, addresses };
     let mut message = Vec::new();
     advert.encode(&authentication, ChecksumForm::PseudoHeader, source, destination, &mut message);
-    let is_sealed = matches!(proof, RequiredAuthentication::Header { .. });
-    let mut packet = if is_sealed { with_authentication_header(seal, sender, &message) } else { message };
+    let uses_ah = matches!(proof, RequiredAuthentication::Header { .. });
+    let mut packet = if uses_ah { with_authentication_header(signer, sender, &message) } else { message };
     let requirements = Requirements { family, interval, proof, multicast, old_group: None };
 
     let parse = |packet| {
-        if is_sealed { ipv4_datagram(packet).ok() } else { Some(Datagram::new(source, destination, packet)) }
+        if uses_ah { ipv4_datagram(packet).ok() } else { Some(Datagram::new(source, destination, packet)) }
     };
     let original = packet.clone();
     let heard = decode(&parse(&original).unwrap(), &requirements).unwrap();
@@ -130,11 +130,8 @@ fn send_advert(host: &mut Host, fields: &[u8]) -> Option<()> {
 
     if matches!(proof, RequiredAuthentication::Header { .. } | RequiredAuthentication::Trailer(_)) {
         // The checksum does not cover the check value of the AH, or the trailer.
-        let at = if is_sealed {
-            32 + usize::from(damage) % 12
-        } else {
-            packet.len() - 1 - usize::from(damage) % 28
-        };
+        let at =
+            if uses_ah { 32 + usize::from(damage) % 12 } else { packet.len() - 1 - usize::from(damage) % 28 };
         packet[at] ^= 1 << (damage >> 5);
         assert!(decode(&parse(&packet).unwrap(), &requirements).is_err(), "a forged advert is accepted");
     }
@@ -155,11 +152,11 @@ fn endpoints(vrid: u8, sender: u8, list: &[u8]) -> Option<(IpAddr, IpAddr, Addre
 }
 
 /// Returns a multicast IPv4 packet with an authentication header.
-fn with_authentication_header(seal: HeaderSeal, sender: u8, message: &[u8]) -> Vec<u8> {
+fn with_authentication_header(signer: AhSigner, sender: u8, message: &[u8]) -> Vec<u8> {
     use authentication_header::{IP_HEADER, LEN, PROTOCOL};
     let [high, low] = u16::try_from(IP_HEADER + LEN + message.len()).unwrap().to_be_bytes();
     let header = [0x45, 0, high, low, 0, 0, 0, 0, 255, PROTOCOL, 0, 0, 192, 0, 2, sender, 224, 0, 0, 18];
     let mut packet = [&header[..], &[0; LEN], message].concat();
-    seal.fill(&mut packet);
+    signer.fill(&mut packet);
     packet
 }

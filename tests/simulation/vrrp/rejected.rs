@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::{self, HmacMode};
 use vrrpd_model::units::{AdvertInterval, Centiseconds, Instant, Seconds, Vrid, WirePriority};
-use vrrpd_proto::packet::{Addresses, Advert, Authentication, ChecksumForm, HeaderSeal, Stamp, TrailerKey};
+use vrrpd_proto::packet::{Addresses, Advert, AhSigner, Authentication, ChecksumForm, Stamp, TrailerKey};
 use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::Packet;
 
@@ -66,7 +66,7 @@ fn authentic(conf: &Conf, interval: AdvertInterval, unix: Duration) -> Authentic
         }
         config::Authentication::Pass(password) => Authentication::Pass(*password.wire_bytes()),
         config::Authentication::Ah(password) => {
-            Authentication::Header(HeaderSeal { password: *password.wire_bytes(), sequence: 1_000_000 })
+            Authentication::Header(AhSigner { password: *password.wire_bytes(), sequence: 1_000_000 })
         }
         config::Authentication::Hmac(_) => signed(unix, 7),
     }
@@ -155,8 +155,7 @@ fn authenticated_otherwise(
     match &conf.authentication {
         config::Authentication::None | config::Authentication::Pass(_) => Vec::new(),
         config::Authentication::Ah(password) => {
-            let sealed =
-                |password, sequence| with(&Authentication::Header(HeaderSeal { password, sequence }));
+            let sealed = |password, sequence| with(&Authentication::Header(AhSigner { password, sequence }));
             let own = *password.wire_bytes();
             let mut reflected = sealed(own, 1_000_000);
             reflected.source = own_address(conf.family, 5);
