@@ -10,7 +10,7 @@ use clap::{CommandFactory, Parser};
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_model::text::visible;
 use vrrpd_model::units::parse_duration;
-use vrrpd_proto::balancer::{HttpProbe, Target};
+use vrrpd_proto::balancer::{Target, UrlProbe};
 
 use super::outcome::visible_lines;
 use super::stream::Stream;
@@ -23,7 +23,7 @@ const DEFAULT_TIMEOUT: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Genhash {
     pub target: Target,
-    pub probe: HttpProbe,
+    pub probe: UrlProbe,
     /// Also print the server's response.
     pub verbose: bool,
 }
@@ -134,7 +134,7 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
         timeout: timeout.transpose()?.unwrap_or(DEFAULT_TIMEOUT),
     };
     let virtualhost = flags.use_virtualhost.map(|name| name.to_string_lossy().into_owned());
-    let probe = HttpProbe {
+    let probe = UrlProbe {
         tls: flags.use_ssl,
         sni: virtualhost.clone().filter(|_| flags.use_sni),
         virtualhost,

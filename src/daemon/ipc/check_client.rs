@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use vrrpd_model::config::{Probe as ScriptProbe, Scheduling, TlsClient};
+use vrrpd_model::config::{Probe, Scheduling, TlsClient};
 use vrrpd_model::text::visible_within;
-use vrrpd_proto::balancer::{Outcome, Probe};
+use vrrpd_proto::balancer::{Outcome, ServerProbe};
 use vrrpd_sys::checker::{CheckNeeds, Closing, ProbeFailure, TlsFiles, Vips};
 
 use crate::daemon::process::confinement::Confinement;
@@ -41,9 +41,9 @@ impl RunId {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Job {
     /// One probe of a real server.
-    RealServer(Arc<Probe>),
+    RealServer(Arc<ServerProbe>),
     /// The probes of a `vrrp_script`, with their common timeout.
-    Script(Arc<[ScriptProbe]>, Duration, Closing),
+    Script(Arc<[Probe]>, Duration, Closing),
 }
 
 /// The result of one run. Unlike [`Outcome`], it cannot set a weight.

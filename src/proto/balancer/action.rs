@@ -2,14 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{Change, CheckId, NotifiedUpdate, NotifyScript, Probe, ServerTransition};
+use super::{Change, CheckId, NotifiedUpdate, NotifyScript, ServerProbe, ServerTransition};
 
 /// Work that the balancer requests from the checker process. Results come back as an [`super::Event`].
 #[derive(Clone, Debug, PartialEq)]
 pub enum Action {
     /// Change the kernel's IPVS table.
     Change(Change),
-    Check(CheckId, Arc<Probe>),
+    Check(CheckId, Arc<ServerProbe>),
     /// Abort the running probe of this health check and discard its result.
     Cancel(CheckId),
     /// Queue a notify script in the [`super::NotifyQueue`], without waiting for it to exit.

@@ -9,7 +9,7 @@ use vrrpd_model::config::virtual_server::{
 };
 use vrrpd_model::config::{Command, Model};
 
-use super::{HttpProbe, Probe, ProbeKind, Target};
+use super::{ProbeKind, ServerProbe, Target, UrlProbe};
 
 /// The resolved configuration of one health check.
 #[derive(Clone, Debug)]
@@ -51,16 +51,16 @@ pub(super) enum Subject {
 /// of tens of thousands of checks have only one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Probes {
-    pub(super) first: Arc<Probe>,
-    others: Vec<Arc<Probe>>,
+    pub(super) first: Arc<ServerProbe>,
+    others: Vec<Arc<ServerProbe>>,
 }
 
 impl Probes {
-    pub(super) fn get(&self, step: usize) -> Option<&Arc<Probe>> {
+    pub(super) fn get(&self, step: usize) -> Option<&Arc<ServerProbe>> {
         step.checked_sub(1).map_or(Some(&self.first), |other| self.others.get(other))
     }
 
-    pub(super) fn last(&self) -> &Arc<Probe> {
+    pub(super) fn last(&self) -> &Arc<ServerProbe> {
         self.others.last().unwrap_or(&self.first)
     }
 
@@ -77,7 +77,7 @@ impl CheckPlan {
     }
 
     /// Returns the first probe of the health check; `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
-    pub(super) fn first_probe(&self) -> Option<&Probe> {
+    pub(super) fn first_probe(&self) -> Option<&ServerProbe> {
         if let Subject::Probes { probes, .. } = &self.subject { Some(&probes.first) } else { None }
     }
 }
@@ -125,7 +125,7 @@ impl CheckContext<'_> {
     /// `track_file` and for an `HTTP_GET` without URLs.
     pub(super) fn plan(&self, checker: &Checker) -> Option<CheckPlan> {
         let one = |schedule, defaults, connection, kind| {
-            let first = Arc::new(Probe { target: self.target(connection), kind });
+            let first = Arc::new(ServerProbe { target: self.target(connection), kind });
             let probes = Probes { first, others: Vec::new() };
             let subject = Subject::Probes { probes, fast_recovery: false };
             Some(CheckPlan { timing: self.timing(schedule, &defaults), subject })
@@ -211,7 +211,7 @@ impl CheckContext<'_> {
             let server = self.server.defaults.virtualhost.as_ref();
             // For SNI, keepalived takes the virtual server's name even if the real server has its own.
             let sni = virtualhost.or(server).or(real).filter(|_| check.sni);
-            let kind = ProbeKind::Http(Box::new(HttpProbe {
+            let kind = ProbeKind::Http(Box::new(UrlProbe {
                 tls: check.tls,
                 virtualhost: virtualhost.or(real).or(server).cloned(),
                 protocol: check.protocol,
@@ -219,7 +219,7 @@ impl CheckContext<'_> {
                 tls_compliant: url.tls_compliant.unwrap_or(check.tls_compliant),
                 url: url.clone(),
             }));
-            Arc::new(Probe { target: target.clone(), kind })
+            Arc::new(ServerProbe { target: target.clone(), kind })
         };
         let mut all = check.urls.iter().map(probe);
         let probes = Probes { first: all.next()?, others: all.collect() };

@@ -44,6 +44,6 @@ pub use notified::{Notified, NotifiedServer, NotifiedUpdate};
 pub use notify_queue::{NotifyId, NotifyQueue, NotifyScript, NotifySubject};
 pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
-pub use probe::{CheckId, HttpProbe, Outcome, Probe, ProbeKind, Target};
+pub use probe::{CheckId, Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
 pub use server_override::{OverrideKind, RealServerOverride};
 pub use table::Outage;

@@ -12,9 +12,9 @@ use vrrpd_model::units::IfName;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CheckId(pub u32);
 
-/// One health check probe, with all the settings needed to run it.
+/// One health check probe of a real server, with all the settings needed to run it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Probe {
+pub struct ServerProbe {
     /// The endpoint to probe; unused by [`ProbeKind::Misc`].
     pub target: Target,
     pub kind: ProbeKind,
@@ -70,7 +70,7 @@ pub enum ProbeKind {
         helo_name: Option<String>,
     },
     /// `HTTP_GET` or `SSL_GET` for one URL.
-    Http(Box<HttpProbe>),
+    Http(Box<UrlProbe>),
     /// `MISC_CHECK`: runs a script.
     Misc {
         command: Box<Command>,
@@ -82,7 +82,7 @@ pub enum ProbeKind {
 
 /// One HTTP request and the response that it expects.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HttpProbe {
+pub struct UrlProbe {
     /// Whether to use TLS (`SSL_GET`).
     pub tls: bool,
     /// The `Host` header; `None` to use the server's address.

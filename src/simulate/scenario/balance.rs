@@ -11,7 +11,8 @@ use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{
-    self, Action, Balancer, Change, CheckId, DestinationId, Outcome, Probe, ProbeKind, ServiceId, TableEntry,
+    self, Action, Balancer, Change, CheckId, DestinationId, Outcome, ProbeKind, ServerProbe, ServiceId,
+    TableEntry,
 };
 use vrrpd_proto::bfd::SessionUpdate;
 
@@ -290,7 +291,7 @@ impl<'m> Director<'m> {
 }
 
 /// Returns the time after which a health check of an unresponsive server fails.
-fn check_timeout(probe: &Probe) -> Duration {
+fn check_timeout(probe: &ServerProbe) -> Duration {
     match &probe.kind {
         ProbeKind::Misc { timeout, .. } => *timeout,
         _ => probe.target.timeout,

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::ops::RangeInclusive;
 
-use vrrpd_proto::balancer::{HttpProbe, Target};
+use vrrpd_proto::balancer::{Target, UrlProbe};
 
 use super::dialogue::{Dialogue, Step};
 use super::error::ProbeError;
@@ -15,7 +15,7 @@ use super::smtp::Smtp;
 use super::udp::Expected;
 
 /// Evaluates the response to an `HTTP_GET`. Each element of `reads` is the result of one read.
-pub async fn http(target: &Target, probe: &HttpProbe, reads: &[&[u8]]) -> Result<(), String> {
+pub async fn http(target: &Target, probe: &UrlProbe, reads: &[&[u8]]) -> Result<(), String> {
     feed(&mut Http::new(probe, target), reads).await.map_err(|error| error.to_string())
 }
 

@@ -5,14 +5,14 @@
 use std::fmt::Write;
 use std::time::Instant;
 
-use vrrpd_proto::balancer::{HttpProbe, Target};
+use vrrpd_proto::balancer::{Target, UrlProbe};
 
 use super::http;
 use super::socket::connect;
 
 /// Fetches the page and returns the text for stdout (the digest, plus the response if `verbose`) and for
 /// stderr (any error). `drop_privileges` is called between connecting and reading the response.
-pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
+pub fn genhash(target: &Target, probe: &UrlProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
     let runtime = match tokio::runtime::Builder::new_current_thread().enable_all().build() {
         Ok(runtime) => runtime,
         Err(error) => return (String::new(), format!("{error}\n")),
@@ -26,7 +26,7 @@ pub fn genhash(target: &Target, probe: &HttpProbe, verbose: bool, drop_privilege
     (out, err)
 }
 
-async fn fetch(target: &Target, probe: &HttpProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
+async fn fetch(target: &Target, probe: &UrlProbe, verbose: bool, drop_privileges: fn()) -> (String, String) {
     let stream = match connect(target).await {
         Ok(stream) => stream,
         Err(error) => return ("Connection failed\n".to_owned(), format!("{error}\n")),

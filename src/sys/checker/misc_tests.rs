@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use tempfile::TempDir;
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::balancer::{Probe, ProbeKind};
+use vrrpd_proto::balancer::{ProbeKind, ServerProbe};
 
 use super::*;
 use crate::checker::ProbeContext;
@@ -23,7 +23,7 @@ fn program(directory: &Path, text: &str) -> Command {
 
 async fn run(command: Command, timeout: Duration, dynamic: bool) -> Outcome {
     let kind = ProbeKind::Misc { command: Box::new(command), timeout, dynamic };
-    let probe = Probe { target: target("127.0.0.1:0".parse().unwrap()), kind };
+    let probe = ServerProbe { target: target("127.0.0.1:0".parse().unwrap()), kind };
     run_probe(&probe, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default())).await
 }
 

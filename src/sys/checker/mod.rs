@@ -1,10 +1,10 @@
-//! Runs one health check probe against a real server: a [`Probe`] goes in and an [`Outcome`] comes out. There
+//! Runs one health check probe against a real server: a [`ServerProbe`] goes in and an [`Outcome`] comes out. There
 //! is one file per check type.
 //!
 //! Scheduling, retries and the consequences of a result belong to the balancer. [`ProbeSet`] uses the same protocol
 //! code for the `probe` lines of a `vrrp_script`.
 //!
-//! [`Probe`]: vrrpd_proto::balancer::Probe
+//! [`ServerProbe`]: vrrpd_proto::balancer::ServerProbe
 //! [`Outcome`]: vrrpd_proto::balancer::Outcome
 
 mod datagram;

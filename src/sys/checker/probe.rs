@@ -3,7 +3,7 @@
 use std::os::fd::OwnedFd;
 
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target};
 
 use super::error::ProbeError;
 use super::misc::Programs;
@@ -16,7 +16,7 @@ use crate::script::ScriptPermissions;
 /// Runs one health check. Each step is limited by the probe's timeout, and a whole TCP dialogue by ten times that. A program
 /// that times out gets 2 s more to exit. Needs a runtime with I/O and time. Dropping the future closes the socket or kills
 /// the program.
-pub async fn run_probe(probe: &Probe, context: &ProbeContext) -> Outcome {
+pub async fn run_probe(probe: &ServerProbe, context: &ProbeContext) -> Outcome {
     dispatch(probe, context).await.unwrap_or_else(|error| context.outcome_of(error, &probe.target))
 }
 
@@ -28,8 +28,8 @@ pub fn begin_connection(target: &Target, context: &ProbeContext) -> Result<Owned
     socket::begin(target).map(OwnedFd::from).map_err(|error| context.outcome_of(error, target))
 }
 
-async fn dispatch(probe: &Probe, context: &ProbeContext) -> Result<Outcome, ProbeError> {
-    let Probe { target, kind } = probe;
+async fn dispatch(probe: &ServerProbe, context: &ProbeContext) -> Result<Outcome, ProbeError> {
+    let ServerProbe { target, kind } = probe;
     match kind {
         ProbeKind::Tcp => tcp::check(target).await?,
         ProbeKind::Ping => ping::check(target).await?,

@@ -11,7 +11,7 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 use vrrpd_model::config::TlsClient;
-use vrrpd_proto::balancer::{Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target};
 
 use super::{ProbeContext, run_probe};
 use crate::script::ScriptPermissions;
@@ -46,7 +46,7 @@ pub(super) async fn run_probe_kind(target: &Target, kind: ProbeKind) -> Outcome 
 /// Runs a probe with a TLS client certificate.
 pub(super) async fn run_probe_with_tls(tls: TlsClient, target: &Target, kind: ProbeKind) -> Outcome {
     let context = ProbeContext::new(ScriptPermissions::default(), tls);
-    run_probe(&Probe { target: target.clone(), kind }, &context).await
+    run_probe(&ServerProbe { target: target.clone(), kind }, &context).await
 }
 
 /// Starts a server that handles its first connection with `serve`. The task ends when that returns.

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
-use vrrpd_proto::balancer::{HttpProbe, Target};
+use vrrpd_proto::balancer::{Target, UrlProbe};
 use vrrpd_sys::checker::{fuzz, parse_http_response};
 use vrrpd_sys::notify::fuzz::send_mail;
 
@@ -43,7 +43,7 @@ fn http(url: Url, reads: &[&[u8]]) -> Result<(), String> {
     let target =
         Target { address: PEER, port: 80, source: None, source_port: 0, interface: None, fwmark: 0, timeout };
     let protocol = HttpProtocol::V1_1;
-    let probe = HttpProbe { tls: false, virtualhost: None, protocol, sni: None, tls_compliant: false, url };
+    let probe = UrlProbe { tls: false, virtualhost: None, protocol, sni: None, tls_compliant: false, url };
     block_on(fuzz::http(&target, &probe, reads))
 }
 

@@ -10,7 +10,7 @@ use vrrpd_config::{Level, Request, read};
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{
-    Action, Balancer, Change, CheckId, Event, Notified, NotifyQueue, Outcome, Probe, ProbeKind,
+    Action, Balancer, Change, CheckId, Event, Notified, NotifyQueue, Outcome, ProbeKind, ServerProbe,
     ServerTransition, TableEntry,
 };
 use vrrpd_simulate::lan::Random;
@@ -28,7 +28,7 @@ pub(crate) struct Harness {
     pub(crate) results: HashMap<String, Outcome>,
     /// Simulated duration of every health check probe.
     pub(crate) probe_duration: Duration,
-    running_probes: BTreeMap<(Instant, CheckId), Arc<Probe>>,
+    running_probes: BTreeMap<(Instant, CheckId), Arc<ServerProbe>>,
     /// Descriptions of the load balancer's actions since the test last drained this list.
     actions: Vec<String>,
     /// Queued notify scripts. They run only if the test dequeues them.
@@ -72,7 +72,7 @@ pub(crate) fn model(text: &str) -> Model {
 
 /// Returns the name of a probe in tests: `10.1.0.1:80`, followed by the path for HTTP, or a MISC_CHECK's
 /// command.
-pub(crate) fn label(probe: &Probe) -> String {
+pub(crate) fn label(probe: &ServerProbe) -> String {
     let target = &probe.target;
     match &probe.kind {
         ProbeKind::Misc { command, .. } => command.argv.join(" "),

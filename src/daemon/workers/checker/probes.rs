@@ -9,7 +9,7 @@ use std::time::Duration;
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{CheckId, Outcome, Probe, ProbeKind};
+use vrrpd_proto::balancer::{CheckId, Outcome, ProbeKind, ServerProbe};
 use vrrpd_proto::health::Problem;
 use vrrpd_sys::checker::{self, ProbeContext, Vips, begin_connection, connection_outcome};
 use vrrpd_sys::kernel::{self, Connections};
@@ -63,7 +63,7 @@ impl Probes {
     }
 
     /// Starts a probe for check `id`.
-    pub(super) fn start(&mut self, id: CheckId, probe: Arc<Probe>) {
+    pub(super) fn start(&mut self, id: CheckId, probe: Arc<ServerProbe>) {
         match probe.kind {
             ProbeKind::Tcp => match begin_connection(&probe.target, &self.context) {
                 Ok(socket) => {

@@ -6,7 +6,7 @@ use vrrpd_model::config::Command;
 use super::status::keyword;
 use super::{Check, CheckResult};
 use crate::balancer::check_plan::Subject;
-use crate::balancer::{Probe, ProbeKind};
+use crate::balancer::{ProbeKind, ServerProbe};
 
 /// The names, as used in the log, of the real and the virtual server that a health check belongs to.
 #[derive(Clone, Copy)]
@@ -64,7 +64,7 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
     }
 }
 
-fn log_url_success(names: Names<'_>, probe: &Probe) {
+fn log_url_success(names: Names<'_>, probe: &ServerProbe) {
     if let ProbeKind::Http(page) = &probe.kind {
         let url = &page.url;
         let what = match (&url.regex, &url.digest) {
@@ -76,7 +76,7 @@ fn log_url_success(names: Names<'_>, probe: &Probe) {
     }
 }
 
-fn log_success(names: Names<'_>, probe: &Probe) {
+fn log_success(names: Names<'_>, probe: &ServerProbe) {
     let Names { real, server } = names;
     match &probe.kind {
         ProbeKind::Tcp => info!("TCP connection to {real} success."),
@@ -91,7 +91,7 @@ fn log_success(names: Names<'_>, probe: &Probe) {
     }
 }
 
-fn log_failure(names: Names<'_>, probe: &Probe, why: &str, retries: u32) {
+fn log_failure(names: Names<'_>, probe: &ServerProbe, why: &str, retries: u32) {
     let Names { real, server } = names;
     let target = &probe.target;
     let after = if retries > 0 { format!(" after {retries} retries") } else { String::new() };
@@ -137,7 +137,7 @@ fn count_of_retries(count: u32) -> String {
 
 /// Logs why a health check failed, for the check types whose log lines in keepalived's format omit the
 /// reason.
-fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
+fn log_reason(names: Names<'_>, probe: &ServerProbe, why: &str) {
     // The other types include the reason in their message for a failed check.
     if has_attempt_message(probe) {
         info!("Health check of real server {} for VS {} failed: {why}", names.real, names.server);
@@ -146,12 +146,12 @@ fn log_reason(names: Names<'_>, probe: &Probe, why: &str) {
 
 /// Whether keepalived has a separate log message for a failed probe, besides the message for a failed health
 /// check.
-fn has_attempt_message(probe: &Probe) -> bool {
+fn has_attempt_message(probe: &ServerProbe) -> bool {
     !matches!(probe.kind, ProbeKind::Dns { .. } | ProbeKind::Smtp { .. } | ProbeKind::Misc { .. })
 }
 
 /// Logs one failed health check probe, whether or not retries remain.
-fn log_attempt(names: Names<'_>, check: &Check, probe: &Probe, why: &str) {
+fn log_attempt(names: Names<'_>, check: &Check, probe: &ServerProbe, why: &str) {
     let Names { real, server } = names;
     match &probe.kind {
         ProbeKind::Tcp => info!("TCP connection to {real} failed."),
@@ -228,7 +228,7 @@ fn smtp_failure(why: &str) -> &'static str {
 }
 
 /// Returns the name of a health check type in keepalived's log lines.
-fn kind(probe: &Probe) -> &'static str {
+fn kind(probe: &ServerProbe) -> &'static str {
     match &probe.kind {
         ProbeKind::Http(page) if page.tls => "SSL_CHECK",
         ProbeKind::Http(_) => "HTTP_CHECK",

@@ -9,7 +9,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::check_plan::{CheckPlan, Subject};
-use super::{Action, CheckId, Outcome, Probe, ProbeKind};
+use super::{Action, CheckId, Outcome, ProbeKind, ServerProbe};
 
 /// Upper bound for the amount that a `FILE_CHECK` adds to or subtracts from a weight.
 const MAX_WEIGHT_ADJUSTMENT: i64 = 1 << 32;
@@ -32,7 +32,7 @@ pub(super) enum InitialState {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum CheckResult {
     /// One of the health check's URLs has passed, and others remain to be probed.
-    Partial(Arc<Probe>),
+    Partial(Arc<ServerProbe>),
     Passed {
         was_up: bool,
         is_first: bool,
@@ -112,7 +112,7 @@ impl Check {
     /// Creates a health check. With `is_unproven`, it ignores failures until its first success.
     pub(super) fn new(id: CheckId, plan: CheckPlan, initial: InitialState, is_unproven: bool) -> Self {
         let alpha = plan.timing.alpha && initial != InitialState::Up;
-        let may_retry = matches!(plan.first_probe(), Some(Probe { kind: ProbeKind::Smtp { .. }, .. }));
+        let may_retry = matches!(plan.first_probe(), Some(ServerProbe { kind: ProbeKind::Smtp { .. }, .. }));
         Self {
             id,
             // A check whose failures are ignored cannot be why its server was down, and it might never pass.
@@ -148,11 +148,14 @@ impl Check {
 
     /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
     pub(super) fn is_dynamic(&self) -> bool {
-        matches!(self.plan.first_probe(), Some(Probe { kind: ProbeKind::Misc { dynamic: true, .. }, .. }))
+        matches!(
+            self.plan.first_probe(),
+            Some(ServerProbe { kind: ProbeKind::Misc { dynamic: true, .. }, .. })
+        )
     }
 
     fn is_misc_check(&self) -> bool {
-        matches!(self.plan.first_probe(), Some(Probe { kind: ProbeKind::Misc { .. }, .. }))
+        matches!(self.plan.first_probe(), Some(ServerProbe { kind: ProbeKind::Misc { .. }, .. }))
     }
 
     /// Returns when the last probe of the health check ended.
@@ -177,7 +180,7 @@ impl Check {
     }
 
     /// Starts the next probe. Returns `None` for `FILE_CHECK` and `BFD_CHECK`, which send no probes.
-    pub(super) fn begin(&mut self, now: Instant) -> Option<Arc<Probe>> {
+    pub(super) fn begin(&mut self, now: Instant) -> Option<Arc<ServerProbe>> {
         self.next = None;
         let Subject::Probes { probes, .. } = &self.plan.subject else { return None };
         self.since = Some(now);

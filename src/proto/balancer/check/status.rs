@@ -10,7 +10,7 @@ use vrrpd_model::units::Instant;
 
 use super::Check;
 use crate::balancer::check_plan::{Subject, Timing};
-use crate::balancer::{Outcome, Probe, ProbeKind, Target};
+use crate::balancer::{Outcome, ProbeKind, ServerProbe, Target};
 
 /// Maximum length of a failure reason in characters. OpenSSL's messages can be long.
 const MAX_REASON_CHARS: usize = 200;
@@ -122,7 +122,7 @@ impl Check {
     }
 }
 
-fn reason(probe: &Probe, outcome: &Outcome) -> String {
+fn reason(probe: &ServerProbe, outcome: &Outcome) -> String {
     match (outcome, &probe.kind) {
         (Outcome::Passed { .. } | Outcome::CommandNotFound, _) => String::new(),
         // The error contains the command line, which may contain a password.
@@ -149,7 +149,7 @@ pub(super) fn keyword(kind: &ProbeKind) -> &'static str {
     }
 }
 
-fn target(Probe { target: Target { address, port, .. }, kind }: &Probe) -> String {
+fn target(ServerProbe { target: Target { address, port, .. }, kind }: &ServerProbe) -> String {
     match kind {
         ProbeKind::Ping => address.to_string(),
         ProbeKind::Http(page) => {

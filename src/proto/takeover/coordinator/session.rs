@@ -8,7 +8,7 @@ use vrrpd_model::units::{Instant, stable_hash};
 
 use super::effect::{EtcdQuery, TakeoverEffect};
 use super::view::Context;
-use crate::takeover::lease::{Intent, Lease, LeaseId, Probe, Query, QueryId, QueryReply, Timeouts};
+use crate::takeover::lease::{EtcdProbe, Intent, Lease, LeaseId, Query, QueryId, QueryReply, Timeouts};
 
 /// An etcd lease as saved for a restart of the VRRP worker: the `vrrp_takeover` name, the lease ID, and until
 /// when the VIPs may be held.
@@ -21,7 +21,7 @@ pub(super) struct EtcdSession {
     takeover: String,
     store: Arc<LeaseStore>,
     lease: Lease,
-    probe: Probe,
+    probe: EtcdProbe,
     /// The name under which etcd records that this node may need fencing. It is kept after a reload removes
     /// fencing, so that the record is still deleted.
     fencing_name: Option<String>,
@@ -36,7 +36,7 @@ impl EtcdSession {
             takeover: settings.name.clone(),
             lease: Lease::new(&settings.name, store.ttl, store.on_loss),
             store,
-            probe: Probe::default(),
+            probe: EtcdProbe::default(),
             fencing_name: None,
         };
         session.reconfigure(settings);
@@ -63,11 +63,11 @@ impl EtcdSession {
         &mut self.lease
     }
 
-    pub(super) fn probe(&self) -> &Probe {
+    pub(super) fn probe(&self) -> &EtcdProbe {
         &self.probe
     }
 
-    pub(super) fn probe_mut(&mut self) -> &mut Probe {
+    pub(super) fn probe_mut(&mut self) -> &mut EtcdProbe {
         &mut self.probe
     }
 

@@ -10,6 +10,6 @@ mod state;
 mod timeouts;
 
 pub use machine::{BlockedBy, Intent, Lease};
-pub use probe::{Probe, ProbeError};
+pub use probe::{EtcdProbe, EtcdProbeError};
 pub use query::{Challenge, Challenger, FencingRecord, LeaseId, Query, QueryId, QueryReply, Response};
 pub use timeouts::Timeouts;

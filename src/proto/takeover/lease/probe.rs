@@ -19,12 +19,12 @@ const RETRY_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct ProbeError(String);
+pub struct EtcdProbeError(String);
 
 /// The periodic test that etcd would grant a lease. It runs on backups and on the lease holder, and pauses
 /// while the node acquires or releases the lease.
 #[derive(Clone, Debug, Default)]
-pub struct Probe {
+pub struct EtcdProbe {
     /// The ID of the etcd health probe in progress, and its deadline.
     pending: Option<(QueryId, Instant)>,
     /// When the latest etcd health probe was sent.
@@ -37,14 +37,14 @@ pub struct Probe {
     failing_since: Option<Instant>,
     error: Option<(Instant, String)>,
     /// The result of the latest etcd probe, unless [`Self::request`] has discarded it.
-    result: Option<Result<(), ProbeError>>,
+    result: Option<Result<(), EtcdProbeError>>,
     /// The times of the first and the last of the consecutive probes that found the lease free while a master advertised.
     free: Option<(Instant, Instant)>,
     /// The master down interval, while this node receives adverts from a master.
     master_down: Option<Duration>,
 }
 
-impl Probe {
+impl EtcdProbe {
     /// Returns why etcd would not grant the lease, and since when, after two consecutive failures.
     pub fn error(&self) -> Option<&(Instant, String)> {
         self.error.as_ref()
@@ -76,7 +76,7 @@ impl Probe {
     }
 
     /// Returns the result of the latest etcd probe, or `None` while a requested probe is outstanding.
-    pub fn result(&self) -> Option<&Result<(), ProbeError>> {
+    pub fn result(&self) -> Option<&Result<(), EtcdProbeError>> {
         self.result.as_ref()
     }
 
@@ -152,7 +152,7 @@ impl Probe {
     }
 
     fn record_failure(&mut self, now: Instant, takeover: &str, error: String) {
-        self.result = Some(Err(ProbeError(error.clone())));
+        self.result = Some(Err(EtcdProbeError(error.clone())));
         let Some(since) = self.failing_since else {
             self.failing_since = Some(self.sent);
             self.next_at = now.max(self.sent + RETRY_INTERVAL);
@@ -199,7 +199,7 @@ mod tests {
 
     #[test]
     fn etcd_is_probed_regularly_and_reported_after_two_failures() {
-        let (mut probe, mut next_id) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         let failed = |why: &str| Response::Failed(why.to_owned());
         for (seconds, response, error, next) in [
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     fn probes_pause_during_acquisition_and_the_error_stays_until_etcd_responds() {
-        let (mut probe, mut next_id) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
         let acquire = Intent::Acquire(Duration::ZERO);
@@ -259,7 +259,7 @@ mod tests {
 
     #[test]
     fn the_holder_probes_a_minute_after_its_grant_or_on_request() {
-        let (mut probe, mut next_id) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let ttl = Duration::from_secs(60);
         let mut lease = Lease::new("web", ttl, StoreLoss::Release);
         for response in [Response::Free, Response::Granted(ttl)] {
@@ -278,12 +278,12 @@ mod tests {
             "web",
             &QueryReply { query_id: to, sent: at(1), response: Response::Failed("full".to_owned()) },
         );
-        assert_eq!(probe.result(), Some(&Err(ProbeError("full".to_owned()))));
+        assert_eq!(probe.result(), Some(&Err(EtcdProbeError("full".to_owned()))));
     }
 
     #[test]
     fn an_acquisition_that_is_abandoned_before_a_reply_keeps_the_error() {
-        let (mut probe, mut next_id) = (Probe::default(), 0);
+        let (mut probe, mut next_id) = (EtcdProbe::default(), 0);
         let mut lease = Lease::new("web", Duration::from_secs(6), StoreLoss::Release);
         probe.error = Some((at(0), "a certificate".to_owned()));
         for intent in [Intent::Acquire(Duration::ZERO), Intent::Release] {

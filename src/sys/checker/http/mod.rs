@@ -20,7 +20,7 @@ use tokio::net::TcpStream;
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
 use vrrpd_model::units::any_bytes::bytes_of;
-use vrrpd_proto::balancer::{HttpProbe, Target};
+use vrrpd_proto::balancer::{Target, UrlProbe};
 
 use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
@@ -31,7 +31,7 @@ use super::tls_cache::TlsCache;
 /// Bytes of a response that `--genhash --verbose` prints.
 const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;
 
-pub(super) async fn check(target: &Target, probe: &HttpProbe, tls: &TlsCache) -> Result<(), ProbeError> {
+pub(super) async fn check(target: &Target, probe: &UrlProbe, tls: &TlsCache) -> Result<(), ProbeError> {
     if !probe.tls {
         return fetch(target, probe, None).await;
     }
@@ -46,7 +46,7 @@ pub(super) async fn check(target: &Target, probe: &HttpProbe, tls: &TlsCache) ->
     result
 }
 
-async fn fetch(target: &Target, probe: &HttpProbe, tls: Option<&TlsContext>) -> Result<(), ProbeError> {
+async fn fetch(target: &Target, probe: &UrlProbe, tls: Option<&TlsContext>) -> Result<(), ProbeError> {
     let mut http = Http::new(probe, target);
     let result = if let Some(context) = tls {
         let sends_close_notify = probe.url.tls_compliant.unwrap_or(probe.tls_compliant);
@@ -63,11 +63,11 @@ async fn fetch(target: &Target, probe: &HttpProbe, tls: Option<&TlsContext>) -> 
 pub(super) async fn digest(
     mut stream: TcpStream,
     target: &Target,
-    probe: &HttpProbe,
+    probe: &UrlProbe,
 ) -> (Result<String, ProbeError>, Vec<u8>) {
     let status_codes = vec![(0, 99), (101, 101), (200, 999)];
     let url = Url { status_codes, digest: Some(String::new()), ..probe.url.clone() };
-    let probe = HttpProbe { url, ..probe.clone() };
+    let probe = UrlProbe { url, ..probe.clone() };
     let mut recorder = Recorder { http: Http::new(&probe, target), received: Vec::new() };
     let result = async {
         if !probe.tls {
@@ -127,7 +127,7 @@ impl Dialogue for Recorder<'_> {
 /// The state of one HTTP request and its response.
 #[derive(Debug)]
 pub(super) struct Http<'p> {
-    probe: &'p HttpProbe,
+    probe: &'p UrlProbe,
     target: &'p Target,
     head: HeadReader,
     /// The final HTTP response, once its status code has been accepted.
@@ -138,7 +138,7 @@ pub(super) struct Http<'p> {
 }
 
 impl<'p> Http<'p> {
-    pub(super) fn new(probe: &'p HttpProbe, target: &'p Target) -> Self {
+    pub(super) fn new(probe: &'p UrlProbe, target: &'p Target) -> Self {
         Self { probe, target, head: HeadReader::default(), page: None, mismatch: None }
     }
 
@@ -200,7 +200,7 @@ impl Dialogue for Http<'_> {
 }
 
 /// Builds the HTTP request, which is byte for byte the same as keepalived's.
-fn request(probe: &HttpProbe, target: &Target) -> Vec<u8> {
+fn request(probe: &UrlProbe, target: &Target) -> Vec<u8> {
     let (version, close) = match probe.protocol {
         HttpProtocol::V1_0 => ("1.0", ""),
         HttpProtocol::V1_0Close => ("1.0", "Connection: close\r\n"),

@@ -18,8 +18,8 @@ use crate::checker::test_support::{PASSED, SHORT, failed, run_probe_kind, server
 /// The MD5 digest of "hello\n".
 const MD5: &str = "B1946AC92492D2347C6235B4D2611184";
 
-fn probe(url: Url) -> HttpProbe {
-    HttpProbe {
+fn probe(url: Url) -> UrlProbe {
+    UrlProbe {
         tls: false,
         virtualhost: None,
         protocol: HttpProtocol::V1_0,
@@ -75,7 +75,7 @@ fn the_request_is_keepalived_s() {
     ];
     for (protocol, virtualhost, endpoint, want) in cases {
         let virtualhost = virtualhost.map(str::to_owned);
-        let probe = HttpProbe { protocol, virtualhost, ..probe(Url::default()) };
+        let probe = UrlProbe { protocol, virtualhost, ..probe(Url::default()) };
         let request = request(&probe, &target(endpoint.parse().unwrap()));
         assert_eq!(String::from_utf8(request).unwrap(), want);
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use vrrpd_model::config::TlsClient;
 use vrrpd_model::config::virtual_server::{HttpProtocol, Url};
-use vrrpd_proto::balancer::{HttpProbe, Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
 
 use super::{TlsContext, TlsFiles};
 use crate::checker::test_support::{
@@ -15,8 +15,8 @@ use crate::checker::test_support::{
 use crate::checker::{ProbeContext, run_probe};
 use crate::script::ScriptPermissions;
 
-fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
-    HttpProbe {
+fn probe(name: Option<&str>, regex: &str) -> UrlProbe {
+    UrlProbe {
         tls: true,
         virtualhost: name.map(str::to_owned),
         protocol: HttpProtocol::V1_0,
@@ -26,7 +26,7 @@ fn probe(name: Option<&str>, regex: &str) -> HttpProbe {
     }
 }
 
-async fn check_url(endpoint: &Target, probe: HttpProbe) -> Outcome {
+async fn check_url(endpoint: &Target, probe: UrlProbe) -> Outcome {
     run_probe_kind(endpoint, ProbeKind::Http(Box::new(probe))).await
 }
 
@@ -38,7 +38,7 @@ async fn tls_1_0_to_1_3_are_supported() {
         let server = TlsServer::start(&[option, "-cipher", "DEFAULT:@SECLEVEL=0"]).await;
         for tls_compliant in [false, true] {
             let regex = format!(r"Protocol\s*: {version}\s");
-            let probe = HttpProbe { tls_compliant, ..probe(None, &regex) };
+            let probe = UrlProbe { tls_compliant, ..probe(None, &regex) };
             assert_eq!(check_url(&server.target, probe).await, PASSED, "{version}");
         }
     }
@@ -87,7 +87,7 @@ async fn a_renewed_client_certificate_is_used_once_its_key_is_complete() {
     let context = ProbeContext::new(ScriptPermissions::default(), paths);
     let passes = async |server: &TlsServer| {
         let kind = ProbeKind::Http(Box::new(probe(None, "Cipher")));
-        run_probe(&Probe { target: server.target.clone(), kind }, &context).await == PASSED
+        run_probe(&ServerProbe { target: server.target.clone(), kind }, &context).await == PASSED
     };
     assert!(passes(&old).await);
     let [certificate, key] =
@@ -109,7 +109,7 @@ async fn server_name_is_sent_as_sni() {
     assert_eq!(check_url(&server.target, probe(Some("a.example"), "Cipher")).await, PASSED);
     let refused = check_url(&server.target, probe(Some("b.example"), "Cipher")).await;
     assert_eq!(refused, failed("TLS: tlsv1 unrecognized name"));
-    let without_sni = HttpProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
+    let without_sni = UrlProbe { sni: None, ..probe(Some("b.example"), "Cipher") };
     assert_eq!(check_url(&server.target, without_sni).await, PASSED);
 }
 

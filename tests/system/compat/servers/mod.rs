@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use programs::{Server, free_port};
 use vrrpd::config::model::TlsClient;
 use vrrpd::config::model::virtual_server::{DnsType, HttpProtocol, Url};
-use vrrpd_proto::balancer::{HttpProbe, Outcome, Probe, ProbeKind, Target};
+use vrrpd_proto::balancer::{Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
 use vrrpd_sys::checker::{ProbeContext, run_probe};
 use vrrpd_sys::script::ScriptPermissions;
 
@@ -31,8 +31,11 @@ async fn probe(port: u16, kind: ProbeKind) -> Outcome {
         fwmark: 0,
         timeout: Duration::from_secs(20),
     };
-    run_probe(&Probe { target, kind }, &ProbeContext::new(ScriptPermissions::default(), TlsClient::default()))
-        .await
+    run_probe(
+        &ServerProbe { target, kind },
+        &ProbeContext::new(ScriptPermissions::default(), TlsClient::default()),
+    )
+    .await
 }
 
 /// Repeats a health check until it passes.
@@ -56,7 +59,7 @@ fn peak_memory() -> u64 {
 }
 
 fn page(host: Option<&str>, tls: bool, url: Url) -> ProbeKind {
-    ProbeKind::Http(Box::new(HttpProbe {
+    ProbeKind::Http(Box::new(UrlProbe {
         tls,
         virtualhost: host.map(str::to_owned),
         protocol: HttpProtocol::V1_1,

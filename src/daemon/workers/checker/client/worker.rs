@@ -189,7 +189,7 @@ mod tests {
     use std::sync::Arc;
 
     use tokio::net::UdpSocket;
-    use vrrpd_proto::balancer::{Probe, ProbeKind, Target};
+    use vrrpd_proto::balancer::{ProbeKind, ServerProbe, Target};
 
     use super::*;
     use crate::daemon::ipc::check_client::RunOutcome;
@@ -213,7 +213,7 @@ mod tests {
         let (mut receiver, mut sender) = channel::open::<FromCheckClient, ToCheckClient>(ours).unwrap();
         tokio::spawn(Client::new(theirs).unwrap().run());
         let id = RunId::default();
-        let start = RunRequest::Start(id, Job::RealServer(Arc::new(Probe { target, kind })));
+        let start = RunRequest::Start(id, Job::RealServer(Arc::new(ServerProbe { target, kind })));
         sender.send(&ToCheckClient::Runs(vec![start])).unwrap();
         sender.flush().await.unwrap();
 
