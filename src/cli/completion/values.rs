@@ -40,38 +40,38 @@ pub(super) fn of(
     match (subcommand, arg.get_id().as_str()) {
         ("status" | "why" | "watch", "name" | "names") => {
             let Names { instances, groups, virtual_servers, .. } = names();
-            let servers = described(virtual_servers.into_keys(), "virtual server");
-            [described(instances, "instance"), described(groups, "sync group"), servers].concat()
+            let servers = to_candidates(virtual_servers.into_keys(), "virtual server");
+            [to_candidates(instances, "instance"), to_candidates(groups, "sync group"), servers].concat()
         }
         ("wait" | "switchover" | "maintenance" | "announce", "name" | "names") => {
             let Names { instances, groups, .. } = names();
-            [described(instances, "instance"), described(groups, "sync group")].concat()
+            [to_candidates(instances, "instance"), to_candidates(groups, "sync group")].concat()
         }
         ("status", "expect") => {
             let states = |name: String| ["master", "backup"].map(|state| format!("{name}={state}"));
-            described(names().instances.into_iter().flat_map(states), "")
+            to_candidates(names().instances.into_iter().flat_map(states), "")
         }
-        ("service", "name") => described(names().services, "service"),
-        (_, "virtual_server") => described(names().virtual_servers.into_keys(), "virtual server"),
+        ("service", "name") => to_candidates(names().services, "service"),
+        (_, "virtual_server") => to_candidates(names().virtual_servers.into_keys(), "virtual server"),
         (_, "real_server") => {
             let real_servers = operands.first().and_then(|server| names().virtual_servers.remove(server));
-            described(real_servers.unwrap_or_default(), "real server")
+            to_candidates(real_servers.unwrap_or_default(), "real server")
         }
         (_, "topic") => subcommands(),
         ("doctor", "allow" | "explain") => doctor_codes().map(titled).collect(),
         (_, "code" | "explain") => all_codes().map(titled).collect(),
         (_, "allow") => configuration_codes().map(titled).collect(),
         (_, "deny") => configuration_codes().chain([("warnings", "Every warning")]).map(titled).collect(),
-        (_, "signum") => described(SIGNAL_NAMES, ""),
-        (_, "list_keywords") => described(["json"], ""),
+        (_, "signum") => to_candidates(SIGNAL_NAMES, ""),
+        (_, "list_keywords") => to_candidates(["json"], ""),
         (_, "message_format") => {
             let formats = MessageFormat::value_variants().iter().filter_map(ValueEnum::to_possible_value);
-            described(formats.map(|format| format.get_name().to_owned()), "")
+            to_candidates(formats.map(|format| format.get_name().to_owned()), "")
         }
-        _ => described(arg.get_possible_values().iter().map(|value| value.get_name()), ""),
+        _ => to_candidates(arg.get_possible_values().iter().map(|value| value.get_name()), ""),
     }
 }
 
-fn described(values: impl IntoIterator<Item = impl Into<String>>, description: &str) -> Vec<Candidate> {
+fn to_candidates(values: impl IntoIterator<Item = impl Into<String>>, description: &str) -> Vec<Candidate> {
     values.into_iter().map(|value| (value.into(), description.to_owned())).collect()
 }

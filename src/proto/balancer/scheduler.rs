@@ -131,7 +131,8 @@ impl Scheduler {
             return;
         }
         for pool in pools {
-            if pool.plan.ha_suspend_ranges.as_ref().is_some_and(|ranges| covers(ranges, &address)) {
+            if pool.plan.ha_suspend_ranges.as_ref().is_some_and(|ranges| any_range_contains(ranges, &address))
+            {
                 self.update_suspension(now, pool, out);
             }
         }
@@ -139,7 +140,7 @@ impl Scheduler {
 
     /// Suspends the checks of a virtual server with `ha_suspend` while this host has none of its addresses.
     fn update_suspension(&mut self, now: Instant, pool: &mut Pool, out: &mut Vec<Action>) {
-        let holds_one = |ranges: &Vec<_>| self.held.iter().any(|held| covers(ranges, held));
+        let holds_one = |ranges: &Vec<_>| self.held.iter().any(|held| any_range_contains(ranges, held));
         let is_suspended = !pool.plan.ha_suspend_ranges.as_ref().is_none_or(holds_one);
         match (std::mem::replace(&mut pool.is_suspended, is_suspended), is_suspended) {
             (false, true) => self.suspend(pool, out),
@@ -188,6 +189,6 @@ pub(super) fn check_at(pools: &mut [Pool], [pool, real, check]: Location) -> Opt
     pools.get_mut(pool)?.reals.get_mut(real)?.checks.get_mut(check)
 }
 
-fn covers(ranges: &[(IpAddr, IpAddr)], address: &IpAddr) -> bool {
+fn any_range_contains(ranges: &[(IpAddr, IpAddr)], address: &IpAddr) -> bool {
     ranges.iter().any(|(first, last)| (first..=last).contains(&address))
 }

@@ -38,11 +38,11 @@ pub struct Arrival {
 }
 
 /// Whether `address` is an IPv6 link-local address, which is only meaningful together with an interface.
-pub fn is_link_local(address: IpAddr) -> bool {
+pub fn is_ipv6_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
 }
 
 /// Whether the neighbor or source address of a session is link-local.
 pub fn needs_interface(session: &BfdInstance) -> bool {
-    is_link_local(session.neighbor) || session.source.is_some_and(is_link_local)
+    is_ipv6_link_local(session.neighbor) || session.source.is_some_and(is_ipv6_link_local)
 }

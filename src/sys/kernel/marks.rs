@@ -22,7 +22,7 @@ const FAMILIES: [Family; 2] = [Family::V4, Family::V6];
 
 /// An inclusive range of addresses and ports whose packets get one mark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Area {
+struct MarkedRange {
     addresses: (u128, u128),
     ports: (u16, u16),
     mark: u32,
@@ -134,8 +134,10 @@ fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
         (2, Protocol::Udp, 17, "udp_map"),
         (3, Protocol::Sctp, 132, "sctp_map"),
     ] {
-        let members: Vec<Member> =
-            areas(model, table.family, protocol).iter().map(|area| member(area, table.family)).collect();
+        let members: Vec<Member> = marked_ranges(model, table.family, protocol)
+            .iter()
+            .map(|range| member(range, table.family))
+            .collect();
         if members.is_empty() {
             continue;
         }
@@ -157,36 +159,36 @@ fn messages(model: &Model, table: Table<'_>, priority: i32) -> Vec<Message> {
 
 /// The disjoint address and port ranges of the virtual server groups, with their firewall marks. As in IPVS,
 /// a service with a port takes precedence over one for all ports.
-fn areas(model: &Model, family: Family, protocol: Protocol) -> Vec<Area> {
+fn marked_ranges(model: &Model, family: Family, protocol: Protocol) -> Vec<MarkedRange> {
     let given = &model.global.balancing.marks.given;
     let of_group = |group: &VirtualServerGroup| {
         let mark = given.get(&(group.name.clone(), protocol)).copied();
-        let area = move |entry: &GroupEntry| match (entry, mark) {
+        let range = move |entry: &GroupEntry| match (entry, mark) {
             (GroupEntry::Range { first, last, port }, Some(mark)) if Family::of(*first) == family => {
                 let ports = if *port == 0 { (0, u16::MAX) } else { (*port, *port) };
-                Some(Area { addresses: (number(*first), number(*last)), ports, mark })
+                Some(MarkedRange { addresses: (number(*first), number(*last)), ports, mark })
             }
             _ => None,
         };
-        group.entries.iter().filter_map(area).collect::<Vec<_>>()
+        group.entries.iter().filter_map(range).collect::<Vec<_>>()
     };
-    let mut wanted: Vec<Area> = model.virtual_server_groups.iter().flat_map(of_group).collect();
-    wanted.sort_by_key(|area| area.ports.0 != area.ports.1);
-    let mut areas: Vec<Area> = Vec::with_capacity(wanted.len());
-    for area in wanted {
+    let mut wanted: Vec<MarkedRange> = model.virtual_server_groups.iter().flat_map(of_group).collect();
+    wanted.sort_by_key(|range| range.ports.0 != range.ports.1);
+    let mut ranges: Vec<MarkedRange> = Vec::with_capacity(wanted.len());
+    for range in wanted {
         // nftables rejects overlapping intervals.
-        let mut parts = vec![area];
-        for taken in &areas {
+        let mut parts = vec![range];
+        for taken in &ranges {
             if parts.iter().any(|part| part.overlaps(taken)) {
                 parts = parts.iter().flat_map(|part| part.without(taken)).collect();
             }
         }
-        areas.extend(parts);
+        ranges.extend(parts);
     }
-    areas
+    ranges
 }
 
-impl Area {
+impl MarkedRange {
     fn overlaps(&self, other: &Self) -> bool {
         self.addresses.0 <= other.addresses.1
             && other.addresses.0 <= self.addresses.1
@@ -226,7 +228,7 @@ fn number(address: IpAddr) -> u128 {
     }
 }
 
-fn member(area: &Area, family: Family) -> Member {
+fn member(range: &MarkedRange, family: Family) -> Member {
     let key = |address: u128, port: u16| {
         let address = address.to_be_bytes();
         let address = match family {
@@ -236,8 +238,8 @@ fn member(area: &Area, family: Family) -> Member {
         // Each field of a concatenated key is padded to a 4-byte register.
         [address, &port.to_be_bytes(), &[0; 2]].concat()
     };
-    let (first, last) = (key(area.addresses.0, area.ports.0), key(area.addresses.1, area.ports.1));
-    Member { key: first, last: Some(last), value: Some(area.mark.to_ne_bytes().to_vec()) }
+    let (first, last) = (key(range.addresses.0, range.ports.0), key(range.addresses.1, range.ports.1));
+    Member { key: first, last: Some(last), value: Some(range.mark.to_ne_bytes().to_vec()) }
 }
 
 #[cfg(test)]
@@ -262,13 +264,13 @@ mod tests {
         let mut model = Model { virtual_server_groups: groups, ..Model::default() };
         let given = [("all", 7), ("one", 8)].map(|(name, mark)| ((name.to_owned(), Protocol::Tcp), mark));
         model.global.balancing.marks.given = Given::from(given);
-        let areas = areas(&model, Family::V4, Protocol::Tcp);
+        let ranges = marked_ranges(&model, Family::V4, Protocol::Tcp);
         let mark = |last: u32, port| {
             let address = u128::from(0x0a00_0000 + last);
-            let packet = Area { addresses: (address, address), ports: (port, port), mark: 0 };
+            let packet = MarkedRange { addresses: (address, address), ports: (port, port), mark: 0 };
             let found: Vec<u32> =
-                areas.iter().filter(|area| area.overlaps(&packet)).map(|area| area.mark).collect();
-            assert!(found.len() <= 1, "{areas:?}");
+                ranges.iter().filter(|range| range.overlaps(&packet)).map(|range| range.mark).collect();
+            assert!(found.len() <= 1, "{ranges:?}");
             found.first().copied()
         };
         let found =

@@ -69,7 +69,7 @@ impl Weights {
         self.alive > 0 && self.alive >= needed
     }
 
-    /// Replaces the part `before` by `after`.
+    /// Adjusts the virtual server's sums after the weights of one real server have changed from `before` to `after`.
     fn update(&mut self, before: Self, after: Self) {
         self.alive = (self.alive + after.alive).saturating_sub(before.alive);
         self.total = (self.total + after.total).saturating_sub(before.total);

@@ -88,7 +88,7 @@ pub enum Response {
     HeldBy(String),
     /// This node holds the etcd lease for this long, counted from when the query was sent.
     Granted(Duration),
-    /// This node holds the etcd lease for this long, and a higher-priority node requests the lease.
+    /// etcd has renewed this node's lease for the given time, but a higher-priority node has requested a handover.
     Challenged(Duration, Challenger),
     /// The nodes that may be running the services of the `vrrp_takeover` block.
     Records(Vec<FencingRecord>),

@@ -60,7 +60,7 @@ fn patterns_are_those_of_pcre2() {
 }
 
 #[test]
-fn options_change_the_result() {
+fn each_regex_option_changes_whether_a_pattern_matches() {
     // Whether the pattern matches with the option; `None` if it is then invalid.
     let cases: [(&str, &str, &[u8], Option<bool>); 19] = [
         ("allow_empty_class", "^[^]$", b"a", Some(true)),

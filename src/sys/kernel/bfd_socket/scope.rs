@@ -13,7 +13,7 @@ use nix::net::if_::if_nametoindex;
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage};
 use vrrpd_model::config::{BfdInstance, Prefix};
 use vrrpd_model::units::{Family, IfIndex, IfName};
-use vrrpd_proto::bfd::{Scope, is_link_local, needs_interface};
+use vrrpd_proto::bfd::{Scope, is_ipv6_link_local, needs_interface};
 use vrrpd_proto::track::{Link, LinkAddress};
 
 use crate::kernel::device;
@@ -114,11 +114,11 @@ impl ScopeResolver {
     fn infer_interface(&mut self, session: &BfdInstance) -> Result<Scope, ScopeError> {
         let ambiguous = ScopeError::AmbiguousInterface(session.neighbor);
         let mut indexes = self.interfaces_with(|own| Some(own.address) == session.source);
-        if !session.source.is_some_and(is_link_local) {
+        if !session.source.is_some_and(is_ipv6_link_local) {
             // A global address on a loopback or dummy interface does not show which link the neighbor is on.
             indexes.retain(|index| self.link(*index).is_some_and(|link| link.multicast));
             if indexes.is_empty() {
-                indexes = self.interfaces_with(|own| is_link_local(own.address));
+                indexes = self.interfaces_with(|own| is_ipv6_link_local(own.address));
             }
         }
         if indexes.len() > MAX_CANDIDATES {
