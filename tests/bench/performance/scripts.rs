@@ -83,13 +83,13 @@ impl Scripts {
             })
         };
         let (used, runs) = measure(&self.configuration(load, user))?;
-        let adverts =
-            if load.routers > 1 { measure(&load.configuration(PRIORITY))?.0 } else { Duration::ZERO };
         let expected = f64::from(SCRIPTS) * WINDOW.div_duration_f64(INTERVAL);
         if (runs / expected - 1.0).abs() > 0.15 {
             let name = contestant.name;
             return Err(io::Error::other(format!("{name} ran {runs} scripts instead of {expected}")));
         }
+        let adverts =
+            if load.routers > 1 { measure(&load.configuration(PRIORITY))?.0 } else { Duration::ZERO };
         Ok(used.checked_sub(adverts).map_or(f64::NAN, |used| micros(used) / runs))
     }
 

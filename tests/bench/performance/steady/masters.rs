@@ -17,6 +17,8 @@ use crate::load::{
     millis, until,
 };
 
+const SCRAPE_PERIOD: Duration = Duration::from_secs(2);
+
 #[derive(Clone, Copy)]
 pub(crate) struct Cost {
     /// CPU microseconds per advert; NaN if too few adverts were sent.
@@ -71,35 +73,49 @@ pub(crate) fn gaps(seen: &[Observation]) -> impl Iterator<Item = Duration> {
 /// vrrpd serves a Prometheus scrape. keepalived writes two dumps; the cost of an exporter that parses them is
 /// not counted.
 pub(crate) fn scrape(contestant: &Contestant, daemon: &Daemon<'_>, load: Load) -> io::Result<f64> {
-    const PERIOD: Duration = Duration::from_secs(2);
-    let last_instance = format!("\"VI_{}\"", load.routers - 1);
-    let host = &contestant.hosts[1];
-    let request = || {
-        if contestant.name == "keepalived" {
-            return Ok([Signal::SIGUSR1, Signal::SIGUSR2]
-                .into_iter()
-                .try_for_each(|dump| kill(daemon.pid(), dump))?);
+    if contestant.name == "keepalived" {
+        dump_cost(contestant, daemon)
+    } else {
+        metrics_cost(contestant, load)
+    }
+}
+
+fn dump_cost(contestant: &Contestant, daemon: &Daemon<'_>) -> io::Result<f64> {
+    let signals = [Signal::SIGUSR1, Signal::SIGUSR2];
+    // File times are coarse, but the dumps of the warm-up are much older than this.
+    let began = SystemTime::now() + SCRAPE_PERIOD * 9 / 10;
+    let cost = request_cost(contestant, || {
+        Ok(signals.into_iter().try_for_each(|dump| kill(daemon.pid(), dump))?)
+    })?;
+    for dump in ["keepalived.data", "keepalived.stats"] {
+        let written = contestant.directory.path().join(dump).metadata().and_then(|file| file.modified());
+        if !written.is_ok_and(|written| written >= began) {
+            return Err(io::Error::other(format!("keepalived did not write {dump}")));
         }
-        let (mut stream, mut answer) = (host.inside(|| TcpStream::connect(METRICS))?, String::new());
+    }
+    Ok(cost)
+}
+
+fn metrics_cost(contestant: &Contestant, load: Load) -> io::Result<f64> {
+    let last_instance = format!("\"VI_{}\"", load.routers - 1);
+    request_cost(contestant, || {
+        let (mut stream, mut answer) =
+            (contestant.hosts[1].inside(|| TcpStream::connect(METRICS))?, String::new());
         stream.set_read_timeout(Some(TIMEOUT))?;
         stream.write_all(format!("GET /metrics HTTP/1.0\r\nHost: {METRICS}\r\n\r\n").as_bytes())?;
         stream.read_to_string(&mut answer)?;
-        let incomplete = || io::Error::other(format!("the metrics lack the instance {last_instance}"));
+        let incomplete =
+            || io::Error::other(format!("the metrics lack the instance {last_instance}: {answer:.500}"));
         answer.contains(&last_instance).then_some(()).ok_or_else(incomplete)
-    };
-    every(PERIOD, PERIOD, request)?;
-    // File times are coarse, but the first dumps are much older than this.
-    let began = SystemTime::now() - PERIOD / 10;
-    let scraping = cpu_time_during(host, || every(PERIOD, PERIOD, request))?;
-    let idle = cpu_time_during(host, || every(PERIOD, PERIOD, || Ok(())))?;
-    if contestant.name == "keepalived" {
-        for dump in ["keepalived.data", "keepalived.stats"] {
-            let written = contestant.directory.path().join(dump).metadata().and_then(|file| file.modified());
-            if !written.is_ok_and(|written| written >= began) {
-                return Err(io::Error::other(format!("keepalived did not write {dump}")));
-            }
-        }
-    }
+    })
+}
+
+/// Returns the CPU milliseconds that one `request` costs the daemon, after a first one as a warm-up.
+fn request_cost(contestant: &Contestant, request: impl Fn() -> io::Result<()>) -> io::Result<f64> {
+    let host = &contestant.hosts[1];
+    every(SCRAPE_PERIOD, SCRAPE_PERIOD, &request)?;
+    let scraping = cpu_time_during(host, || every(SCRAPE_PERIOD, SCRAPE_PERIOD, &request))?;
+    let idle = cpu_time_during(host, || every(SCRAPE_PERIOD, SCRAPE_PERIOD, || Ok(())))?;
     Ok(scraping.checked_sub(idle).map_or(f64::NAN, millis))
 }
 
