@@ -32,7 +32,7 @@ pub fn config_test(options: &Options, options_status: Exit, log: Option<&Path>) 
             return Outcome::failure(format!("Unable to open config-test log file {path}: {error}")).print();
         }
     };
-    let request = request(options, &options.file, Level::Host);
+    let request = options.config.request(&options.file, Level::Host);
     let mut reading = read(&request);
     if options.name.is_installed_as_keepalived() {
         reading.assume_keepalived_name();
@@ -64,7 +64,7 @@ pub fn check_config(options: &Options, files: &[PathBuf]) -> Exit {
 pub(super) fn check_files(options: &Options, files: &[PathBuf]) -> (Exit, Vec<Problem>) {
     let (mut status, mut found) = (Exit::Success, Vec::new());
     for file in files {
-        let (file_status, problems, _) = check_file(options, &request(options, file, Level::Offline));
+        let (file_status, problems, _) = check_file(options, &options.config.request(file, Level::Offline));
         status = status.max(options.lint_policy.status(file_status, &problems));
         found.extend(problems);
     }
@@ -96,7 +96,7 @@ pub(super) fn check_nodes(options: &Options, nodes: &[(String, PathBuf)]) -> (Ex
     let (mut status, mut problems, mut models) = (Exit::Success, Vec::new(), Vec::new());
     let requests = nodes
         .iter()
-        .map(|(name, file)| Request { config_id: name, ..request(options, file, Level::Offline) });
+        .map(|(name, file)| Request { config_id: name, ..options.config.request(file, Level::Offline) });
     for request in requests.clone() {
         let (file_status, mut found, model) = check_file(options, &request);
         // The lint `weight-too-small` guesses the peers' priorities. The cluster check repeats it with the
@@ -155,17 +155,6 @@ fn summary(found: &[Problem]) -> String {
     let plural = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
     let (errors, warnings) = (plural(errors, "error"), plural(found.len() - errors, "warning"));
     format!("{errors} and {warnings} in {}\n", plural(files.len(), "file"))
-}
-
-pub(super) fn request<'a>(options: &'a Options, file: &'a Path, level: Level) -> Request<'a> {
-    Request {
-        file,
-        config_id: &options.config_id,
-        strict_includes: options.strict_includes,
-        level,
-        vrrp_only: options.vrrp_only,
-        namespace: options.namespace.as_deref(),
-    }
 }
 
 fn open_log(path: &Path) -> io::Result<std::fs::File> {

@@ -44,7 +44,7 @@ pub use genhash::Genhash;
 pub use invocation::{Action, Invocation, implied_option, parse};
 pub use lint_policy::LintPolicy;
 pub use message::{MessageFormat, render_problems};
-pub use options::Options;
+pub use options::{ConfigOptions, Options};
 pub use outcome::{Outcome, warn};
 pub use program_name::ProgramName;
 pub use query::run_query;

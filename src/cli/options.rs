@@ -1,9 +1,11 @@
 //! The daemon's command line options, converted to typed values.
 
 use std::ffi::{OsStr, OsString};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use nix::unistd::gethostname;
+use serde::{Deserialize, Serialize};
+use vrrpd_config::{Level, Request};
 use vrrpd_sys::log::Facility;
 
 use super::flags::Flags;
@@ -16,20 +18,9 @@ pub struct Options {
     pub name: ProgramName,
     /// `-f`: configuration file or pattern.
     pub file: PathBuf,
-    /// `-P`: run VRRP only, without virtual servers.
-    pub vrrp_only: bool,
-    /// `-C`: do not run VRRP.
-    pub without_vrrp: bool,
+    pub config: ConfigOptions,
     /// `-B`: do not run BFD.
     pub without_bfd: bool,
-    /// `--all`: the checker process runs even without virtual servers.
-    pub all_processes: bool,
-    /// `-V`: leave VIPs, routes and rules in place at shutdown.
-    pub keep_at_stop: bool,
-    /// `-I`: leave the IPVS table in place at shutdown.
-    pub keep_ipvs: bool,
-    /// `--clean-up`: only complete the shutdown of a killed daemon.
-    pub clean_up: bool,
     /// `-l`: log to stderr too.
     pub log_console: bool,
     /// `-g`: log to this file too.
@@ -56,17 +47,6 @@ pub struct Options {
     pub checkers_pid_file: Option<PathBuf>,
     /// `-b`: the BFD process's pid file.
     pub bfd_pid_file: Option<PathBuf>,
-    /// `-i`: the name that selects which conditional `@ID` lines of the configuration apply. Defaults to the
-    /// host name up to its first dot.
-    pub config_id: String,
-    /// `-e`: a missing include file is an error.
-    pub strict_includes: bool,
-    /// `-s`: the network namespace to run in. Overrides `net_namespace`.
-    pub namespace: Option<String>,
-    /// `-x`: enable all SNMP MIBs.
-    pub snmp: bool,
-    /// `-A`: the AgentX socket of the SNMP master agent. Overrides `snmp_socket`.
-    pub snmp_socket: Option<String>,
     /// `-u`: overrides the `umask` keyword.
     pub umask: Option<u16>,
     /// `--message-format`: how configuration problems are printed. By default that depends on the other
@@ -95,13 +75,20 @@ impl Options {
         Self {
             name,
             file: flags.file.as_deref().unwrap_or(OsStr::new(Self::FILE)).into(),
-            vrrp_only: flags.vrrp_only,
-            without_vrrp: flags.check_only,
+            config: ConfigOptions {
+                config_id: text(&flags.config_id).unwrap_or_else(node_name),
+                strict_includes: flags.all_config,
+                vrrp_only: flags.vrrp_only,
+                without_vrrp: flags.check_only,
+                all_processes: flags.all,
+                namespace: text(&flags.namespace),
+                snmp: flags.snmp,
+                snmp_socket: text(&flags.snmp_agent_socket),
+                keep_at_stop: flags.dont_release_vrrp,
+                keep_ipvs: flags.dont_release_ipvs,
+                clean_up: flags.clean_up,
+            },
             without_bfd: flags.no_bfd,
-            all_processes: flags.all,
-            keep_at_stop: flags.dont_release_vrrp,
-            keep_ipvs: flags.dont_release_ipvs,
-            clean_up: flags.clean_up,
             log_console: flags.log_console,
             log_file: flags.log_file.as_ref().map(|file| log_file(file.as_deref())),
             log_detail: flags.log_detail.min(2),
@@ -114,11 +101,6 @@ impl Options {
             vrrp_pid_file: flags.vrrp_pid.as_deref().and_then(path),
             checkers_pid_file: flags.checkers_pid.as_deref().and_then(path),
             bfd_pid_file: flags.bfd_pid.as_deref().and_then(path),
-            config_id: text(&flags.config_id).unwrap_or_else(node_name),
-            strict_includes: flags.all_config,
-            namespace: text(&flags.namespace),
-            snmp: flags.snmp,
-            snmp_socket: text(&flags.snmp_agent_socket),
             umask: flags.umask.as_deref().and_then(|arg| umask(arg, warnings)),
             message_format: flags.message_format.as_deref().and_then(MessageFormat::from_name),
             lint_policy: LintPolicy::default(),
@@ -146,6 +128,42 @@ impl Options {
             }
         }
         self
+    }
+}
+
+/// The options that affect how the configuration is read, or that override it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ConfigOptions {
+    /// `-i`: the name that selects which conditional `@ID` lines of the configuration apply. Defaults to the
+    /// host name up to its first dot.
+    pub config_id: String,
+    /// `-e`: a missing include file is an error.
+    pub strict_includes: bool,
+    /// `-P`: run VRRP only, without virtual servers.
+    pub vrrp_only: bool,
+    /// `-C`: do not run VRRP.
+    pub without_vrrp: bool,
+    /// `--all`: the checker process runs even without virtual servers.
+    pub all_processes: bool,
+    /// `-s`: the network namespace to run in. Overrides `net_namespace`.
+    pub namespace: Option<String>,
+    /// `-x`: enable all SNMP MIBs.
+    pub snmp: bool,
+    /// `-A`: the AgentX socket of the SNMP master agent. Overrides `snmp_socket`.
+    pub snmp_socket: Option<String>,
+    /// `-V`: leave VIPs, routes and rules in place at shutdown.
+    pub keep_at_stop: bool,
+    /// `-I`: leave the IPVS table in place at shutdown.
+    pub keep_ipvs: bool,
+    /// `--clean-up`: only complete the shutdown of a killed daemon.
+    pub clean_up: bool,
+}
+
+impl ConfigOptions {
+    /// Returns the request to read `file` with these options.
+    pub(crate) fn request<'a>(&'a self, file: &'a Path, level: Level) -> Request<'a> {
+        let Self { ref config_id, strict_includes, vrrp_only, .. } = *self;
+        Request { file, config_id, strict_includes, level, vrrp_only, namespace: self.namespace.as_deref() }
     }
 }
 

@@ -39,12 +39,20 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
     let want = Options {
         name: ProgramName::Vrrpd,
         file: "/a.conf".into(),
-        vrrp_only: true,
-        without_vrrp: false,
+        config: ConfigOptions {
+            config_id: "node".into(),
+            strict_includes: true,
+            vrrp_only: true,
+            without_vrrp: false,
+            all_processes: false,
+            namespace: None,
+            snmp: false,
+            snmp_socket: None,
+            keep_at_stop: false,
+            keep_ipvs: false,
+            clean_up: false,
+        },
         without_bfd: false,
-        all_processes: false,
-        keep_at_stop: false,
-        keep_ipvs: false,
         log_console: true,
         log_file: None,
         log_detail: 2,
@@ -53,16 +61,10 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         dont_fork: true,
         dump_conf: false,
         dont_respawn: true,
-        clean_up: false,
         pid_file: Some("/p".into()),
         vrrp_pid_file: Some("/r".into()),
         checkers_pid_file: Some("/c".into()),
         bfd_pid_file: Some("/b".into()),
-        config_id: "node".into(),
-        strict_includes: true,
-        snmp: false,
-        snmp_socket: None,
-        namespace: None,
         umask: Some(0o22),
         message_format: None,
         lint_policy: LintPolicy::default(),
@@ -76,7 +78,7 @@ fn without_options_the_daemon_runs_with_keepalived_s_configuration() {
     assert_eq!(parsed.action, Action::Run);
     assert_eq!(parsed.options.file, PathBuf::from("/etc/keepalived/keepalived.conf"));
     assert_eq!(parsed.options.facility, Facility::Daemon);
-    assert!(!parsed.options.dont_fork && !parsed.options.config_id.contains('.'));
+    assert!(!parsed.options.dont_fork && !parsed.options.config.config_id.contains('.'));
 }
 
 #[test]
@@ -264,9 +266,9 @@ fn genhash_errors_have_keepalived_s_wording() {
 #[test]
 fn options_of_a_stop_and_of_roles_reach_the_daemon() {
     let parsed = run("-VXI -C");
-    assert_eq!((parsed.options.keep_at_stop, parsed.options.without_vrrp), (true, true));
+    assert_eq!((parsed.options.config.keep_at_stop, parsed.options.config.without_vrrp), (true, true));
     assert!(parsed.warnings.is_empty(), "{:?}", parsed.warnings);
-    assert!(!run("-C --all").options.without_vrrp);
+    assert!(!run("-C --all").options.config.without_vrrp);
 }
 
 #[test]
@@ -281,7 +283,11 @@ fn the_log_file_is_attached_to_its_option_or_has_a_default() {
 fn a_network_namespace_is_for_starts_and_checks() {
     for line in ["-s blue", "-t -s blue"] {
         let parsed = run(line);
-        assert_eq!((parsed.options.namespace.as_deref(), parsed.warnings.len()), (Some("blue"), 0), "{line}");
+        assert_eq!(
+            (parsed.options.config.namespace.as_deref(), parsed.warnings.len()),
+            (Some("blue"), 0),
+            "{line}"
+        );
     }
 }
 
@@ -304,8 +310,8 @@ fn a_bad_facility_or_mask_is_named_and_the_daemon_starts_with_the_default() {
 
 #[test]
 fn all_undoes_an_earlier_restriction() {
-    assert!(!run("-P --all").options.vrrp_only);
-    assert!(run("--all -P").options.vrrp_only);
+    assert!(!run("-P --all").options.config.vrrp_only);
+    assert!(run("--all -P").options.config.vrrp_only);
 }
 
 #[test]

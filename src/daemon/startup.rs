@@ -54,7 +54,7 @@ pub fn run(options: &Options, warnings: &[String]) -> ExitCode {
             handle.attach_caller(&name, console);
         }
     }
-    if options.clean_up {
+    if options.config.clean_up {
         info!("Cleaning up after a killed daemon");
     } else {
         info!("Starting {}", options.name.with_version());
@@ -122,23 +122,23 @@ fn start(options: &Options, handle: Option<&LogHandle>) -> Result<(), Exit> {
             }
             PidFileError::Unwritable(..) => fatal(error),
         })?;
-    if options.clean_up && (options.keep_at_stop || !was_killed(&pid_files)) {
+    if options.config.clean_up && (options.config.keep_at_stop || !was_killed(&pid_files)) {
         info!("Nothing to clean up");
         return Ok(());
     }
     shm_owner::remove_abandoned_files();
-    if options.without_vrrp {
+    if options.config.without_vrrp {
         adopt_lvs_files(&PidPaths::with_vrrp(options, global).worker, &pid_files.paths().worker);
     }
     process_settings::prepare_supervisor(&global.process, options.umask);
-    if let Some((script, permissions)) = read_result.startup_script().filter(|_| !options.clean_up) {
+    if let Some((script, permissions)) = read_result.startup_script().filter(|_| !options.config.clean_up) {
         runtime()?.block_on(global_script::run("startup_script", script, permissions, stop_requested()));
         // The script may have created interfaces or files that the configuration names.
         let Some(read_again) = read_configuration(options)? else { return Ok(()) };
         read_result = read_again;
     }
     let config = read_result.for_start().inspect_err(|_| {
-        if options.clean_up {
+        if options.config.clean_up {
             // The files stay, so that another attempt can stop the services once the configuration is repaired.
             remove_kernel_entries(&recovery_files(&pid_files));
         }
@@ -245,7 +245,7 @@ fn read_configuration(options: &Options) -> Result<Option<ReadResult>, Exit> {
 /// read its configuration, so the runtime files are located from the command line alone.
 fn clean_up_without_configuration(options: &Options) {
     let global = CommandLine::global_defs(options);
-    if options.keep_at_stop || options.without_vrrp || enter_namespace(&global.place).is_err() {
+    if options.config.keep_at_stop || options.config.without_vrrp || enter_namespace(&global.place).is_err() {
         return;
     }
     // If another daemon is running, the files are its own.

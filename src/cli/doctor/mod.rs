@@ -28,7 +28,7 @@ use self::progress::Progress;
 use super::message::{MessageFormat, render_problems};
 use super::stream::Stream;
 use super::subcommand::DoctorRequest;
-use super::{Options, Outcome, check};
+use super::{Options, Outcome};
 use crate::exit::Exit;
 
 /// The exit statuses of the Nagios convention.
@@ -56,7 +56,7 @@ enum Error {
 /// status socket of the daemon, which need not run.
 pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> Exit {
     // Offline, because a missing interface or script must not prevent the other checks, and no agent must be run.
-    let source = check::request(options, &options.file, Level::Offline);
+    let source = options.config.request(&options.file, Level::Offline);
     let diagnose = |model: Model| {
         let mut migration = Vec::new();
         if request.interface.is_none() {
@@ -95,7 +95,7 @@ fn load(request: &DoctorRequest, options: &Options, source: &Request<'_>) -> Res
             |problems: &[_]| Error::Configuration(render_problems(problems, MessageFormat::Short, false));
         model = read(source).for_start().map_err(|refusal| invalid(&refusal.problems))?;
     }
-    if options.without_vrrp {
+    if options.config.without_vrrp {
         model.instances.clear();
     }
     if request.interface.is_some() {
@@ -105,7 +105,7 @@ fn load(request: &DoctorRequest, options: &Options, source: &Request<'_>) -> Res
         return Err(Error::NothingConfigured(visible_path(&options.file)));
     }
     let place = &mut model.global.place;
-    place.net_namespace = options.namespace.clone().or(place.net_namespace.take());
+    place.net_namespace = options.config.namespace.clone().or(place.net_namespace.take());
     Ok(model)
 }
 

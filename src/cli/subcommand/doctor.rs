@@ -58,18 +58,15 @@ pub struct DoctorRequest {
 impl DoctorRequest {
     /// Combines the options that were `given` with those that select the configuration of the `running` daemon.
     pub(crate) fn options(&self, given: &Options, running: Option<Options>) -> Options {
-        let given = given.clone();
-        match running.filter(|_| self.follows_daemon) {
-            Some(Options { file, config_id, namespace, vrrp_only, without_vrrp, .. }) => Options {
-                file,
-                config_id,
-                namespace: given.namespace.or(namespace),
-                vrrp_only,
-                without_vrrp,
-                ..given
-            },
-            None => given,
+        let mut options = given.clone();
+        if let Some(Options { file, config, .. }) = running.filter(|_| self.follows_daemon) {
+            options.file = file;
+            options.config.config_id = config.config_id;
+            options.config.namespace = options.config.namespace.or(config.namespace);
+            options.config.vrrp_only = config.vrrp_only;
+            options.config.without_vrrp = config.without_vrrp;
         }
+        options
     }
 }
 

@@ -190,7 +190,7 @@ fn queries_accept_options_in_any_position_and_states_in_any_case() {
 fn daemon_options_before_the_subcommand_may_be_abbreviated() {
     let invocation = parse_as(Vrrpd, "--vrrp_p /run/a.pid -sblue status help").unwrap();
     assert_eq!(invocation.options.vrrp_pid_file, Some("/run/a.pid".into()));
-    assert_eq!(invocation.options.namespace.as_deref(), Some("blue"));
+    assert_eq!(invocation.options.config.namespace.as_deref(), Some("blue"));
     assert!(matches!(invocation.action, Action::Query(Query::Status { names, .. }) if names == ["help"]));
 }
 
@@ -199,7 +199,7 @@ fn the_options_that_select_a_daemon_may_follow_the_subcommand() {
     let selection = "-r /run/a.pid -s blue -C -c /run/c.pid -p /run/p.pid";
     for line in ["status", "status --check", "why", "wait web master", "maintenance on web", "reload"] {
         let before = parse_as(Vrrpd, &format!("{selection} {line}")).unwrap();
-        assert!(before.options.without_vrrp && before.options.vrrp_pid_file.is_some());
+        assert!(before.options.config.without_vrrp && before.options.vrrp_pid_file.is_some());
         assert_eq!(parse_as(Vrrpd, &format!("{line} {selection}")), Ok(before), "{line}");
     }
 }

@@ -32,8 +32,8 @@ impl Role {
     pub(crate) const fn is_enabled(self, options: &Options) -> bool {
         match self {
             Self::Daemon => true,
-            Self::Vrrp => !options.without_vrrp,
-            Self::Checker => !options.vrrp_only,
+            Self::Vrrp => !options.config.without_vrrp,
+            Self::Checker => !options.config.vrrp_only,
             Self::Bfd => !options.without_bfd,
         }
     }

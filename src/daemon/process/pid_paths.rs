@@ -38,7 +38,7 @@ pub(crate) struct PidPaths {
 impl PidPaths {
     /// Returns the pid file paths for a daemon that starts with these options and global settings.
     pub(crate) fn of(options: &Options, global: &GlobalDefs) -> Self {
-        if options.without_vrrp {
+        if options.config.without_vrrp {
             Self::without_vrrp(options, global)
         } else {
             Self::with_vrrp(options, global)
@@ -49,13 +49,13 @@ impl PidPaths {
     /// only) nor `-C` (checker only), a `-C` daemon is selected if no VRRP daemon has a pid file.
     pub(crate) fn of_running(options: &Options, global: &GlobalDefs) -> Self {
         let (vrrp, lvs) = (Self::with_vrrp(options, global), Self::without_vrrp(options, global));
-        let is_lvs = if options.without_vrrp {
+        let is_lvs = if options.config.without_vrrp {
             // A `-C` daemon that an earlier release started keeps the VRRP pid file across upgrades.
             let has_old_paths =
                 is_locked(&vrrp.worker) && OtherDaemon::named_in(&vrrp.worker, Role::Vrrp).is_none();
             lvs.worker.exists() || !has_old_paths
         } else {
-            !options.vrrp_only && !vrrp.worker.exists() && lvs.worker.exists()
+            !options.config.vrrp_only && !vrrp.worker.exists() && lvs.worker.exists()
         };
         if is_lvs { lvs } else { vrrp }
     }

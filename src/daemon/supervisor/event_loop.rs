@@ -124,7 +124,8 @@ impl<'a> Supervisor<'a> {
             BfdProcess::new(logs.bfd, &config, options.without_bfd, inherited_bfd, pid_files.bfd())?;
         let signals = Signals::new()?;
 
-        let mut recovery = Recovery::new(&pid_files.paths().worker, !options.without_vrrp, model, handover)?;
+        let mut recovery =
+            Recovery::new(&pid_files.paths().worker, !options.config.without_vrrp, model, handover)?;
         let rollback = previous.map_or(Ok(None), InheritedState::rollback_socket)?;
         let states = recovery.states().clone();
         let (probe_sender, probe_receiver) = UnixDatagram::pair()?;
@@ -151,7 +152,7 @@ impl<'a> Supervisor<'a> {
             listeners,
             history,
         );
-        control.configure(&config, &options.config_id);
+        control.configure(&config, &options.config.config_id);
         let mut commands =
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
         commands.configure(&model.global);
@@ -198,7 +199,7 @@ impl<'a> Supervisor<'a> {
             inherited.dismiss_rollback_process();
         }
         systemd::stopping();
-        self.recovery.finish(self.options.keep_at_stop);
+        self.recovery.finish(self.options.config.keep_at_stop);
         systemd::extend_timeout(Mailer::STOP_TIMEOUT);
         tokio::join!(self.fifos.finish(), self.mailer.finish(), self.children.control_mut().stop());
         if let Some(script) = &self.config.global.process.shutdown {
@@ -214,7 +215,7 @@ impl<'a> Supervisor<'a> {
     }
 
     async fn run(&mut self) -> Result<(), Exit> {
-        if self.options.clean_up {
+        if self.options.config.clean_up {
             self.complete_stop().await;
             return Ok(());
         }
@@ -285,7 +286,7 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
             ChildrenEvent::ControlNeeded => {
-                self.children.control_mut().start(&self.config.unpack(), &self.options.config_id);
+                self.children.control_mut().start(&self.config.unpack(), &self.options.config.config_id);
                 os::trim_heap();
             }
             ChildrenEvent::BusCommands(commands) => self.handle_bus_commands(commands),
@@ -418,7 +419,7 @@ impl<'a> Supervisor<'a> {
             self.dumps.write(DumpFile::ParentData, dumps::supervisor_snapshot(&self.config.global));
         }
         // With `-C`, the VRRP dump files belong to another daemon.
-        self.children.dump(dump, !self.options.without_vrrp);
+        self.children.dump(dump, !self.options.config.without_vrrp);
     }
 
     /// Pings systemd's watchdog unless the VRRP process hangs, and begins an update of the status line if one is due.
@@ -704,7 +705,7 @@ impl<'a> Supervisor<'a> {
         self.reload.configure(config.model.without_servers());
         self.fifos.commit(&mut config.permissions);
         self.recovery.retain_instances(config.model.without_servers());
-        self.children.configure(config, &self.options.config_id);
+        self.children.configure(config, &self.options.config.config_id);
         self.commands.configure(config.model.global());
     }
 
@@ -843,10 +844,10 @@ impl<'a> Supervisor<'a> {
         if !has_takeovers {
             self.children.stop_bfd_first().await;
         }
-        self.children.begin_stop(self.options.keep_ipvs);
+        self.children.begin_stop(self.options.config.keep_ipvs);
         let is_clean =
             if has_takeovers { self.stop_with_services().await } else { self.stop_without_services().await };
-        if !is_clean && !self.options.keep_at_stop {
+        if !is_clean && !self.options.config.keep_at_stop {
             self.remove_vips();
         }
         self.children.finish_stop(|alert| self.mailer.alert(&alert)).await;
@@ -863,7 +864,7 @@ impl<'a> Supervisor<'a> {
         self.children.vrrp_mut().discard().await;
         self.remove_vips();
         self.fifos.stop();
-        self.children.begin_stop(self.options.keep_ipvs);
+        self.children.begin_stop(self.options.config.keep_ipvs);
         self.children.finish_stop(|alert| self.mailer.alert(&alert)).await;
     }
 
@@ -900,7 +901,8 @@ impl<'a> Supervisor<'a> {
 
     /// Starts a VRRP process during the shutdown, and returns whether that has succeeded.
     fn restart_to_stop(&mut self, past: Vec<ResumeState>) -> bool {
-        self.restart_vrrp(past, !self.options.keep_at_stop).is_ok() && self.children.vrrp().is_running()
+        self.restart_vrrp(past, !self.options.config.keep_at_stop).is_ok()
+            && self.children.vrrp().is_running()
     }
 
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_config::{Level, Request};
 use vrrpd_model::config::{Balancing, GlobalDefs, Model};
 
-use crate::cli::{Options, ProgramName};
+use crate::cli::{ConfigOptions, Options, ProgramName};
 
 /// The `vrrp_startup_delay` of `--clean-up`. It outlasts the shutdown, so that no instance becomes MASTER meanwhile.
 const CLEAN_UP_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -19,17 +19,7 @@ const CLEAN_UP_DELAY: Duration = Duration::from_secs(24 * 60 * 60);
 pub(crate) struct CommandLine {
     is_named_keepalived: bool,
     file: OsString,
-    config_id: String,
-    strict_includes: bool,
-    vrrp_only: bool,
-    without_vrrp: bool,
-    all_processes: bool,
-    namespace: Option<String>,
-    snmp: bool,
-    snmp_socket: Option<String>,
-    keep_at_stop: bool,
-    keep_ipvs: bool,
-    clean_up: bool,
+    config: ConfigOptions,
 }
 
 impl CommandLine {
@@ -37,17 +27,7 @@ impl CommandLine {
         Self {
             is_named_keepalived: options.name == ProgramName::Keepalived,
             file: options.file.clone().into(),
-            config_id: options.config_id.clone(),
-            strict_includes: options.strict_includes,
-            vrrp_only: options.vrrp_only,
-            without_vrrp: options.without_vrrp,
-            all_processes: options.all_processes,
-            namespace: options.namespace.clone(),
-            snmp: options.snmp,
-            snmp_socket: options.snmp_socket.clone(),
-            keep_at_stop: options.keep_at_stop,
-            keep_ipvs: options.keep_ipvs,
-            clean_up: options.clean_up,
+            config: options.config.clone(),
         }
     }
 
@@ -65,35 +45,28 @@ impl CommandLine {
     }
 
     pub(super) fn request(&self) -> Request<'_> {
-        Request {
-            file: self.file(),
-            config_id: &self.config_id,
-            strict_includes: self.strict_includes,
-            level: Level::Host,
-            vrrp_only: self.vrrp_only,
-            namespace: self.namespace.as_deref(),
-        }
+        self.config.request(self.file(), Level::Host)
     }
 
     /// Applies the options that override the configuration.
     pub(super) fn apply_overrides(&self, mut model: Model) -> Model {
         let place = &mut model.global.place;
-        place.net_namespace = self.namespace.clone().or(place.net_namespace.take());
-        if self.snmp {
+        place.net_namespace = self.config.namespace.clone().or(place.net_namespace.take());
+        if self.config.snmp {
             model.global.snmp.show_everything();
         }
         let socket = &mut model.global.snmp.socket;
-        *socket = self.snmp_socket.clone().or(socket.take());
-        model.global.process.keep_at_stop = self.keep_at_stop;
-        model.global.process.keep_table = self.keep_ipvs;
-        model.global.process.runs_checker |= self.all_processes;
-        if self.clean_up {
+        *socket = self.config.snmp_socket.clone().or(socket.take());
+        model.global.process.keep_at_stop = self.config.keep_at_stop;
+        model.global.process.keep_table = self.config.keep_ipvs;
+        model.global.process.runs_checker |= self.config.all_processes;
+        if self.config.clean_up {
             model.global.startup_delay = CLEAN_UP_DELAY;
         }
-        if self.vrrp_only {
+        if self.config.vrrp_only {
             remove_lvs(&mut model.global);
         }
-        if self.without_vrrp { remove_vrrp(model) } else { model }
+        if self.config.without_vrrp { remove_vrrp(model) } else { model }
     }
 }
 
