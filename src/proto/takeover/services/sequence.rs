@@ -30,7 +30,7 @@ pub enum Goal {
 }
 
 /// Why an operator's command for a service is rejected.
-#[derive(Clone, Debug, PartialEq, Eq, Error, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum ServiceError {
     /// The `vrrp_takeover` block has no service of that name.
     #[error("no such service")]
