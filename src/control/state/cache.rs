@@ -347,13 +347,16 @@ impl StateCache {
     /// yet.
     pub(crate) fn instances(&self) -> impl Iterator<Item = (&InstanceDescription, &InstanceStatus)> {
         let instances = self.description.instances.iter();
-        instances.filter_map(|one| Some((one, &self.statuses.get(one.name.as_str())?.0)))
+        instances.filter_map(|one| Some((one, self.status_of(one)?)))
     }
 
     /// Returns the status of the instance at this index in the configuration.
     pub(crate) fn status_at(&self, index: usize) -> Option<&InstanceStatus> {
-        let name = &self.description.instances.get(index)?.name;
-        self.statuses.get(name.as_str()).map(|(status, _)| status)
+        self.status_of(self.description.instances.get(index)?)
+    }
+
+    pub(super) fn status_of(&self, instance: &InstanceDescription) -> Option<&InstanceStatus> {
+        self.statuses.get(instance.name.as_str()).map(|(status, _)| status)
     }
 
     pub fn has_snmp(&self) -> bool {

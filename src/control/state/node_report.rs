@@ -12,6 +12,7 @@ use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, State};
 
 use super::cache::StateCache;
+use super::description::InstanceDescription;
 use super::monitors;
 use crate::api::{SCHEMA, Timestamp, service_state_name, split_server_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
@@ -20,8 +21,12 @@ use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 /// fail, and a backup needs a master down interval to preempt.
 const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
 
-/// Returns this node's report. The cached status and health problems must be up to date.
-pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeReport {
+/// Returns this node's report on `instances`. The cached status and health problems must be up to date.
+pub(crate) fn node_report<'a>(
+    cache: &StateCache,
+    instances: impl Iterator<Item = (&'a InstanceDescription, &'a InstanceStatus)>,
+    settings: NodeSettings,
+) -> NodeReport {
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
     let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
     let mut without_quorum: HashMap<String, &str> = HashMap::new();
@@ -43,7 +48,7 @@ pub(crate) fn node_report(cache: &StateCache, settings: NodeSettings) -> NodeRep
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
     }
-    let instances = cache.instances().map(|(described, status)| {
+    let instances = instances.map(|(described, status)| {
         let name = described.name.as_str();
         let mut failing = failing.remove(name).unwrap_or_default();
         failing.dedup();

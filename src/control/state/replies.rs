@@ -37,7 +37,7 @@ impl StateCache {
             described.filter(|one| selector.as_ref().is_none_or(|selector| one.matches(selector))).collect();
         let instances: Vec<_> = described.iter().filter_map(|one| self.instance(one)).collect();
         let virtual_servers = self.virtual_servers.to_api(selector.as_ref(), self.clock());
-        let mut vips = self.vips();
+        let vips = self.vips_of(&described);
         let (health, monitors) = match name {
             None => (self.health(&vips), monitors::all(self)),
             Some(name) if instances.is_empty() && virtual_servers.is_empty() => {
@@ -46,7 +46,6 @@ impl StateCache {
             Some(_) => {
                 let names = instances.iter().map(|one| &*one.name);
                 let names: HashSet<_> = names.chain(virtual_servers.iter().map(|one| &*one.name)).collect();
-                vips.retain(|vip| names.contains(&*vip.name));
                 (
                     self.health_of(&names).with_outages(&vips),
                     monitors::tracked_by(self, &described, &virtual_servers),
@@ -112,7 +111,7 @@ impl StateCache {
 
     /// Returns what this node tells other nodes about itself.
     pub(crate) fn node_report(&self) -> NodeReport {
-        node_report(self, self.description().settings.clone())
+        node_report(self, self.instances(), self.description().settings.clone())
     }
 
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.
@@ -127,14 +126,19 @@ impl StateCache {
 
     /// Returns the verdict on each of [`Self::instances`].
     pub(crate) fn vips(&self) -> Vec<VipStatus> {
+        self.vips_of(&Vec::from_iter(&self.description().instances))
+    }
+
+    fn vips_of(&self, described: &[&InstanceDescription]) -> Vec<VipStatus> {
+        let instances = || described.iter().filter_map(|one| Some((*one, self.status_of(one)?)));
         let of_cluster = self.cluster().and_then(|cluster| {
             let by_name: HashMap<_, _> = cluster.vips.iter().map(|vip| (&vip.name, vip)).collect();
-            self.instances().map(|(one, _)| by_name.get(&escape(&one.name)).copied().cloned()).collect()
+            instances().map(|(one, _)| by_name.get(&escape(&one.name)).copied().cloned()).collect()
         });
         let mut vips = of_cluster.unwrap_or_else(|| {
-            local_verdicts(&self.nodes.own_view(node_report(self, NodeSettings::default())))
+            local_verdicts(&self.nodes.own_view(node_report(self, instances(), NodeSettings::default())))
         });
-        for (vip, (instance, _)) in vips.iter_mut().zip(self.instances()) {
+        for (vip, (instance, _)) in vips.iter_mut().zip(instances()) {
             // Names in reports are escaped and truncated.
             vip.name.clone_from(&instance.name);
         }
