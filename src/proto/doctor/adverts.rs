@@ -33,7 +33,7 @@ pub struct FlowKey {
     pub source: IpAddr,
     pub destination: IpAddr,
     /// Whether the adverts have an IPsec authentication header.
-    pub sealed: bool,
+    pub uses_ah: bool,
 }
 
 /// The number and times of the adverts of one flow, and the contents of the last.
@@ -59,7 +59,7 @@ impl AdvertLog {
             return;
         }
         let Datagram { source, destination, .. } = *datagram;
-        let key = FlowKey { interface, vrid, source, destination, sealed: datagram.sealed.is_some() };
+        let key = FlowKey { interface, vrid, source, destination, uses_ah: datagram.sealed.is_some() };
         let flows = self.flows.entry(vrid).or_default();
         let old = flows.get(&key);
         let address_count = self.address_count - old.map_or(0, |flow| flow.addresses.len()) + listing.count();

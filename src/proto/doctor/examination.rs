@@ -68,7 +68,7 @@ impl<'a> Examination<'a> {
                 interface: Some(index),
                 upper: None,
                 family: Family::of(group),
-                sealed: false,
+                uses_ah: false,
                 source: None,
                 destination: Destination::Group(group),
             };

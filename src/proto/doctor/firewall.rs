@@ -242,7 +242,7 @@ impl FirewallHint<'_> {
 
 /// Returns the name that firewalls use for the IP protocol of the adverts.
 pub(super) fn protocol_name(endpoint: &Endpoint) -> &'static str {
-    if endpoint.sealed { "ah" } else { "vrrp" }
+    if endpoint.uses_ah { "ah" } else { "vrrp" }
 }
 
 fn suspect(what: &str, hook: Hook, drops: bool, is_managed: bool, commands: Vec<String>) -> Suspect {

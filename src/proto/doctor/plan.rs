@@ -25,7 +25,7 @@ pub struct Endpoint {
     pub upper: Option<IfIndex>,
     pub family: Family,
     /// Whether adverts use IPsec AH (IP protocol 51) instead of plain VRRP (112).
-    pub sealed: bool,
+    pub uses_ah: bool,
     /// The source address of this node's adverts, if it has one.
     pub source: Option<IpAddr>,
     pub destination: Destination,

@@ -84,7 +84,7 @@ pub(super) fn endpoint(settings: &VrrpInstance, interfaces: &Interfaces) -> Resu
         interface: link.map(|link| link.index),
         upper,
         family: settings.family,
-        sealed: matches!(settings.authentication, Authentication::Ah(_)),
+        uses_ah: matches!(settings.authentication, Authentication::Ah(_)),
         source: settings.source.or_else(|| source_on(link?.index)).or_else(|| source_on(upper?)),
         destination: match &settings.transport {
             Transport::Multicast { group } => Destination::Group(*group),

@@ -54,7 +54,7 @@ impl<'a> Traffic<'a> {
             };
             match (is_for_this_host, is_same_router(target, flow)) {
                 (true, true) if is_reflected => {}
-                (true, true) if key.sealed == endpoint.sealed => traffic.peers.push((key, flow)),
+                (true, true) if key.uses_ah == endpoint.uses_ah => traffic.peers.push((key, flow)),
                 (true, false) if is_for_instance && !is_reflected => traffic.foreign.push((key, flow)),
                 _ => {}
             }

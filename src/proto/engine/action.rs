@@ -65,7 +65,7 @@ pub enum Action {
 pub struct Listen {
     pub family: Family,
     /// Whether the socket receives IPsec AH (IP protocol 51) instead of plain VRRP (112).
-    pub sealed: bool,
+    pub uses_ah: bool,
     /// The interface to receive on; `None` for any (unicast without `interface`).
     pub interface: Option<IfIndex>,
     pub to: ListenTo,

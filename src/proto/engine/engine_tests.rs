@@ -187,7 +187,7 @@ fn wall_clock_applies_to_instances_added_by_a_reload() {
 /// checksum, so its recipients can be recognized by their checksum error counters.
 fn recipients(engine: &mut Engine, from: &str, to: &str, hops: u8) -> Vec<String> {
     let (family, interface) = (Family::V4, IfIndex::new(2));
-    let listen = Listen { family, sealed: false, interface, to: ListenTo::Unicast };
+    let listen = Listen { family, uses_ah: false, interface, to: ListenTo::Unicast };
     let payload = [0x31, 51, 255, 0, 0, 100, 0, 0];
     let datagram = Datagram { hop_limit: Some(hops), ..Datagram::new(ip(from), ip(to), &payload) };
     handle(engine, 10, Event::Packet(listen, datagram));

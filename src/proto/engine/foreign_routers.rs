@@ -304,7 +304,7 @@ mod tests {
                 handle(&mut engine, second, Event::Due);
                 for interface in interfaces {
                     let (interface, to) = (IfIndex::new(*interface), ListenTo::Group(ip(group)));
-                    let listen = Listen { family: Family::V4, sealed: false, interface, to };
+                    let listen = Listen { family: Family::V4, uses_ah: false, interface, to };
                     handle(&mut engine, second, Event::Packet(listen, datagram(source, group, payload)));
                 }
             }
@@ -320,7 +320,7 @@ mod tests {
     #[test]
     fn a_foreign_virtual_router_changes_nothing_for_ours() {
         let to = ListenTo::Group(ip("224.0.0.18"));
-        let listen = Listen { family: Family::V4, sealed: false, interface: IfIndex::new(2), to };
+        let listen = Listen { family: Family::V4, uses_ah: false, interface: IfIndex::new(2), to };
         let mut engine = master();
         for payload in
             [&[0x31, 52, 255, 1, 0, 100, 0, 0, 10, 0, 0, 100][..], &[0x31, 52, 255, 9, 0, 100, 0, 0]]

@@ -204,7 +204,7 @@ impl Host {
             family: Family::V4,
             interface: IfIndex::new(u32::from(number)),
             to: ListenTo::Group(ip("224.0.0.18")),
-            sealed: false,
+            uses_ah: false,
         }
     }
 

@@ -336,8 +336,8 @@ impl Instances {
             Transport::Multicast { group } => ListenTo::Group(group),
             Transport::Unicast(_) => ListenTo::Unicast,
         };
-        let sealed = matches!(settings.authentication, Authentication::Ah(_));
-        Listen { family: settings.family, sealed, interface: path.interface, to }
+        let uses_ah = matches!(settings.authentication, Authentication::Ah(_));
+        Listen { family: settings.family, uses_ah, interface: path.interface, to }
     }
 
     /// Returns when to retry the instance's receive socket, or `None` if it has not failed.

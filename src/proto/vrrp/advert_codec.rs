@@ -168,7 +168,7 @@ impl AdvertCodec {
         Requirements {
             family: settings.family,
             interval: settings.advert_interval,
-            proof: self.authenticator.proof(now, from, election.source()),
+            proof: self.authenticator.required(now, from, election.source()),
             multicast: matches!(settings.transport, Transport::Multicast { .. }),
             old_group: old_group(settings),
         }

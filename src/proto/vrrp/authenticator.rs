@@ -61,7 +61,7 @@ enum Kind {
 /// The state of `auth_type AH`.
 #[derive(Clone, Copy, Debug)]
 struct Header {
-    seal: AhSigner,
+    signer: AhSigner,
     /// The highest AH sequence number that a previous VRRP process may have used.
     skip_to: u32,
     /// Whether no advert has been sent or received yet, so that the sequence number of an earlier run is
@@ -97,7 +97,7 @@ impl Authenticator {
             Kind::Header(header) => {
                 header.skip_to = replay.sent_at_most;
                 header.is_fresh &= replay.sent_at_most == 0;
-                header.seal.sequence = replay.last_at_least;
+                header.signer.sequence = replay.last_at_least;
             }
             Kind::Trailer(trailer) => {
                 trailer.sent = replay.sent;
@@ -128,7 +128,7 @@ impl Authenticator {
 
     /// Returns the authentication that a packet from `from` must carry. `own` is the instance's source
     /// address.
-    pub(super) fn proof(
+    pub(super) fn required(
         &self,
         now: Instant,
         from: IpAddr,
@@ -137,8 +137,8 @@ impl Authenticator {
         match &self.kind {
             Kind::Plain(Authentication::Pass(password)) => RequiredAuthentication::Pass(*password),
             Kind::Plain(_) => RequiredAuthentication::None,
-            Kind::Header(Header { seal, .. }) => {
-                RequiredAuthentication::Header { password: seal.password, after: seal.sequence }
+            Kind::Header(Header { signer, .. }) => {
+                RequiredAuthentication::Header { password: signer.password, after: signer.sequence }
             }
             Kind::Trailer(trailer) => RequiredAuthentication::Trailer(TrailerRequirements {
                 keys: &trailer.keys,
@@ -155,7 +155,7 @@ impl Authenticator {
     pub(super) fn record_received(&mut self, from: IpAddr, freshness: Freshness) {
         match (&mut self.kind, freshness) {
             (Kind::Header(header), Freshness::Sequence(sequence)) => {
-                header.seal.sequence = sequence;
+                header.signer.sequence = sequence;
                 header.is_fresh = false;
             }
             (Kind::Trailer(trailer), Freshness::Stamp(stamp)) => trailer.last_stamps.set(from, stamp),
@@ -171,10 +171,10 @@ impl Authenticator {
             Kind::Plain(authentication) => authentication.clone(),
             Kind::Header(header) => {
                 let initial = header.initial_sequence(unix(), !unix_at_zero.is_zero());
-                let last = header.seal.sequence.max(header.skip_to).max(initial);
-                header.seal.sequence = last.saturating_add(1);
+                let last = header.signer.sequence.max(header.skip_to).max(initial);
+                header.signer.sequence = last.saturating_add(1);
                 header.is_fresh = false;
-                Authentication::Header(header.seal)
+                Authentication::Header(header.signer)
             }
             Kind::Trailer(trailer) => trailer.next(unix()),
         }
@@ -205,7 +205,7 @@ impl Authenticator {
         let is_due = match &self.kind {
             Kind::Plain(_) => false,
             Kind::Header(header) => {
-                let (last, (sent_at_most, last_at_least)) = (header.seal.sequence, self.saved);
+                let (last, (sent_at_most, last_at_least)) = (header.signer.sequence, self.saved);
                 // Save early enough that the saved state arrives before the reserved sequence numbers are
                 // used up.
                 last.saturating_add(SEQUENCE_RESERVE / 2) > sent_at_most
@@ -251,7 +251,7 @@ impl Kind {
                 Self::Plain(Authentication::Pass(*password.wire_bytes()))
             }
             model::Authentication::Ah(password) => Self::Header(Header {
-                seal: AhSigner { password: *password.wire_bytes(), sequence: 0 },
+                signer: AhSigner { password: *password.wire_bytes(), sequence: 0 },
                 skip_to: 0,
                 is_fresh: true,
             }),
@@ -273,7 +273,7 @@ impl Header {
 
     /// Returns the upper and lower bound of the AH sequence number to save for a restarted VRRP process.
     fn bounds(&self) -> (u32, u32) {
-        let last = self.seal.sequence;
+        let last = self.signer.sequence;
         (last.max(self.skip_to).saturating_add(SEQUENCE_RESERVE), last)
     }
 }

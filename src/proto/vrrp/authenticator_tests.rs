@@ -24,7 +24,7 @@ fn hmac(mode: HmacMode, window: Option<u64>) -> VrrpInstance {
 
 fn sequence(authentication: &Authentication) -> u32 {
     match authentication {
-        Authentication::Header(seal) => seal.sequence,
+        Authentication::Header(signer) => signer.sequence,
         other => panic!("{other:?}"),
     }
 }
@@ -37,7 +37,7 @@ fn stamp(authentication: &Authentication) -> Stamp {
 }
 
 fn after(authenticator: &Authenticator) -> u32 {
-    match authenticator.proof(at(1), PEER.into(), None) {
+    match authenticator.required(at(1), PEER.into(), None) {
         RequiredAuthentication::Header { after, .. } => after,
         other => panic!("{other:?}"),
     }
@@ -65,7 +65,7 @@ fn reload_keeps_sequence_numbers_and_timestamps() {
     let (sent, received) = (stamp(&authenticator.next(at(100))), Stamp::at(Duration::from_secs(99)));
     authenticator.record_received(PEER.into(), Freshness::Stamp(received));
     authenticator.reconfigure(&settings);
-    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(100), PEER.into(), None) else {
+    let RequiredAuthentication::Trailer(proof) = authenticator.required(at(100), PEER.into(), None) else {
         panic!()
     };
     assert_eq!(proof.after, Some(received));
@@ -133,7 +133,7 @@ fn stamps_follow_the_clock_and_never_repeat() {
 fn receive_only_mode_does_not_sign() {
     let mut authenticator = Authenticator::new(&hmac(HmacMode::ReceiveOnly, Some(5)));
     assert_eq!(authenticator.next(at(1)), Authentication::None);
-    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(1), PEER.into(), None) else {
+    let RequiredAuthentication::Trailer(proof) = authenticator.required(at(1), PEER.into(), None) else {
         panic!()
     };
     assert!(proof.may_be_missing && proof.keys.len() == 2);
@@ -144,7 +144,7 @@ fn own_advert_that_comes_back_is_a_replay() {
     let mut authenticator = Authenticator::new(&hmac(HmacMode::Enforce, Some(5)));
     let sent = stamp(&authenticator.next(at(100)));
     let own = IpAddr::from([10, 0, 0, 5]);
-    let RequiredAuthentication::Trailer(proof) = authenticator.proof(at(100), own, Some(own)) else {
+    let RequiredAuthentication::Trailer(proof) = authenticator.required(at(100), own, Some(own)) else {
         panic!()
     };
     assert_eq!(proof.after, Some(sent));

@@ -319,7 +319,7 @@ impl Host {
         is_on_interface
             && is_addressed
             && listen.family == family
-            && listen.sealed == packet.headers.is_some()
+            && listen.uses_ah == packet.headers.is_some()
     }
 
     pub(super) fn add_routing(&mut self, list: &[Routing]) {

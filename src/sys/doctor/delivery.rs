@@ -24,10 +24,10 @@ pub(super) struct Delivery {
 impl Delivery {
     pub(super) fn open(plan: &Plan) -> io::Result<Self> {
         let kinds: BTreeSet<_> =
-            plan.endpoints.iter().map(|endpoint| (endpoint.family, endpoint.sealed)).collect();
+            plan.endpoints.iter().map(|endpoint| (endpoint.family, endpoint.uses_ah)).collect();
         let mut sockets = Vec::new();
-        for (family, sealed) in kinds {
-            match Receiver::raw(family, if sealed { AUTHENTICATION_HEADER } else { VRRP }) {
+        for (family, uses_ah) in kinds {
+            match Receiver::raw(family, if uses_ah { AUTHENTICATION_HEADER } else { VRRP }) {
                 // A host without IPv6 really delivers nothing of that family.
                 Err(error) if error.raw_os_error() == Some(libc::EAFNOSUPPORT) => {}
                 opened => sockets.push((family, opened?)),

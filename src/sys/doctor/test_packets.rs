@@ -135,12 +135,12 @@ impl<'a> TestPackets<'a> {
 /// Returns the endpoint's test packet from `source`; `None` if its group was not joined, so that it would leave the host.
 fn packet(groups: &Groups<'_>, endpoint: &Endpoint, source: IpAddr) -> Option<LoopedPacket> {
     let (interface, group) = groups.of_endpoint(endpoint)?;
-    Some(LoopedPacket { interface, source, group, sealed: endpoint.sealed })
+    Some(LoopedPacket { interface, source, group, uses_ah: endpoint.uses_ah })
 }
 
 fn parent_packet(groups: &Groups<'_>, endpoint: &Endpoint) -> Option<LoopedPacket> {
     let (interface, group) = groups.of_parent(endpoint)?;
-    Some(LoopedPacket { interface, source: endpoint.source?, group, sealed: endpoint.sealed })
+    Some(LoopedPacket { interface, source: endpoint.source?, group, uses_ah: endpoint.uses_ah })
 }
 
 fn peers(endpoint: &Endpoint) -> &[IpAddr] {

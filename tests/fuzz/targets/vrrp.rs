@@ -62,7 +62,7 @@ impl Host {
         let to = if destination.is_multicast() { ListenTo::Group(destination) } else { ListenTo::Unicast };
         let wanted = (Family::of(source), sealed.is_some(), to);
         let socket =
-            self.node.sockets.iter().find(|socket| (socket.family, socket.sealed, socket.to) == wanted);
+            self.node.sockets.iter().find(|socket| (socket.family, socket.uses_ah, socket.to) == wanted);
         if let Some(&socket) = socket {
             self.node.handle(Event::Packet(socket, datagram));
         }

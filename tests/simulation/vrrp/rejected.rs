@@ -155,15 +155,15 @@ fn authenticated_otherwise(
     match &conf.authentication {
         config::Authentication::None | config::Authentication::Pass(_) => Vec::new(),
         config::Authentication::Ah(password) => {
-            let sealed = |password, sequence| with(&Authentication::Header(AhSigner { password, sequence }));
+            let signed = |password, sequence| with(&Authentication::Header(AhSigner { password, sequence }));
             let own = *password.wire_bytes();
-            let mut reflected = sealed(own, 1_000_000);
+            let mut reflected = signed(own, 1_000_000);
             reflected.source = own_address(conf.family, 5);
             reflected.headers.as_mut().unwrap().0[15] ^= 5;
             vec![
-                ("another password", sealed([9; 8], 1_000_000)),
-                ("sequence number 0", sealed(own, 0)),
-                ("a sequence number that was already received", sealed(own, 1)),
+                ("another password", signed([9; 8], 1_000_000)),
+                ("sequence number 0", signed(own, 0)),
+                ("a sequence number that was already received", signed(own, 1)),
                 ("from another source", reflected),
             ]
         }

@@ -49,7 +49,7 @@ pub(crate) fn group(device: &str, group: &str) -> Listen {
     let group: IpAddr = group.parse().unwrap();
     Listen {
         family: Family::of(group),
-        sealed: false,
+        uses_ah: false,
         interface: Some(index(device)),
         to: ListenTo::Group(group),
     }
@@ -58,7 +58,7 @@ pub(crate) fn group(device: &str, group: &str) -> Listen {
 /// Returns a listener for all local addresses of the same family as `address`.
 fn unicast(interface: Option<IfIndex>, address: &str) -> Listen {
     let family = Family::of(address.parse().unwrap());
-    Listen { family, sealed: false, interface, to: ListenTo::Unicast }
+    Listen { family, uses_ah: false, interface, to: ListenTo::Unicast }
 }
 
 /// Sends one advert from the namespace `from`.

@@ -16,13 +16,13 @@ pub(super) fn overhead(basics: Basics, authentication: &Authentication) -> usize
     };
     // VRRPv2 always includes the authentication data field.
     let data = if basics.version == Version::V2 { 8 } else { 0 };
-    let sealed = match authentication {
+    let authentication_len = match authentication {
         Authentication::None | Authentication::Pass(_) => 0,
         Authentication::Ah(_) => 24,
         Authentication::Hmac(hmac) if hmac.mode == HmacMode::ReceiveOnly => 0,
         Authentication::Hmac(_) => 28,
     };
-    ip_header + VRRP_HEADER + data + sealed
+    ip_header + VRRP_HEADER + data + authentication_len
 }
 
 /// Returns the MTU of the instance's interface, or 1500 if it is unknown.

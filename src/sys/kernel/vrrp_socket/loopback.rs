@@ -22,7 +22,7 @@ pub(crate) struct LoopedPacket {
     /// TTL.
     pub(crate) group: IpAddr,
     /// Whether an IPv4 packet has an authentication header.
-    pub(crate) sealed: bool,
+    pub(crate) uses_ah: bool,
 }
 
 impl LoopedPacket {
@@ -39,19 +39,19 @@ impl LoopedPacket {
     }
 
     fn send_ipv4(&self, source: Ipv4Addr, group: Ipv4Addr, message: &[u8]) -> io::Result<()> {
-        let mut seal = [0; authentication_header::LEN];
+        let mut ah = [0; authentication_header::LEN];
         // The next header, and the length in 32-bit words minus two (RFC 2402 §2.2).
-        seal[..2].copy_from_slice(&[VRRP as u8, (authentication_header::LEN / 4 - 2) as u8]);
-        let (protocol, seal) =
-            if self.sealed { (authentication_header::PROTOCOL, &seal[..]) } else { (VRRP as u8, &[][..]) };
-        let total = send_ipv4::HEADER + seal.len() + message.len();
+        ah[..2].copy_from_slice(&[VRRP as u8, (authentication_header::LEN / 4 - 2) as u8]);
+        let (protocol, ah) =
+            if self.uses_ah { (authentication_header::PROTOCOL, &ah[..]) } else { (VRRP as u8, &[][..]) };
+        let total = send_ipv4::HEADER + ah.len() + message.len();
         let total = u16::try_from(total).map_err(|_| io::ErrorKind::InvalidInput)?;
         let header = send_ipv4::header(total, 0, 0, protocol, source, group);
 
         let socket = Socket::new(Domain::IPV4, Type::RAW, Some(Protocol::from(libc::IPPROTO_RAW)))?;
         socket.set_multicast_loop_v4(true)?;
         set_multicast_interface(&socket, Some(self.interface))?;
-        let packet = [&header[..], seal, message].concat();
+        let packet = [&header[..], ah, message].concat();
         socket.send_to_with_flags(&packet, &SocketAddrV4::new(group, 0).into(), libc::MSG_DONTROUTE).map(drop)
     }
 

@@ -73,7 +73,7 @@ impl ReceiveSocket {
             ListenTo::Group(group) => group,
             ListenTo::Unicast => listen.family.unspecified(),
         };
-        let protocol = Protocol::from(if listen.sealed { AUTHENTICATION_HEADER } else { VRRP });
+        let protocol = Protocol::from(if listen.uses_ah { AUTHENTICATION_HEADER } else { VRRP });
         let domain = if address.is_ipv4() { Domain::IPV4 } else { Domain::IPV6 };
         let socket = Socket::new(domain, Type::RAW.nonblocking(), Some(protocol))?;
         match address {

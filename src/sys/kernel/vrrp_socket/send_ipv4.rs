@@ -71,11 +71,11 @@ impl SendIpv4 {
 
     /// Builds the IP header and the VRRP message in `self.packet`.
     fn build(&mut self, transmission: &Transmission, from: Ipv4Addr, to: Ipv4Addr) -> io::Result<()> {
-        let seal = match &transmission.authentication {
-            Authentication::Header(seal) => Some(*seal),
+        let signer = match &transmission.authentication {
+            Authentication::Header(signer) => Some(*signer),
             Authentication::None | Authentication::Pass(_) | Authentication::Trailer(..) => None,
         };
-        let (protocol, headers) = match seal {
+        let (protocol, headers) = match signer {
             Some(_) => (authentication_header::PROTOCOL, HEADER + authentication_header::LEN),
             None => (VRRP as u8, HEADER),
         };
@@ -88,8 +88,8 @@ impl SendIpv4 {
         let ttl = transmission.hop_limit.unwrap_or(TTL);
         let header = header(total, transmission.id, ttl, protocol, from, to);
         *self.packet.first_chunk_mut().ok_or(io::ErrorKind::InvalidInput)? = header;
-        if let Some(seal) = seal {
-            seal.fill(&mut self.packet);
+        if let Some(signer) = signer {
+            signer.fill(&mut self.packet);
         }
         Ok(())
     }

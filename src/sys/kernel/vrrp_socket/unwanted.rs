@@ -85,7 +85,7 @@ pub(super) fn verifies_checksums(listen: Listen) -> bool {
 /// which the filter does not parse.
 pub(super) fn vrid(listen: Listen, packet: &[u8]) -> Option<u8> {
     let header = match listen.family {
-        _ if listen.sealed => return None,
+        _ if listen.uses_ah => return None,
         Family::V4 => usize::from(packet.first()? & 0xf) * 4,
         Family::V6 => 0,
     };
