@@ -142,8 +142,8 @@ impl Host {
     fn describe(&self, action: &Action) -> Option<String> {
         let Action::Vrrp(id, vrrp_action) = action else { return None };
         let name = || {
-            let found = self.engine.view().states().find(|(other, ..)| other == id);
-            found.map_or("gone".to_owned(), |(_, name, _)| name.to_string())
+            let found = self.engine.ids().zip(self.engine.instances()).find(|(other, _)| other == id);
+            found.map_or("gone".to_owned(), |(_, instance)| instance.settings().name.clone())
         };
         Some(match vrrp_action {
             vrrp::Action::Send(sent) => format!("{} sends {}", name(), sent.advert.priority.byte()),
@@ -209,7 +209,7 @@ impl Host {
     }
 
     fn states(&self) -> Vec<State> {
-        self.engine.view().states().map(|(_, _, state)| state).collect()
+        self.engine.instances().map(|instance| instance.state()).collect()
     }
 }
 

@@ -24,7 +24,6 @@ use super::taps::{self, Tap};
 use super::tracking::Tracking;
 use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
-use crate::takeover::lease::BlockedBy;
 use crate::takeover::services::Condition;
 use crate::track::ScriptMonitor;
 use crate::vrrp::{Announcement, Instance, InstanceId, InterfaceAddress, ResumeState, Routing, State};
@@ -54,12 +53,6 @@ pub struct EngineView<'a> {
 }
 
 impl<'a> EngineView<'a> {
-    /// Returns the ID, name and state of every instance in configuration order.
-    pub fn states(self) -> impl Iterator<Item = (InstanceId, Arc<str>, State)> {
-        let instances = self.instances.ids().zip(self.instances.iter());
-        instances.map(|(id, instance)| (id, instance.settings().name.as_str().into(), instance.state()))
-    }
-
     /// Whether an interface called `name` exists.
     pub fn has_interface(self, name: &IfName) -> bool {
         self.host.interfaces().by_name(name).is_some()
@@ -127,12 +120,6 @@ impl<'a> EngineView<'a> {
     /// Returns the names of the `vrrp_takeover` blocks that have an etcd lease configured.
     pub fn leased_takeovers(self) -> impl Iterator<Item = &'a str> {
         self.takeovers.entries().iter().filter(|entry| entry.needs_lease()).map(TakeoverEntry::name)
-    }
-
-    /// Returns why the instance at index `slot` cannot acquire its etcd lease although it won the election,
-    /// and since when.
-    pub fn lease_blocker(self, slot: usize) -> Option<(Instant, &'a BlockedBy)> {
-        self.takeovers.of_member(slot)?.lease_blocker()
     }
 
     /// Returns the `vrrp_script` blocks in configuration order.

@@ -134,7 +134,7 @@ fn a_challenger_that_misses_the_priority_0_advert_still_takes_over() {
     for seed in 0..20 {
         let mut lan = low_priority_master(seed);
         lan.start(0).unwrap();
-        while lan.hosts()[0].engine().unwrap().view().lease_blocker(0).is_none() {
+        while lan.hosts()[0].engine().unwrap().view().statuses(0, 1)[0].1.lease_blocker.is_none() {
             lan.run_for(ms(1));
         }
         lan.network.partition(0, &[&[0], &[1]]);

@@ -139,7 +139,7 @@ fn next_turn(engine: &mut Engine, sockets: &mut VrrpSockets, actions: &mut Vec<A
 }
 
 fn state(engine: &Engine) -> State {
-    engine.states().next().unwrap().2
+    engine.instances().next().unwrap().state()
 }
 
 #[test]
