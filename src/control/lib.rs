@@ -35,4 +35,5 @@ pub use snmp::Agent;
 pub use state::{
     AdvertDelays, DaemonStatus, Description, GlobalStatus, History, Identity, InstanceTransition,
     NodeCondition, PollRound, RaisedAlert, ServerHistory, ServerRecord, StatusBatch, TrackScriptStatus,
+    state_number,
 };

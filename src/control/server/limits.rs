@@ -89,13 +89,11 @@ impl ConnectionLimits {
     pub(crate) fn admit(self: &Rc<Self>, peer: Peer) -> Option<ConnectionGuard> {
         let mut open = self.open.borrow_mut();
         let pool = Pool::of(peer, self.own_uid);
-        let all: usize = open
-            .iter()
-            .filter(|(peer, _)| Pool::of(**peer, self.own_uid) == pool)
-            .map(|(_, count)| count)
-            .sum();
-        let remote: usize =
-            open.iter().filter(|(peer, _)| matches!(peer, Peer::Host(_))).map(|(_, count)| count).sum();
+        let count = |is_counted: &dyn Fn(Peer) -> bool| -> usize {
+            open.iter().filter(|(peer, _)| is_counted(**peer)).map(|(_, count)| count).sum()
+        };
+        let all = count(&|peer| Pool::of(peer, self.own_uid) == pool);
+        let remote = count(&|peer| matches!(peer, Peer::Host(_)));
         let own = open.get(&peer).copied().unwrap_or(0);
         let is_within_limit = match peer {
             Peer::User(_) if pool != Pool::Shared => true,

@@ -82,7 +82,7 @@ impl ControlService {
         for removed in self.update(|cache| cache.set_description(description)) {
             // There is no receiver without D-Bus.
             let _ = self.bus_events.send(InstanceEvent::removed(&removed));
-            self.queue_trap(|_| TrapEvent::Removed(Box::new(removed.clone())));
+            self.queue_trap(|_| TrapEvent::Removed(Box::new(removed)));
         }
         for transition in self.update(StateCache::take_deferred) {
             self.publish_change(&transition);
@@ -164,7 +164,7 @@ impl ControlService {
 
     /// Queues the SNMP trap for a rejected VRRP packet.
     pub fn publish_rejection(&self, rejection: Rejection) {
-        self.queue_trap(|_| TrapEvent::Rejected(rejection.clone()));
+        self.queue_trap(|_| TrapEvent::Rejected(rejection));
     }
 
     /// Sets the queue that receives events for SNMP traps.
@@ -172,7 +172,7 @@ impl ControlService {
         self.traps.replace(Some(queue));
     }
 
-    fn queue_trap(&self, event: impl Fn(&StateCache) -> TrapEvent) {
+    fn queue_trap(&self, event: impl FnOnce(&StateCache) -> TrapEvent) {
         // The queue only fills up if the master agent has been away for a long time. The event is then
         // dropped.
         if let Some(queue) = &*self.traps.borrow() {

@@ -104,9 +104,8 @@ fn ticks(span: Option<TimeDelta>) -> Value {
 
 /// Converts an address to `InetAddress` if `as_bytes` is set, else to `IpAddress`. `None` becomes 0.0.0.0.
 pub(super) fn address(address: Option<IpAddr>, as_bytes: bool) -> Value {
-    match address {
-        Some(IpAddr::V4(address)) if !as_bytes => Value::Address(address),
-        None if !as_bytes => Value::Address([0; 4].into()),
-        address => Value::address(address.unwrap_or_else(|| [0; 4].into())),
+    match address.unwrap_or(IpAddr::from([0_u8; 4])) {
+        IpAddr::V4(address) if !as_bytes => Value::Address(address),
+        address => Value::address(address),
     }
 }

@@ -448,8 +448,8 @@ impl StateCache {
     }
 }
 
-/// Returns keepalived's number for a VRRP state, as used in SNMP and by Prometheus exporters.
-pub(crate) fn state_number(state: State) -> i32 {
+/// Returns keepalived's number for a VRRP state, as used in SNMP, in `keepalived.json` and by Prometheus exporters.
+pub fn state_number(state: State) -> i32 {
     match state {
         State::Init => 0,
         State::Backup => 1,

@@ -15,10 +15,10 @@ mod server_history;
 mod servers;
 mod updates;
 
-pub(crate) use cache::{STATES, StateCache, family_name, state_number};
+pub use cache::state_number;
+pub(crate) use cache::{STATES, StateCache, family_name};
 pub use description::Description;
-pub(crate) use description::as_json;
-pub(crate) use description::{BusSettings, InstanceDescription};
+pub(crate) use description::{BusSettings, InstanceDescription, as_json};
 pub use history::History;
 pub use identity::Identity;
 pub use node_alerts::{NodeCondition, PollRound, RaisedAlert};

@@ -7,7 +7,7 @@ use super::style::{Style, Tone};
 use crate::api::{Change, Timestamp};
 
 /// Formats a state change as one line, without a newline.
-pub fn change(change: &Change, style: Style) -> String {
+pub(super) fn change(change: &Change, style: Style) -> String {
     let Change { at, name, real_server, from, to, reason, .. } = change;
     let state =
         |state: &str| style.paint(Tone::of_state(state), &visible(&state.to_ascii_uppercase())).into_owned();
@@ -74,7 +74,7 @@ pub(super) fn recent_time(at: Timestamp, now: DateTime<Utc>) -> String {
 }
 
 /// Formats a number with a regular noun, such as `1 problem` or `2 problems`.
-pub(crate) fn count(number: usize, noun: &str) -> String {
+pub fn count(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 

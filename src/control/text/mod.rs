@@ -20,7 +20,7 @@ mod watch;
 mod why;
 
 pub use check::{check, plugin_text};
-pub use format::change;
+pub use format::count;
 pub use nodes::nodes;
 pub use status::table;
 pub use style::Style;

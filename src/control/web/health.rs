@@ -4,7 +4,7 @@ use chrono::{DateTime, Utc};
 use vrrpd_proto::health::Code;
 
 use super::html::Html;
-use super::table::{TIME_FORMAT, badge, class};
+use super::table::{TIME_FORMAT, badge, class, not_shown};
 use crate::api::{Health, Node, Problem, Verdict, VipStatus};
 use crate::text::format::duration;
 use crate::text::{Tone, problems, vips};
@@ -69,13 +69,7 @@ pub(super) fn problems(out: &mut Html, health: &Health, now: DateTime<Utc>) {
         card(out, problem, now);
     }
     out.markup("</ul>\n");
-    if let more @ 1.. = health.problems.len() - listed.len() {
-        out.element(
-            "<p>",
-            more,
-            " more problems are not shown. <code>vrrpd status --json</code> lists them all.</p>\n",
-        );
-    }
+    not_shown(out, health.problems.len() - listed.len(), "problems", "vrrpd status --json");
 }
 
 fn card(out: &mut Html, problem: &Problem, now: DateTime<Utc>) {

@@ -62,22 +62,17 @@ fn vips_cell(out: &mut Html, instance: &Instance) {
 pub(super) fn services(out: &mut Html, instances: &[Instance]) {
     let rows =
         takeovers(instances).flat_map(|takeover| takeover.services.iter().map(move |one| (takeover, one)));
-    section(
-        out,
-        "Services",
-        &["Service", "State", "Failures", "Details"],
-        rows,
-        |out, (takeover, service)| {
-            name_cell(out, &service.name, &takeover.name);
-            state_cell(out, &service.state);
-            value_cell(out, "Failures", service.failure_count);
-            out.markup("<td class=\"wide\">");
-            for detail in text::services::details(service) {
-                out.element("<span class=\"line odd\">", detail, "</span>");
-            }
-            out.markup("</td>");
-        },
-    );
+    let header = ["Service", "State", "Failures", "Details"];
+    section(out, "Services", &header, rows, |out, (takeover, service)| {
+        name_cell(out, &service.name, &takeover.name);
+        state_cell(out, &service.state);
+        value_cell(out, "Failures", service.failure_count);
+        out.markup("<td class=\"wide\">");
+        for detail in text::services::details(service) {
+            out.element("<span class=\"line odd\">", detail, "</span>");
+        }
+        out.markup("</td>");
+    });
 }
 
 pub(super) fn changes(out: &mut Html, changes: &[Change]) {

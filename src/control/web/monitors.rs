@@ -8,22 +8,17 @@ use crate::api::Monitors;
 use crate::text::monitors::{process_state, result};
 
 pub(super) fn write(out: &mut Html, monitors: &Monitors, now: DateTime<Utc>) {
-    section(
-        out,
-        "Health checks",
-        &["Check", "State", "For", "Last result"],
-        &monitors.checks,
-        |out, check| {
-            name_cell(out, &check.name, "");
-            state_cell(out, &check.state);
-            since_cell(out, check.since, now);
-            out.element("<td class=\"wide\">", result(check), "");
-            if !check.output.is_empty() {
-                out.element("<samp>", &check.output, "</samp>");
-            }
-            out.markup("</td>");
-        },
-    );
+    let header = ["Check", "State", "For", "Last result"];
+    section(out, "Health checks", &header, &monitors.checks, |out, check| {
+        name_cell(out, &check.name, "");
+        state_cell(out, &check.state);
+        since_cell(out, check.since, now);
+        out.element("<td class=\"wide\">", result(check), "");
+        if !check.output.is_empty() {
+            out.element("<samp>", &check.output, "</samp>");
+        }
+        out.markup("</td>");
+    });
     section(out, "Tracked files", &["File", "Value"], &monitors.track_files, |out, file| {
         name_cell(out, &file.name, "");
         value_cell(out, "Value", file.value);

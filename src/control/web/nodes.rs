@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use chrono::{DateTime, Utc};
 
 use super::html::Html;
-use super::table::{badge, class, name_cell, table, value_cell};
+use super::table::{badge, class, name_cell, not_shown, table, value_cell};
 use crate::api::{ClusterNode, ClusterStatus};
 use crate::text::Tone;
 use crate::text::nodes::{States, label, last_seen, omission};
@@ -83,13 +83,7 @@ fn findings(out: &mut Html, cluster: &ClusterStatus) {
         out.element("", &finding.message, "</li>\n");
     }
     out.markup("</ul>\n");
-    if let more @ 1.. = cluster.findings.len() - listed.len() {
-        out.element(
-            "<p>",
-            more,
-            " more findings are not shown. <code>vrrpd nodes --json</code> lists them all.</p>\n",
-        );
-    }
+    not_shown(out, cluster.findings.len() - listed.len(), "findings", "vrrpd nodes --json");
 }
 
 #[cfg(test)]

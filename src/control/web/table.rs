@@ -50,8 +50,13 @@ pub(super) fn table<T>(
         out.markup("</tr>\n");
     }
     out.markup("</tbody>\n</table>\n");
-    if let more @ 1.. = rows.count() {
-        out.element("<p>", more, " more rows are not shown. ");
+    not_shown(out, rows.count(), "rows", command);
+}
+
+/// Notes that the page omits `count` items, which `command` prints. Writes nothing if `count` is 0.
+pub(super) fn not_shown(out: &mut Html, count: usize, items: &str, command: &str) {
+    if count > 0 {
+        out.element("<p>", format_args!("{count} more {items}"), " are not shown. ");
         out.element("<code>", command, "</code> lists them all.</p>\n");
     }
 }

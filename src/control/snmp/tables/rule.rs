@@ -1,7 +1,6 @@
 //! `vrrpRuleTable` of KEEPALIVED-MIB: the static rules, then the rules of each instance.
 
 use vrrpd_model::config::{Model, Prefix, Rule, RuleAction};
-use vrrpd_model::units::Family;
 
 use super::columns::{numbered, vrrp};
 use crate::snmp::objects::Table;
@@ -22,10 +21,7 @@ pub(super) fn table(model: &Model) -> Table {
 }
 
 fn write(table: &mut Table, index: [u32; 2], rule: &Rule) {
-    let everything = Prefix::whole(match rule.family {
-        Family::V4 => std::net::Ipv4Addr::UNSPECIFIED.into(),
-        Family::V6 => std::net::Ipv6Addr::UNSPECIFIED.into(),
-    });
+    let everything = Prefix::whole(rule.family.unspecified());
     let from = rule.from.or((rule.to.is_none()).then_some(everything));
     let (code, routing_table, target) = match rule.action {
         RuleAction::Table(table) => (1, Some(table), None),
