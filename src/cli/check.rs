@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use vrrpd_config::lint::{Member, lint_cluster};
 use vrrpd_config::{Level, Problem, Request, Severity, read};
+use vrrpd_control::text::count;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::any_bytes::bytes_of;
@@ -152,9 +153,8 @@ fn summary(found: &[Problem]) -> String {
     }
     let errors = found.iter().filter(|problem| problem.severity == Severity::Error).count();
     let files: HashSet<&Path> = found.iter().map(|problem| &*problem.file).collect();
-    let plural = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
-    let (errors, warnings) = (plural(errors, "error"), plural(found.len() - errors, "warning"));
-    format!("{errors} and {warnings} in {}\n", plural(files.len(), "file"))
+    let (errors, warnings) = (count(errors, "error"), count(found.len() - errors, "warning"));
+    format!("{errors} and {warnings} in {}\n", count(files.len(), "file"))
 }
 
 fn open_log(path: &Path) -> io::Result<std::fs::File> {

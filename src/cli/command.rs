@@ -24,33 +24,18 @@ pub fn run_command(command: &ControlCommand, json: bool, read_socket: &Path) -> 
     };
     let is_preview = matches!(command, ControlCommand::Reload { dry_run: true, .. });
     let outcome = match reply {
-        Ok(reply) if json => {
+        Ok(reply) if json || is_preview || reply.value.done => {
             let status = if reply.value.done { Exit::Success } else { Exit::Failure };
-            Outcome { status, ..Outcome::output(reply.json) }
-        }
-        Ok(reply) if reply.value.done => Outcome::output(visible_lines(&reply.value.message)),
-        Ok(reply) if is_preview => {
-            Outcome { status: Exit::Failure, ..Outcome::output(visible_lines(&reply.value.message)) }
+            let text = if json { reply.json } else { visible_lines(&reply.value.message) };
+            Outcome { status, ..Outcome::output(text) }
         }
         Ok(reply) => Outcome::failure(reply.value.message),
-        Err(ClientError::Rejected(400, _)) if is_preview => Outcome::error(
-            Exit::Usage,
-            "the running daemon is too old to support `--dry-run`; run `vrrpd upgrade` first",
-        ),
-        Err(ClientError::Rejected(400, _)) if matches!(command, ControlCommand::Upgrade {}) => {
-            Outcome::error(
-                Exit::Usage,
-                "the running daemon is too old to support `vrrpd upgrade`; restart it to run the installed binary",
-            )
-        }
-        Err(ClientError::Rejected(400, _))
-            if matches!(command, ControlCommand::Switchover { to: Some(_), .. }) =>
-        {
-            Outcome::error(
-                Exit::Usage,
-                "the running daemon is too old to support `--to`; run `vrrpd upgrade` first",
-            )
-        }
+        Err(error @ ClientError::Rejected(400, _)) => match command {
+            ControlCommand::Reload { dry_run: true, .. } => too_old("--dry-run", "run `vrrpd upgrade` first"),
+            ControlCommand::Switchover { to: Some(_), .. } => too_old("--to", "run `vrrpd upgrade` first"),
+            ControlCommand::Upgrade {} => too_old("vrrpd upgrade", "restart it to run the installed binary"),
+            _ => outcome_of(&error, &socket),
+        },
         Err(error) => outcome_of(&error, &socket),
     };
     outcome.print_reply()
@@ -62,6 +47,10 @@ fn instances_of(command: &ControlCommand) -> &[String] {
         ControlCommand::Switchover { names, .. } | ControlCommand::Maintenance { names, .. } => names,
         _ => &[],
     }
+}
+
+fn too_old(feature: &str, remedy: &str) -> Outcome {
+    Outcome::error(Exit::Usage, format!("the running daemon is too old to support `{feature}`; {remedy}"))
 }
 
 fn outcome_of(error: &ClientError, socket: &Path) -> Outcome {

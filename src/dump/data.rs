@@ -28,7 +28,7 @@ pub(super) fn vrrp_data(snapshot: &Snapshot, with_state: bool) -> String {
     let model = &snapshot.model;
     let mut page = Page::new(snapshot);
     write_global(&mut page);
-    write_garp_groups(&mut page, &model.announce_limits.groups);
+    page.section_with("Gratuitous ARP delays", &model.announce_limits.groups, write_garp_group);
     let statics = &model.statics;
     let set = if with_state { " set" } else { "" };
     let addresses = statics.addresses.iter().map(|one| format!("{}{set}", address(one, None)));
@@ -64,17 +64,12 @@ pub(super) fn vrrp_data(snapshot: &Snapshot, with_state: bool) -> String {
     page.into_text()
 }
 
-fn write_garp_groups(page: &mut Page, groups: &[GarpGroup]) {
-    if !groups.is_empty() {
-        page.section("Gratuitous ARP delays");
-    }
-    for group in groups {
-        page.section("GARP delay group");
-        page.object("GARP interval", precise_seconds(group.gaps.arp));
-        page.object("GNA interval", precise_seconds(group.gaps.na));
-        page.top_level("Interfaces");
-        for name in &group.interfaces {
-            page.top_level(format_args!(" {name}"));
-        }
+fn write_garp_group(page: &mut Page, group: &GarpGroup) {
+    page.section("GARP delay group");
+    page.object("GARP interval", precise_seconds(group.gaps.arp));
+    page.object("GNA interval", precise_seconds(group.gaps.na));
+    page.top_level("Interfaces");
+    for name in &group.interfaces {
+        page.top_level(format_args!(" {name}"));
     }
 }

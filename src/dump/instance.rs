@@ -111,9 +111,8 @@ fn write_faults(page: &mut Page, faults: &[Fault]) {
         )
     };
     page.field("Number of tracker faults", faults.iter().filter(of_tracker).count());
-    let mut flags: Vec<&str> = faults.iter().filter_map(flag).collect();
-    flags.sort_unstable_by_key(|flag| FLAGS.iter().position(|other| other == flag));
-    flags.dedup();
+    let is_set = |name: &&str| faults.iter().any(|fault| flag(fault) == Some(*name));
+    let flags: Vec<&str> = FLAGS.into_iter().filter(is_set).collect();
     if flags.is_empty() {
         page.note("Flags of interface faults - (none)");
     }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::{Serialize, Serializer};
 use serde_json::{Value, json};
+use vrrpd_control::state_number;
 use vrrpd_model::config::{
     Authentication, Command, JsonVersion, ParameterMatch, Preemption, Probe, SyncGroup, Test, TrackScript,
     VirtualAddress,
@@ -128,8 +129,8 @@ fn data(
         ("accept", json!(u8::from(settings.accept))),
         ("nopreempt", json!(settings.preemption == Preemption::Never)),
         ("preempt_delay", json!(preempt_delay)),
-        ("state", json!(state(instance.state))),
-        ("wantstate", json!(state(instance.state))),
+        ("state", json!(state_number(instance.state))),
+        ("wantstate", json!(state_number(instance.state))),
         ("version", json!(settings.version().number())),
         ("smtp_alert", json!(notify.smtp_alert)),
         ("notify_deleted", json!(notify.reports_deleted)),
@@ -180,15 +181,6 @@ fn number(seconds: Duration) -> Value {
     match seconds.subsec_nanos() {
         0 => seconds.as_secs().into(),
         _ => seconds.as_secs_f64().into(),
-    }
-}
-
-fn state(state: State) -> u8 {
-    match state {
-        State::Init => 0,
-        State::Backup => 1,
-        State::Master => 2,
-        State::Fault => 3,
     }
 }
 

@@ -10,8 +10,7 @@ use vrrpd_proto::engine::Snapshot;
 
 /// Formats `ADDRESS/LENGTH`, omitting the length for a host address.
 pub(super) fn prefix(prefix: Prefix) -> String {
-    let host = matches!((prefix.family(), prefix.length()), (Family::V4, 32) | (Family::V6, 128));
-    if host { prefix.address().to_string() } else { prefix.to_string() }
+    if prefix == Prefix::host(prefix.address()) { prefix.address().to_string() } else { prefix.to_string() }
 }
 
 /// Formats a VIP of `instance`, or a static address if `instance` is `None`.

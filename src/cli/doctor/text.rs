@@ -1,6 +1,7 @@
 //! Renders the report of `vrrpd doctor` as text. Lines are never wrapped, so that commands can be pasted.
 
 use clap::builder::styling::{AnsiColor, Style};
+use vrrpd_control::text::count;
 use vrrpd_model::text::visible;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{Finding, InstanceReport, Report, Router, Severity};
@@ -103,11 +104,10 @@ fn router_line(label: &str, router: &Router) -> String {
 }
 
 fn summary(report: &Report) -> String {
-    let counted = |count: usize, what: &str| format!("{count} {what}{}", if count == 1 { "" } else { "s" });
-    let errors = counted(report.count(Severity::Error), "error");
-    let warnings = counted(report.count(Severity::Warning), "warning");
+    let errors = count(report.count(Severity::Error), "error");
+    let warnings = count(report.count(Severity::Warning), "warning");
     match report.unchecked.len() {
         0 => format!("{errors}, {warnings}"),
-        skipped => format!("{errors}, {warnings}, {} skipped", counted(skipped, "check")),
+        skipped => format!("{errors}, {warnings}, {} skipped", count(skipped, "check")),
     }
 }

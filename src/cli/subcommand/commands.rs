@@ -223,15 +223,8 @@ impl CommandArgs {
             Self::Service { name, action, lasts, json } => {
                 (ControlCommand::Service { name, action, lasts: lasts.map(u64::from) }, json)
             }
-            Self::Switchover {
-                instances: Instances { names, all },
-                to,
-                back,
-                release,
-                force,
-                lasts,
-                json,
-            } => {
+            Self::Switchover { instances, to, back, release, force, lasts, json } => {
+                let Instances { names, all } = instances;
                 let lasts = lasts.map(u64::from);
                 (ControlCommand::Switchover { names, all, release, force, to, back, lasts }, json)
             }
