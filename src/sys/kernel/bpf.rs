@@ -1,9 +1,16 @@
-//! Building blocks for classic BPF socket filters that match a set of numbers.
+//! Building blocks for classic BPF socket filters.
 
 use socket2::SockFilter;
 
 pub(super) const LOAD_WORD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
 pub(crate) const LOAD_BYTE: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_ABS;
+pub(crate) const LOAD_X: u32 = libc::BPF_LDX | libc::BPF_IMM;
+pub(super) const LOAD_BYTE_AFTER_X: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_IND;
+pub(crate) const LOAD_X_IPV4_HEADER_LENGTH: u32 = libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH;
+pub(super) const COPY_TO_X: u32 = libc::BPF_MISC | libc::BPF_TAX;
+pub(super) const COPY_FROM_X: u32 = libc::BPF_MISC | libc::BPF_TXA;
+pub(super) const SHIFT_RIGHT: u32 = libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K;
+pub(super) const JUMP: u32 = libc::BPF_JMP | libc::BPF_JA;
 pub(crate) const IF_EQUAL: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K;
 const IF_AT_LEAST: u32 = libc::BPF_JMP | libc::BPF_JGE | libc::BPF_K;
 const IF_ABOVE: u32 = libc::BPF_JMP | libc::BPF_JGT | libc::BPF_K;
@@ -15,6 +22,11 @@ pub(crate) const PASS: SockFilter = operation(RETURN, 0, 0, u32::MAX);
 
 pub(crate) const fn operation(code: u32, if_true: u8, if_false: u8, value: u32) -> SockFilter {
     SockFilter::new(code as u16, if_true, if_false, value)
+}
+
+/// Returns an instruction that is not a conditional jump.
+pub(crate) const fn step(code: u32, value: u32) -> SockFilter {
+    operation(code, 0, 0, value)
 }
 
 /// Returns the instruction that loads a field of the packet's metadata (`SKF_AD_*`).

@@ -13,6 +13,7 @@ use crate::checker::datagram::{receive, socket};
 use crate::checker::deadline::Deadline;
 use crate::checker::error::{ProbeError, describe, unreachable};
 use crate::checker::ping::Types;
+use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_X, LOAD_X_IPV4_HEADER_LENGTH, PASS, operation, step};
 
 /// Offset of the identifier in the ICMP header. The sequence number follows it.
 const IDENTIFIER: u8 = 4;
@@ -62,23 +63,14 @@ fn open(target: &Target, request: &[u8]) -> Result<UdpSocket, ProbeError> {
 ///
 /// A raw socket receives all ICMP messages from its peer. The replies to other pings would otherwise fill its buffer.
 fn filter(target: &Target, request: &[u8]) -> [SockFilter; 5] {
-    let step = |code: u32, value| SockFilter::new(code as u16, 0, 0, value);
     let token = request.get(IDENTIFIER.into()..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
     [
         // Only on an IPv4 socket does the packet start with the IP header.
-        match target.address.is_ipv4() {
-            true => step(libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH, 0),
-            false => step(libc::BPF_LDX | libc::BPF_IMM, 0),
-        },
+        step(if target.address.is_ipv4() { LOAD_X_IPV4_HEADER_LENGTH } else { LOAD_X }, 0),
         step(libc::BPF_LD | libc::BPF_W | libc::BPF_IND, IDENTIFIER.into()),
-        SockFilter::new(
-            (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16,
-            0,
-            1,
-            u32::from_be_bytes(token),
-        ),
-        step(libc::BPF_RET | libc::BPF_K, u32::MAX),
-        step(libc::BPF_RET | libc::BPF_K, 0),
+        operation(IF_EQUAL, 0, 1, u32::from_be_bytes(token)),
+        PASS,
+        DROP,
     ]
 }
 

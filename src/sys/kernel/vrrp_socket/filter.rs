@@ -6,27 +6,19 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 
 use super::options::VRRP;
 use super::unwanted::{Wanted, verifies_checksums};
+use crate::kernel::bpf::{
+    COPY_FROM_X, COPY_TO_X, DROP, IF_EQUAL, JUMP, LOAD_BYTE, LOAD_BYTE_AFTER_X, LOAD_X,
+    LOAD_X_IPV4_HEADER_LENGTH, PASS, SHIFT_RIGHT, operation, step,
+};
 
-const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-const LOAD_BYTE: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_ABS) as u16;
-const LOAD_BYTE_INDEXED: u16 = (libc::BPF_LD | libc::BPF_B | libc::BPF_IND) as u16;
-const LOAD_HEADER_LENGTH: u16 = (libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH) as u16;
-const JUMP_EQ: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K) as u16;
-const LOAD_HALF: u16 = (libc::BPF_LD | libc::BPF_H | libc::BPF_ABS) as u16;
-const LOAD_LENGTH: u16 = (libc::BPF_LD | libc::BPF_W | libc::BPF_LEN) as u16;
-const ADD: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K) as u16;
-const MULTIPLY: u16 = (libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K) as u16;
-const SHIFT_RIGHT: u16 = (libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K) as u16;
-const MODULO: u16 = (libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K) as u16;
-const JUMP: u16 = (libc::BPF_JMP | libc::BPF_JA) as u16;
+const LOAD_HALF: u32 = libc::BPF_LD | libc::BPF_H | libc::BPF_ABS;
+const LOAD_LENGTH: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_LEN;
+const ADD: u32 = libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K;
+const MULTIPLY: u32 = libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K;
+const MODULO: u32 = libc::BPF_ALU | libc::BPF_MOD | libc::BPF_K;
 // Instructions that use the index register X.
-const COPY_TO_X: u16 = (libc::BPF_MISC | libc::BPF_TAX) as u16;
-const LOAD_X: u16 = (libc::BPF_LDX | libc::BPF_IMM) as u16;
-const COPY_FROM_X: u16 = (libc::BPF_MISC | libc::BPF_TXA) as u16;
-const ADD_X: u16 = (libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X) as u16;
-const JUMP_EQ_X: u16 = (libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X) as u16;
-const PASS: SockFilter = SockFilter::new(RETURN, 0, 0, u32::MAX);
-const DROP: SockFilter = SockFilter::new(RETURN, 0, 0, 0);
+const ADD_X: u32 = libc::BPF_ALU | libc::BPF_ADD | libc::BPF_X;
+const IF_EQUAL_X: u32 = libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_X;
 
 /// Builds the filter for a receive socket. With `only`, it passes just the packets for those VRIDs and drops
 /// wrong checksums.
@@ -40,13 +32,10 @@ pub(super) fn filter(listen: Listen, only: Option<&Wanted>) -> Vec<SockFilter> {
             program.extend(drop_wrong_checksum());
         }
         match listen.family {
-            Family::V4 => program.extend([
-                SockFilter::new(LOAD_HEADER_LENGTH, 0, 0, 0),
-                SockFilter::new(LOAD_BYTE_INDEXED, 0, 0, 1),
-            ]),
-            Family::V6 => program.push(SockFilter::new(LOAD_BYTE, 0, 0, 1)),
+            Family::V4 => program.extend([step(LOAD_X_IPV4_HEADER_LENGTH, 0), step(LOAD_BYTE_AFTER_X, 1)]),
+            Family::V6 => program.push(step(LOAD_BYTE, 1)),
         }
-        let pass = |vrid: u8| [SockFilter::new(JUMP_EQ, 0, 1, vrid.into()), PASS];
+        let pass = |vrid: u8| [operation(IF_EQUAL, 0, 1, vrid.into()), PASS];
         program.extend((1..=u8::MAX).filter(|vrid| only.has(*vrid)).flat_map(pass));
     }
     program.push(if only.is_some() { DROP } else { PASS });
@@ -60,7 +49,7 @@ fn drop_multicast() -> [SockFilter; 3] {
     const DESTINATION: u32 = (libc::SKF_NET_OFF + 24).cast_unsigned();
     /// First byte of every IPv6 multicast address (RFC 4291 §2.7).
     const FIRST_BYTE: u32 = 0xff;
-    [SockFilter::new(LOAD_BYTE, 0, 0, DESTINATION), SockFilter::new(JUMP_EQ, 0, 1, FIRST_BYTE), DROP]
+    [step(LOAD_BYTE, DESTINATION), operation(IF_EQUAL, 0, 1, FIRST_BYTE), DROP]
 }
 
 /// Drops an IPv4 packet with a wrong VRRP checksum, and falls through for all others. It also falls through
@@ -75,12 +64,11 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
     const LONGEST: u32 = 96;
     /// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
     const ONES: u32 = 0xffff;
-    let step = |code, value| SockFilter::new(code, 0, 0, value);
     let add_word = |at| {
         [at, at + 2].into_iter().flat_map(move |at| [step(LOAD_HALF, at), step(ADD_X, 0), step(COPY_TO_X, 0)])
     };
     let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
-    let is_right = |skipped| [step(MODULO, ONES), SockFilter::new(JUMP_EQ, skipped, 0, 0)];
+    let is_right = |skipped| [step(MODULO, ONES), operation(IF_EQUAL, skipped, 0, 0)];
 
     // The pseudo-header: source, destination, length and protocol.
     let mut with_pseudo_header: Vec<_> = add_word(12).chain(add_word(16)).collect();
@@ -95,7 +83,7 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
 
     let mut program = vec![step(JUMP, over(&check).into())];
     for at in (HEADER..HEADER + LONGEST).step_by(4).rev() {
-        let ends_here = [step(LOAD_LENGTH, 0), SockFilter::new(JUMP_EQ, over(&program), 0, at + 4)];
+        let ends_here = [step(LOAD_LENGTH, 0), operation(IF_EQUAL, over(&program), 0, at + 4)];
         program.splice(..0, add_word(at).chain(ends_here));
     }
     program.insert(0, step(LOAD_X, 0));
@@ -106,7 +94,7 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
         // A VRRPv2 advert has 8 trailing bytes of authentication data.
         step(LOAD_BYTE, HEADER),
         step(SHIFT_RIGHT, 4),
-        SockFilter::new(JUMP_EQ, 0, 1, 2),
+        operation(IF_EQUAL, 0, 1, 2),
         step(LOAD_X, HEADER + 16),
         // Add 4 bytes per address.
         step(LOAD_BYTE, HEADER + 3),
@@ -114,10 +102,10 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
         step(ADD_X, 0),
         step(COPY_TO_X, 0),
         step(LOAD_LENGTH, 0),
-        SockFilter::new(JUMP_EQ_X, 0, over(&program), 0),
+        operation(IF_EQUAL_X, 0, over(&program), 0),
     ];
     program.splice(..0, length_matches);
-    let has_no_options = [step(LOAD_BYTE, 0), SockFilter::new(JUMP_EQ, 0, over(&program), 0x45)];
+    let has_no_options = [step(LOAD_BYTE, 0), operation(IF_EQUAL, 0, over(&program), 0x45)];
     program.splice(..0, has_no_options);
     program
 }

@@ -2,9 +2,11 @@
 
 use std::io;
 
-use socket2::{SockFilter, Socket};
+use socket2::Socket;
 use tracing::debug;
 use vrrpd_proto::packet::authentication_header;
+
+use crate::kernel::bpf::DROP;
 
 /// IP protocol number of VRRP (RFC 9568 §5.1.1.4).
 pub(crate) const VRRP: i32 = 112;
@@ -17,8 +19,7 @@ pub(super) const INTERNETWORK_CONTROL: u8 = 0xc0;
 
 /// Attaches a filter that drops everything, so that the receive buffer of a send socket does not fill up.
 pub(super) fn receive_nothing(socket: &Socket) -> io::Result<()> {
-    const RETURN: u16 = (libc::BPF_RET | libc::BPF_K) as u16;
-    ignore_unsupported("SO_ATTACH_FILTER", socket.attach_filter(&[SockFilter::new(RETURN, 0, 0, 0)]))
+    ignore_unsupported("SO_ATTACH_FILTER", socket.attach_filter(&[DROP]))
 }
 
 /// Ignores the error from an optional socket option that this kernel does not support.

@@ -11,7 +11,8 @@ use vrrpd_proto::packet::authentication_header;
 
 use super::options::{AUTHENTICATION_HEADER, VRRP};
 use crate::kernel::bpf::{
-    DROP, DROP_OTHER_VLANS, IF_EQUAL, LOAD_BYTE, PASS, load_metadata, operation, pass_any_of,
+    COPY_FROM_X, COPY_TO_X, DROP, DROP_OTHER_VLANS, IF_EQUAL, JUMP, LOAD_BYTE, LOAD_BYTE_AFTER_X,
+    LOAD_X_IPV4_HEADER_LENGTH, PASS, SHIFT_RIGHT, load_metadata, operation, pass_any_of, step,
 };
 
 /// Maximum number of key ranges in each of the filter's two lists. It covers any set of VRIDs on one interface, and
@@ -24,14 +25,8 @@ const IS_MULTICAST: u32 = 1 << 9;
 const INTERFACE_SHIFT: u32 = 10;
 
 const LOAD_VALUE: u32 = libc::BPF_LD | libc::BPF_IMM;
-const LOAD_BYTE_AFTER_X: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_IND;
-const LOAD_X_IPV4_HEADER_LENGTH: u32 = libc::BPF_LDX | libc::BPF_B | libc::BPF_MSH;
-const COPY_TO_X: u32 = libc::BPF_MISC | libc::BPF_TAX;
-const COPY_FROM_X: u32 = libc::BPF_MISC | libc::BPF_TXA;
 const OR_X: u32 = libc::BPF_ALU | libc::BPF_OR | libc::BPF_X;
 const SHIFT_LEFT: u32 = libc::BPF_ALU | libc::BPF_LSH | libc::BPF_K;
-const SHIFT_RIGHT: u32 = libc::BPF_ALU | libc::BPF_RSH | libc::BPF_K;
-const JUMP: u32 = libc::BPF_JMP | libc::BPF_JA;
 
 /// Builds a filter that passes only the adverts that `taps` describe. Offsets count from the IP header.
 pub(super) fn filter(taps: &[Tap]) -> Vec<SockFilter> {
@@ -121,7 +116,3 @@ const IPV6: [SockFilter; 11] = [
     step(JUMP, 1),
     step(LOAD_VALUE, IS_IPV6),
 ];
-
-const fn step(code: u32, value: u32) -> SockFilter {
-    operation(code, 0, 0, value)
-}
