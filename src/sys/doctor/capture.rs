@@ -83,18 +83,18 @@ impl Scope<'_> {
     /// Whether the advert is addressed to this host. One that is merely flooded or routed through it is not.
     fn is_arrival(&self, frame: &Frame<'_>, destination: IpAddr) -> bool {
         !matches!(frame.packet_type, libc::PACKET_OUTGOING | libc::PACKET_OTHERHOST)
-            && self.covers(frame.interface, destination)
+            && self.is_advert_interface(frame.interface, destination)
             && (destination.is_multicast() || self.interfaces.holding(destination).is_some())
     }
 
     /// Whether this host sent the advert. Forwarded adverts and those of containers are outgoing too.
     fn is_own(&self, frame: &Frame<'_>, source: IpAddr, destination: IpAddr) -> bool {
         frame.packet_type == libc::PACKET_OUTGOING
-            && self.covers(frame.interface, destination)
+            && self.is_advert_interface(frame.interface, destination)
             && (self.sources.contains(&source) || self.interfaces.holding(source).is_some())
     }
 
-    fn covers(&self, interface: IfIndex, destination: IpAddr) -> bool {
+    fn is_advert_interface(&self, interface: IfIndex, destination: IpAddr) -> bool {
         self.named.contains(&interface) || (!destination.is_multicast() && self.routed.contains(&interface))
     }
 }

@@ -8,13 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::{fs, io};
 
-use socket2::{Domain, InterfaceIndexOrAddress, Socket, Type};
+use socket2::{Domain, Socket, Type};
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::doctor::{Check, Destination, Endpoint, Plan};
 use vrrpd_proto::track::Interfaces;
 
 use super::routes::output_interface;
 use super::skips::Skips;
+use crate::kernel::vrrp_socket::join_group;
 
 /// A multicast group on an interface.
 pub(super) type Membership = (IfIndex, IpAddr);
@@ -115,13 +116,14 @@ impl<'a> Groups<'a> {
         if self.joined.contains(&membership) {
             return Ok(());
         }
-        let family = Family::of(membership.1);
+        let (interface, group) = membership;
+        let family = Family::of(group);
         let sockets = self.sockets.entry(family).or_default();
         // `igmp_max_memberships` and `optmem_max` limit the memberships of one socket.
-        if sockets.last().is_none_or(|socket| join(socket, membership).is_err()) {
+        if sockets.last().is_none_or(|socket| join_group(socket, Some(interface), group).is_err()) {
             let domain = if family == Family::V4 { Domain::IPV4 } else { Domain::IPV6 };
             let socket = Socket::new(domain, Type::DGRAM, None)?;
-            join(&socket, membership)?;
+            join_group(&socket, Some(interface), group)?;
             sockets.push(socket);
         }
         self.joined.insert(membership);
@@ -141,15 +143,6 @@ fn joined_upper(
     let upper =
         members.find(|link| link.up && link.stacking.is_some_and(|on| on.parent == endpoint.interface));
     upper.map(|link| link.index)
-}
-
-fn join(socket: &Socket, (interface, group): Membership) -> io::Result<()> {
-    match group {
-        IpAddr::V4(group) => {
-            socket.join_multicast_v4_n(&group, &InterfaceIndexOrAddress::Index(interface.get()))
-        }
-        IpAddr::V6(group) => socket.join_multicast_v6(&group, interface.get()),
-    }
 }
 
 /// Returns the group for the test packets of a unicast instance or a parent interface. Joining it sends no report, and

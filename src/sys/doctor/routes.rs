@@ -4,22 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::IpAddr;
 
-use netlink_packet_route::AddressFamily;
-use netlink_packet_route::route::{RouteAttribute, RouteMessage};
+use netlink_packet_route::route::RouteAttribute;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::doctor::{AdvertLog, Destination, Plan, ReversePath};
 use vrrpd_proto::track::Interfaces;
 
 use crate::kernel::netlink::Requests;
-use crate::kernel::sysctl;
+use crate::kernel::{route, sysctl};
 
 /// Maximum number of reverse-path lookups. A flood from many addresses would multiply with the number of VMACs.
 const MAX_LOOKUPS: usize = 50_000;
 
 /// Returns the interface through which `peer` is routed, within `vrf` if that is given.
 pub(super) fn output_interface(peer: IpAddr, vrf: Option<IfIndex>) -> Option<IfIndex> {
-    let mut request = lookup(peer);
+    let mut request = route::lookup(peer);
     request.attributes.extend(vrf.map(|vrf| RouteAttribute::Oif(vrf.get())));
     let reply = Requests::new().ok()?.get(RouteNetlinkMessage::GetRoute(request)).ok()?;
     let RouteNetlinkMessage::NewRoute(route) = reply else { return None };
@@ -90,22 +89,12 @@ fn paths(plan: &Plan, arrived: &AdvertLog) -> Vec<(IfIndex, IpAddr, IpAddr)> {
 
 /// Whether the kernel rejects the source of a packet that arrives on `interface`.
 fn is_rejected(requests: &mut Requests, interface: IfIndex, source: IpAddr, destination: IpAddr) -> bool {
-    let mut request = lookup(destination);
+    let mut request = route::lookup(destination);
     request.header.source_prefix_length = request.header.destination_prefix_length;
     request.attributes.extend([RouteAttribute::Source(source.into()), RouteAttribute::Iif(interface.get())]);
     // Older kernels return EXDEV.
     let reply = requests.get(RouteNetlinkMessage::GetRoute(request));
     reply.is_err_and(|error| matches!(error.raw_os_error(), Some(libc::EINVAL | libc::EXDEV)))
-}
-
-fn lookup(destination: IpAddr) -> RouteMessage {
-    let (family, bits) =
-        if destination.is_ipv4() { (AddressFamily::Inet, 32) } else { (AddressFamily::Inet6, 128) };
-    let mut request = RouteMessage::default();
-    request.header.address_family = family;
-    request.header.destination_prefix_length = bits;
-    request.attributes.push(RouteAttribute::Destination(destination.into()));
-    request
 }
 
 fn rp_filter(interface: &str) -> u8 {

@@ -27,7 +27,7 @@ mod process_watch;
 mod promote_secondaries;
 mod retry;
 mod retry_queue;
-mod route;
+pub(crate) mod route;
 mod routing;
 mod rule;
 pub(crate) mod sys;

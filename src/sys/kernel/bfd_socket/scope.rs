@@ -8,17 +8,16 @@ use std::io;
 use std::net::IpAddr;
 use std::path::Path;
 
-use netlink_packet_route::route::{RouteAttribute, RouteMessage};
+use netlink_packet_route::route::RouteAttribute;
 use nix::net::if_::if_nametoindex;
 use vrrpd_host::netlink::{Kind, RouteNetlinkMessage};
 use vrrpd_model::config::{BfdInstance, Prefix};
-use vrrpd_model::units::{Family, IfIndex, IfName};
+use vrrpd_model::units::{IfIndex, IfName};
 use vrrpd_proto::bfd::{Scope, is_ipv6_link_local, needs_interface};
 use vrrpd_proto::track::{Link, LinkAddress};
 
-use crate::kernel::device;
 use crate::kernel::netlink::{Requests, link_of, request_link};
-use crate::kernel::route::netlink_family;
+use crate::kernel::{device, route};
 
 /// Maximum number of candidate interfaces to query for a link-local BFD session. With more, the session
 /// counts as ambiguous.
@@ -180,13 +179,9 @@ impl ScopeResolver {
 
     /// Whether the default VRF reaches `neighbor` without a gateway, as with a host route or a point-to-point address.
     fn has_direct_route(&mut self, neighbor: IpAddr) -> bool {
-        let mut request = RouteMessage::default();
-        request.header.address_family = netlink_family(Family::of(neighbor));
-        request.header.destination_prefix_length = Prefix::host(neighbor).length();
-        request.attributes.push(RouteAttribute::Destination(neighbor.into()));
         let is_gateway =
             |attribute: &_| matches!(attribute, RouteAttribute::Gateway(_) | RouteAttribute::Via(_));
-        let reply = self.requests.get(RouteNetlinkMessage::GetRoute(request));
+        let reply = self.requests.get(RouteNetlinkMessage::GetRoute(route::lookup(neighbor)));
         matches!(reply, Ok(RouteNetlinkMessage::NewRoute(route)) if !route.attributes.iter().any(is_gateway))
     }
 }

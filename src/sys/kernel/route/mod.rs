@@ -88,6 +88,15 @@ pub(super) fn request(family: Family, protocol: u8) -> RouteMessage {
     message
 }
 
+/// The request for the route that the kernel would use to reach `destination`.
+pub(crate) fn lookup(destination: IpAddr) -> RouteMessage {
+    let mut request = RouteMessage::default();
+    request.header.address_family = netlink_family(Family::of(destination));
+    request.header.destination_prefix_length = Prefix::host(destination).length();
+    request.attributes.push(RouteAttribute::Destination(destination.into()));
+    request
+}
+
 pub(super) fn netlink_family(family: Family) -> AddressFamily {
     match family {
         Family::V4 => AddressFamily::Inet,

@@ -16,6 +16,7 @@ mod unwanted;
 
 pub(crate) use loopback::LoopedPacket;
 pub(crate) use options::{AUTHENTICATION_HEADER, VRRP};
+pub(crate) use receive_socket::join_group;
 pub use received::{Contents, Received};
 pub use sockets::VrrpSockets;
 pub use tap::AdvertTap;

@@ -89,7 +89,9 @@ impl ReceiveSocket {
         bind(&socket, address, listen.interface)?;
         let socket = Self { socket, listen, errors: 0, flood: FloodDetector::NONE, is_filtered: false };
         socket.discard_strays();
-        socket.join()?;
+        if let ListenTo::Group(group) = listen.to {
+            join_group(&socket.socket, listen.interface, group)?;
+        }
         Ok(socket)
     }
 
@@ -152,22 +154,19 @@ impl ReceiveSocket {
             }
         }
     }
-
-    fn join(&self) -> io::Result<()> {
-        let index = self.listen.interface.map_or(0, IfIndex::get);
-        match self.listen.to {
-            ListenTo::Group(IpAddr::V4(group)) => {
-                self.socket.join_multicast_v4_n(&group, &InterfaceIndexOrAddress::Index(index))
-            }
-            ListenTo::Group(IpAddr::V6(group)) => self.socket.join_multicast_v6(&group, index),
-            ListenTo::Unicast => Ok(()),
-        }
-    }
 }
 
 impl AsFd for ReceiveSocket {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket.as_fd()
+    }
+}
+
+pub(crate) fn join_group(socket: &Socket, interface: Option<IfIndex>, group: IpAddr) -> io::Result<()> {
+    let index = interface.map_or(0, IfIndex::get);
+    match group {
+        IpAddr::V4(group) => socket.join_multicast_v4_n(&group, &InterfaceIndexOrAddress::Index(index)),
+        IpAddr::V6(group) => socket.join_multicast_v6(&group, index),
     }
 }
 
