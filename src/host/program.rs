@@ -112,11 +112,11 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
         let found = lstat(&next)?;
         if found.is_symlink() {
             links += 1;
-            parts = follow(&next, &found, strict, links, parts)?;
-            if parts.front().is_some_and(|part| part == "/") {
-                parts.pop_front();
+            let target = follow(&next, &found, strict, links)?;
+            if target.is_absolute() {
                 here = PathBuf::from("/");
             }
+            parts = parts_of(&target).into_iter().chain(parts).collect();
         } else if parts.is_empty() {
             return check_file(&next, &found, identity, strict).map(|()| next);
         } else {
@@ -127,24 +127,15 @@ fn walk(path: &Path, identity: &Identity, strict: bool) -> Result<PathBuf, BadPr
     Err(BadProgram::NotAFile)
 }
 
-/// Expands the symbolic link `link` during path resolution, and returns the path components still to be resolved. They
-/// start with `/` if the link's target is absolute.
-fn follow(
-    link: &Path,
-    found: &Metadata,
-    strict: bool,
-    links: usize,
-    rest: VecDeque<OsString>,
-) -> Result<VecDeque<OsString>, BadProgram> {
+/// Checks a symbolic link and returns its target. `links` counts the links in the path so far, including this one.
+fn follow(link: &Path, found: &Metadata, strict: bool, links: usize) -> Result<PathBuf, BadProgram> {
     if strict && found.uid() != 0 {
         return Err(BadProgram::Insecure(link.to_owned()));
     }
     if links > MAX_LINKS {
         return Err(inaccessible(link, &io::Error::from_raw_os_error(libc::ELOOP)));
     }
-    let target = fs::read_link(link).map_err(|error| inaccessible(link, &error))?;
-    let root = target.is_absolute().then(|| OsString::from("/"));
-    Ok(root.into_iter().chain(parts_of(&target)).chain(rest).collect())
+    fs::read_link(link).map_err(|error| inaccessible(link, &error))
 }
 
 fn parts_of(path: &Path) -> VecDeque<OsString> {

@@ -37,13 +37,12 @@ pub(super) struct InstanceQueue<H> {
 
 impl<H> Default for InstanceQueue<H> {
     fn default() -> Self {
-        let started = Instant::ZERO;
         Self {
             waiting: VecDeque::new(),
             of_state: 0,
             alive: 0,
             state: 0,
-            started,
+            started: Instant::ZERO,
             ends_waiting: None,
             scheduled: None,
         }
@@ -85,10 +84,10 @@ impl<H> InstanceQueue<H> {
 
     /// Takes the next batch of notify scripts, with its sequence number, if it may start at `now`.
     pub(super) fn next(&mut self, now: Instant) -> Option<(u64, StartReason, Vec<H>)> {
-        let reason = match self.due() {
-            Some(due) if due <= now => self.start_reason(),
-            Some(_) | None => return None,
-        };
+        if self.due()? > now {
+            return None;
+        }
+        let reason = self.start_reason();
         let batch = self.waiting.pop_front()?;
         self.state += 1;
         self.started = now;

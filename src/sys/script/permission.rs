@@ -118,17 +118,15 @@ impl ScriptPermissions {
 
     fn without_commands(global: &GlobalDefs) -> Self {
         let GlobalDefs { script_security, supplementary_groups, symlink_paths, .. } = *global;
-        let (known, of_daemon, accounts) = (FxHashMap::default(), FxHashMap::default(), FxHashMap::default());
-        let default_account = global.script_user.clone();
         Self {
-            default_account,
+            default_account: global.script_user.clone(),
             default: None,
             script_security,
             supplementary_groups,
             symlink_paths,
-            known,
-            of_daemon,
-            accounts,
+            known: FxHashMap::default(),
+            of_daemon: FxHashMap::default(),
+            accounts: FxHashMap::default(),
             vrrp_users: FxHashSet::default(),
         }
     }

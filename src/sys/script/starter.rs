@@ -45,13 +45,27 @@ impl Starter {
     }
 
     /// Calls `start` for a script that runs only once, such as a notify script. Retries while the host lacks the
-    /// resources.
+    /// resources, and holds the `retrying` lock from the first failure on.
     pub(crate) async fn retry<T, F: Future<Output = io::Result<T>>>(
         &self,
         permission: &ScriptPermission,
         start: impl Fn() -> F,
     ) -> io::Result<T> {
-        retry(&self.retrying, permission, start).await
+        let is_queued = self.retrying.try_lock().is_err();
+        let mut place = if is_queued { Some(self.retrying.lock().await) } else { None };
+        loop {
+            match start().await {
+                Err(error) if shortage::is_shortage(&error) => {
+                    let script = permission.called.display();
+                    shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
+                }
+                started => return started,
+            }
+            if place.is_none() {
+                place = Some(self.retrying.lock().await);
+            }
+            sleep(shortage::RETRY_INTERVAL).await;
+        }
     }
 }
 
@@ -75,28 +89,5 @@ pub async fn start_without_pool(
             started
         }
     };
-    retry(&Mutex::default(), permission, start).await
-}
-
-/// Calls `start` again for as long as the host lacks the resources, and holds `queue` from the first failure on.
-async fn retry<T, F: Future<Output = io::Result<T>>>(
-    queue: &Mutex<()>,
-    permission: &ScriptPermission,
-    start: impl Fn() -> F,
-) -> io::Result<T> {
-    let is_queued = queue.try_lock().is_err();
-    let mut place = if is_queued { Some(queue.lock().await) } else { None };
-    loop {
-        match start().await {
-            Err(error) if shortage::is_shortage(&error) => {
-                let script = permission.called.display();
-                shortage::report(format_args!("Cannot start script {script}, retrying"), &error);
-            }
-            started => return started,
-        }
-        if place.is_none() {
-            place = Some(queue.lock().await);
-        }
-        sleep(shortage::RETRY_INTERVAL).await;
-    }
+    Starter::default().retry(permission, start).await
 }

@@ -141,7 +141,7 @@ impl Installed {
     /// Removes and returns the installed routes that the last dump lacked, once per owner and in installation
     /// order.
     pub(super) fn take_unseen_routes(&mut self) -> Vec<(OwnerId, Routing)> {
-        let mut missing = self.take_unseen_of(|routing| matches!(routing, Routing::Route(_)));
+        let mut missing = self.take_unseen_of(Routing::is_route);
         missing.sort_unstable_by_key(|entry| entry.number);
         let per_owner = |Entry { routing, owners, .. }: Entry| {
             owners.iter().map(|owner| (owner, routing.clone())).collect::<Vec<_>>()

@@ -219,9 +219,7 @@ impl RoutingTables {
             }
             // Read the socket only when it is ready, since the event loop calls this on every iteration.
             self.watch.readable().await?;
-            if let Some(gone) = self.watch.next(&mut self.requests, &mut self.installed) {
-                return Ok(gone);
-            }
+            self.watch.read(&mut self.requests, &mut self.installed);
         }
     }
 

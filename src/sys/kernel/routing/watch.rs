@@ -59,13 +59,11 @@ impl Watch {
     }
 
     pub(super) fn switch(&mut self, on: bool) -> io::Result<()> {
-        match (on, &self.subscription) {
-            (true, None) => {
-                self.subscription = Some(Subscription::new(GROUPS)?);
-                self.set_receive_buffer(self.buffer_size);
-            }
-            (false, Some(_)) => self.subscription = None,
-            (true, Some(_)) | (false, None) => {}
+        if !on {
+            self.subscription = None;
+        } else if self.subscription.is_none() {
+            self.subscription = Some(Subscription::new(GROUPS)?);
+            self.set_receive_buffer(self.buffer_size);
         }
         Ok(())
     }
@@ -94,13 +92,10 @@ impl Watch {
     }
 
     /// Reads notifications without blocking, until one reports the removal of a tracked route or rule.
-    pub(super) fn next(
-        &mut self,
-        requests: &mut Requests,
-        installed: &mut Installed,
-    ) -> Option<RemovedRouting> {
+    pub(super) fn read(&mut self, requests: &mut Requests, installed: &mut Installed) {
         while self.gone.is_empty() {
-            match self.subscription.as_mut()?.receive() {
+            let Some(subscription) = &mut self.subscription else { return };
+            match subscription.receive() {
                 Ok(Notification::Datagram(datagram)) => {
                     let relevant =
                         raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
@@ -122,16 +117,15 @@ impl Watch {
                 }
                 Ok(Notification::Nothing) => {
                     if !self.resync_if_due(requests, installed) {
-                        return None;
+                        return;
                     }
                 }
                 Err(error) => {
                     self.resync.done(Err(error));
-                    return None;
+                    return;
                 }
             }
         }
-        self.gone.pop_front()
     }
 
     /// Compares the installed routes and rules with a kernel dump if a resync is due. Returns whether one was

@@ -1,7 +1,6 @@
 //! The queue of email alerts. They are sent in order, one at a time, and retried until they are accepted or
 //! too old.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use chrono::Local;
@@ -19,7 +18,7 @@ use super::{Alert, Envelope};
 /// Sends email alerts from a background task.
 #[derive(Debug)]
 pub struct Mailer {
-    envelope: Arc<Envelope>,
+    envelope: Envelope,
     queue: mpsc::Sender<Waiting>,
     stopping: watch::Sender<bool>,
     task: JoinHandle<()>,
@@ -52,12 +51,12 @@ impl Mailer {
         let (stopping, stops) = watch::channel(false);
         let task = tokio::spawn(deliver_all(waiting, stops));
         let (full, started) = (LogLimit::new(Self::FULL_LOG_INTERVAL), Instant::now());
-        Self { envelope: Arc::new(envelope), queue, stopping, task, full, started }
+        Self { envelope, queue, stopping, task, full, started }
     }
 
     /// Applies new SMTP settings to later alerts. Queued alerts keep the old settings.
     pub fn reload(&mut self, envelope: Envelope) {
-        self.envelope = Arc::new(envelope);
+        self.envelope = envelope;
     }
 
     /// Queues an alert. Does nothing if no server or no recipient is configured.
