@@ -294,7 +294,6 @@ impl<'a> Supervisor<'a> {
             ChildrenEvent::HandoverAnswer(id, answer) => self.commands.peers_answered(id, answer),
             ChildrenEvent::CheckerProblems(problems, next) => self.health.record_checker(problems, next),
             ChildrenEvent::ProblemsRequested(at) => self.health.request_for_control(at),
-            ChildrenEvent::Mail(alert) => self.mailer.alert(&alert),
             ChildrenEvent::Mails(alerts) => alerts.iter().for_each(|alert| self.mailer.alert(alert)),
         }
         Ok(())
@@ -454,14 +453,14 @@ impl<'a> Supervisor<'a> {
         if !self.children.vrrp().has_been_ready() && !self.upgrade.has_rollback_process() {
             systemd::extend_timeout(heartbeat::START_TIMEOUT);
         }
-        let (duties, unmanaged) = self.commands.admin_state().state();
+        let (admin_states, unmanaged) = self.commands.admin_state().state();
         let start = Start {
             config: self.config.config.clone(),
             privileges: self.children.vrrp_mut().grant_privileges(&self.config.config),
             resume_states: past,
             settings: self.recovery.changed_settings(),
             proven: self.recovery.proven_checks(),
-            admin_states: duties,
+            admin_states,
             unmanaged,
             balanced: self.children.balanced(),
             takeover_file: self.recovery.states().takeover_file(),

@@ -14,12 +14,11 @@ use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, ReloadQuery};
-use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition, PollRound};
+use vrrpd_control::nodes::{HandoverQuery, ReloadQuery};
+use vrrpd_control::{BusCommand, DaemonStatus, InstanceTransition};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::config::{GlobalDefs, Snmp};
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::StatusCursor;
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::plan::ClusterFacts;
@@ -92,18 +91,10 @@ pub(crate) struct ControlProcess {
 pub(super) enum ControlEvent {
     /// No control process is running, but one is needed: call [`ControlProcess::start`].
     StartNeeded,
-    /// A request for the status of the instances from this index on.
-    Instances(usize),
-    /// A request for the status of the virtual servers from this position on.
-    Servers(StatusCursor),
-    /// A request for the health problems, which was made at this time.
-    Problems(Instant),
+    /// A message that concerns another process or another part of the supervisor.
+    Message(FromControl),
     /// Commands received over D-Bus.
     BusCommands(BTreeSet<BusCommand>),
-    /// The result of a periodic poll of the other nodes.
-    NodesPolled(PollRound),
-    /// The answer to [`ControlProcess::query_handover`] for the command with this ID.
-    HandoverAnswer(u32, HandoverAnswer),
 }
 
 impl ControlProcess {
@@ -290,17 +281,11 @@ impl ControlProcess {
     pub(super) async fn next(&mut self) -> ControlEvent {
         while let Some(embedded) = &mut self.embedded {
             match embedded.next().await {
-                Some(FromControl::Instances(first)) => return ControlEvent::Instances(first),
-                Some(FromControl::Problems(at)) => return ControlEvent::Problems(at),
-                Some(FromControl::Servers(from)) => return ControlEvent::Servers(from),
-                // Only the unprivileged process serves SNMP and D-Bus, and polls other nodes.
                 Some(
-                    FromControl::BusCommand(_)
-                    | FromControl::Connect(_)
-                    | FromControl::NodesPolled(_)
-                    | FromControl::HandoverAnswer(..)
-                    | FromControl::ReloadAnswer(..),
-                ) => {}
+                    query @ (FromControl::Instances(_) | FromControl::Problems(_) | FromControl::Servers(_)),
+                ) => return ControlEvent::Message(query),
+                // Only the unprivileged process serves SNMP and D-Bus, and polls other nodes.
+                Some(_) => {}
                 None => self.embedded = None,
             }
         }
@@ -323,13 +308,6 @@ impl ControlProcess {
                 commands = self.bus_commands.due(), if is_running => return ControlEvent::BusCommands(commands),
             };
             match event {
-                Event::Message(FromControl::Instances(first)) => return ControlEvent::Instances(first),
-                Event::Message(FromControl::Servers(from)) => return ControlEvent::Servers(from),
-                Event::Message(FromControl::Problems(at)) => return ControlEvent::Problems(at),
-                Event::Message(FromControl::NodesPolled(round)) => return ControlEvent::NodesPolled(round),
-                Event::Message(FromControl::HandoverAnswer(id, answer)) => {
-                    return ControlEvent::HandoverAnswer(id, answer);
-                }
                 Event::Message(FromControl::ReloadAnswer(number, facts)) => {
                     if let Some(index) = self.reload_queries.iter().position(|(one, _)| *one == number) {
                         drop(self.reload_queries.remove(index).1.send(facts));
@@ -337,6 +315,7 @@ impl ControlProcess {
                 }
                 Event::Message(FromControl::BusCommand(command)) => self.bus_commands.add(command),
                 Event::Message(FromControl::Connect(peer)) => self.connections.connect(peer),
+                Event::Message(message) => return ControlEvent::Message(message),
                 Event::Exited(exit) => {
                     self.connections.cancel();
                     if !exit.status.success() {

@@ -19,7 +19,7 @@ use super::control::{ControlEvent, ControlProcess};
 use super::seccomp_monitor::SeccompMonitor;
 use super::server_overrides::OverrideError;
 use super::vrrp::{AfterExit, VrrpProcess};
-use crate::daemon::ipc::control::ToControl;
+use crate::daemon::ipc::control::{FromControl, ToControl};
 use crate::daemon::ipc::vrrp::{FromVrrp, ToVrrp, WorkerConfig};
 use crate::daemon::process::exec::InheritableFds;
 use crate::daemon::process::supervised::{ChildExit, Event};
@@ -56,9 +56,7 @@ pub(crate) enum ChildrenEvent {
     ServerReply(u32, String),
     /// What a poll of the other nodes means for the command with this ID.
     HandoverAnswer(u32, HandoverAnswer),
-    /// An email from the checker process.
-    Mail(Alert),
-    /// The emails for alerts about other nodes.
+    /// Emails from the checker process, or for alerts about other nodes.
     Mails(Vec<Alert>),
     /// A page of the checker process's health problems, and the cursor of the next page.
     CheckerProblems(Vec<Problem>, Option<StatusCursor>),
@@ -211,7 +209,11 @@ impl Children {
                 }
                 Some(ChildrenEvent::Mails(delivery.mails))
             }
-            event = self.control.next() => self.route_control(event),
+            event = self.control.next() => match event {
+                ControlEvent::StartNeeded => Some(ChildrenEvent::ControlNeeded),
+                ControlEvent::Message(message) => self.route_control(message),
+                ControlEvent::BusCommands(commands) => Some(ChildrenEvent::BusCommands(commands)),
+            },
             () = self.seccomp.receive() => None,
         }
     }
@@ -246,7 +248,7 @@ impl Children {
             tokio::spawn(drain_abandoned_pipes());
         }
         match event {
-            CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mail(alert)),
+            CheckerEvent::Mail(alert) => return Some(ChildrenEvent::Mails(vec![alert])),
             CheckerEvent::Reply(id, reply) => return Some(ChildrenEvent::ServerReply(id, reply)),
             CheckerEvent::Problems(page, next) => return Some(ChildrenEvent::CheckerProblems(page, next)),
             CheckerEvent::Forward(message) => self.control.forward(&message),
@@ -268,26 +270,26 @@ impl Children {
         }
     }
 
-    fn route_control(&mut self, event: ControlEvent) -> Option<ChildrenEvent> {
-        match event {
-            ControlEvent::StartNeeded => return Some(ChildrenEvent::ControlNeeded),
-            ControlEvent::BusCommands(commands) => return Some(ChildrenEvent::BusCommands(commands)),
-            ControlEvent::Problems(at) => {
+    fn route_control(&mut self, message: FromControl) -> Option<ChildrenEvent> {
+        match message {
+            FromControl::Problems(at) => {
                 if self.node_alerts.is_enabled() {
                     self.control.send(&ToControl::NodeAlerts(self.node_alerts.raised().collect()));
                 }
                 return Some(ChildrenEvent::ProblemsRequested(at));
             }
-            ControlEvent::HandoverAnswer(id, answer) => {
+            FromControl::HandoverAnswer(id, answer) => {
                 return Some(ChildrenEvent::HandoverAnswer(id, answer));
             }
-            ControlEvent::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
-            ControlEvent::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
-            ControlEvent::Servers(from) => {
+            FromControl::NodesPolled(round) => self.node_alerts.record(kernel::now(), round),
+            FromControl::Instances(first) => self.vrrp.send(&ToVrrp::QueryInstances(first)),
+            FromControl::Servers(from) => {
                 if let Some(status) = self.checker.request_status(from) {
                     self.control.send(&ToControl::Servers(status));
                 }
             }
+            // `ControlProcess` has handled these.
+            FromControl::BusCommand(_) | FromControl::Connect(_) | FromControl::ReloadAnswer(..) => {}
         }
         None
     }

@@ -4,9 +4,7 @@ use std::collections::HashMap;
 
 use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::debug;
-use vrrpd_control::{
-    AdvertDelays, GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus,
-};
+use vrrpd_control::{GlobalStatus, Identity, InstanceTransition, StatusBatch, TrackScriptStatus};
 use vrrpd_model::config::OmittedScript;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
@@ -14,6 +12,8 @@ use vrrpd_proto::track::{ScriptMonitor, ScriptState};
 use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, Rejection, ReplayState, Subject};
 use vrrpd_sys::kernel;
 
+use super::driver::Driver;
+use super::executor::Executor;
 use super::outbox::Outbox;
 use crate::daemon::ipc::channel::Sender;
 use crate::daemon::ipc::vrrp::FromVrrp;
@@ -131,24 +131,17 @@ impl Reporter {
     }
 
     /// Queues the status of the batch of instances that starts at index `first`.
-    pub(super) fn queue_statuses(
-        &mut self,
-        first: usize,
-        engine: &Engine,
-        delays: AdvertDelays,
-        connections_reset: u64,
-        has_scripts: impl Fn(InstanceId) -> bool,
-        lacks_vip: impl Fn(&Instance) -> bool,
-    ) {
+    pub(super) fn queue_statuses(&mut self, first: usize, driver: &Driver, executor: &Executor) {
+        let engine = driver.engine();
         let mut instances = engine.view().statuses(first, StatusBatch::MAX_INSTANCES);
         let running = engine.ids().zip(engine.instances()).skip(first);
         for ((id, instance), (_, status, _)) in running.zip(&mut instances) {
-            status.lacks_vip = lacks_vip(instance);
+            status.lacks_vip = executor.lacks_vip(instance);
             status.adverts = instance.adverts(kernel::now());
-            status.is_notifying = has_scripts(id);
+            status.is_notifying = executor.has_notify_scripts(id);
         }
         let is_last = instances.len() < StatusBatch::MAX_INSTANCES;
-        let overall = is_last.then(|| GlobalStatus {
+        let global = is_last.then(|| GlobalStatus {
             scripts: engine
                 .view()
                 .checks()
@@ -156,14 +149,14 @@ impl Reporter {
                 .map(|(check, at)| check_status(check, engine.view().check_trackers(at)))
                 .collect(),
             omitted_scripts: engine.view().omitted_checks().iter().map(omitted_status).collect(),
-            delays,
-            connections_reset,
+            delays: driver.delays(),
+            connections_reset: executor.connections_reset(),
             file_values: engine.view().file_values().collect(),
             processes: engine.view().quorums().collect(),
         });
         let ids = engine.ids().skip(first).take(instances.len());
         let identities = ids.filter_map(|id| self.identities.get(&id).copied()).collect();
-        let batch = Packed::of(&StatusBatch { first, instances, identities, global: overall });
+        let batch = Packed::of(&StatusBatch { first, instances, identities, global });
         self.queue(FromVrrp::Instances { first, batch });
     }
 

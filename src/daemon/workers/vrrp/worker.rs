@@ -13,8 +13,7 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
-use vrrpd_proto::engine::{Engine, Event, InstanceId};
-use vrrpd_proto::takeover::services::CallId;
+use vrrpd_proto::engine::{Engine, Event};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
@@ -144,8 +143,7 @@ enum Wake {
     /// A new configuration; `None` if its tracked files could not be read in time.
     Unpacked(Option<Box<Unpacked>>),
     Signal(Signalled),
-    AgentStarted(CallId, i32),
-    ScriptRunning(InstanceId, i32),
+    Executor(Outcome),
 }
 
 impl Worker {
@@ -286,12 +284,7 @@ impl Worker {
                 states = self.sessions.next() => Ok(Wake::Sessions(states)),
                 config = self.reloader.unpacked() => Ok(Wake::Unpacked(config.map(Box::new))),
                 change = self.monitor.next() => change.context("monitor interfaces and addresses").map(Wake::Link),
-                outcome = self.executor.next() => Ok(match outcome? {
-                    Outcome::Event(event) => Wake::Event(event),
-                    Outcome::AgentStarted(id, pid) => Wake::AgentStarted(id, pid),
-                    Outcome::ScriptRunning(id, pid) => Wake::ScriptRunning(id, pid),
-                    Outcome::Handled => Wake::Turn,
-                }),
+                outcome = self.executor.next() => outcome.map(Wake::Executor),
                 event = self.watches.next() => Ok(Wake::Event(event)),
                 signal = self.signals.next() => Ok(Wake::Signal(signal)),
                 event = self.probes.next() => Ok(Wake::Event(event)),
@@ -317,8 +310,8 @@ impl Worker {
 
     fn handle_wake(&mut self, wake: Wake) -> io::Result<()> {
         match wake {
-            Wake::Turn => {}
-            Wake::Event(event) => self.handle(event),
+            Wake::Turn | Wake::Executor(Outcome::Handled) => {}
+            Wake::Event(event) | Wake::Executor(Outcome::Event(event)) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
             Wake::Tapped => self.handle_tapped(),
             Wake::Sessions(sessions) => {
@@ -349,8 +342,8 @@ impl Worker {
             Wake::Signal(Signalled::Interrupt) => self.stop_on_signal("SIGINT"),
             Wake::Signal(Signalled::Hangup) => self.reporter.queue(FromVrrp::ReloadRequested),
             Wake::Signal(Signalled::Dump(dump)) => self.dump(dump),
-            Wake::ScriptRunning(id, pid) => self.saved.record_script(id, pid),
-            Wake::AgentStarted(id, pid) => {
+            Wake::Executor(Outcome::ScriptRunning(id, pid)) => self.saved.record_script(id, pid),
+            Wake::Executor(Outcome::AgentStarted(id, pid)) => {
                 self.saved.record_agent(id, pid);
                 self.save_takeovers();
             }
@@ -366,17 +359,7 @@ impl Worker {
             ToVrrp::ProbesSuspended => self.handle(Event::ProbesSuspended),
             ToVrrp::Dump(dump) => self.dump(dump),
             ToVrrp::QueryInstances(first) => {
-                let has_hooks = |id| self.executor.has_notify_scripts(id);
-                let lacks_vip = |instance: &_| self.executor.lacks_vip(instance);
-                let (delays, resets) = (self.driver.delays(), self.executor.connections_reset());
-                self.reporter.queue_statuses(
-                    first,
-                    self.driver.engine(),
-                    delays,
-                    resets,
-                    has_hooks,
-                    lacks_vip,
-                );
+                self.reporter.queue_statuses(first, &self.driver, &self.executor)
             }
             ToVrrp::QueryProblems(first) => {
                 let now = kernel::now();
