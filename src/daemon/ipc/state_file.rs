@@ -353,7 +353,7 @@ impl StateWriter {
     /// Whether the previous VRRP process saved an up-to-date `vrrp_takeover` state. Must be called before
     /// [`Self::arrange`] rewrites the state file.
     pub(crate) fn predecessor_saved_takeovers(&self) -> bool {
-        read_records(&self.file, host_id()).is_ok_and(|records| records.has_takeover_file)
+        self.records().has_takeover_file
     }
 
     /// Returns the services that were removed from the configuration but may still run, as passed to the last

@@ -181,11 +181,8 @@ impl Records {
     /// nor revoked. Removed services that may still run are kept too.
     pub(crate) fn resumed(&self, past: &[ResumeState]) -> Self {
         let record = |past: &ResumeState| {
-            let ResumeState { key, state, last_advert, is_notify_pending: hooks_wait, .. } = past;
-            (
-                build_hash(key),
-                Record { state: *state, last_advert: *last_advert, notify_pending: *hooks_wait },
-            )
+            let ResumeState { state, last_advert, is_notify_pending: notify_pending, .. } = *past;
+            (build_hash(&past.key), Record { state, last_advert, notify_pending })
         };
         let instances = past.iter().map(record).collect();
         // Only masters resume, so any other group starts again and is notified again.

@@ -79,11 +79,6 @@ pub(crate) fn handover_file(text: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
-/// Returns the state that the previous binary has passed on standard input in an upgrade, if there is any.
-pub(crate) fn read_handover_from_stdin() -> Option<Vec<u8>> {
-    read_handover(io::stdin())
-}
-
 /// Returns the content of `file` after the magic bytes, if `file` is the handover file of an upgrade.
 pub(crate) fn read_handover(file: impl AsFd) -> Option<Vec<u8>> {
     let input = File::from(file.as_fd().try_clone_to_owned().ok()?);

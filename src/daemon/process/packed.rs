@@ -61,12 +61,6 @@ impl<T: Serialize> PackedList<T> {
     }
 }
 
-impl<T: Serialize> Default for PackedList<T> {
-    fn default() -> Self {
-        Self::of(Vec::new())
-    }
-}
-
 fn pack(value: &impl Serialize) -> Vec<u8> {
     postcard::to_stdvec(value).expect("all serialized sequences have a known length")
 }

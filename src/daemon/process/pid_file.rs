@@ -14,6 +14,7 @@ use nix::errno::Errno;
 use nix::fcntl::{FcntlArg, fcntl};
 use nix::unistd::geteuid;
 use tracing::warn;
+use vrrpd_host::with_suffix;
 
 /// Maximum number of bytes read from a pid file.
 const MAX_LENGTH: u64 = 32;
@@ -128,8 +129,7 @@ fn open_or_create(path: &Path, mode: u32) -> io::Result<File> {
 /// `WouldBlock` if another daemon is replacing the file at this moment.
 fn replace_with_locked(old: &File, path: &Path) -> io::Result<Option<File>> {
     // The name is fixed, so that the lock on the copy admits one daemon at a time.
-    let mut temporary = path.to_owned();
-    temporary.as_mut_os_string().push(".new");
+    let temporary = with_suffix(path, "new");
     let new = open_or_create(&temporary, 0o600)?;
     let metadata = new.metadata()?;
     if metadata.uid() != geteuid().as_raw() || metadata.nlink() > 1 {
@@ -189,7 +189,8 @@ pub(crate) fn lock_within(file: &File, kind: i32, timeout: Duration) -> nix::Res
     }
 }
 
-fn whole_file(kind: i32) -> libc::flock {
+/// Describes a lock of this `kind` on a whole file.
+pub(crate) fn whole_file(kind: i32) -> libc::flock {
     libc::flock { l_type: kind as i16, l_whence: libc::SEEK_SET as i16, l_start: 0, l_len: 0, l_pid: 0 }
 }
 

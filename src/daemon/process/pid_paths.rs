@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use tracing::warn;
+use vrrpd_host::with_suffix;
 use vrrpd_model::config::GlobalDefs;
 
 use super::other_daemon::{OtherDaemon, Role};
@@ -18,7 +19,7 @@ const PID_DIRECTORY: &str = "/run/keepalived";
 const CHECKERS_PID_FILE: &str = "/run/checkers.pid";
 const BFD_PID_FILE: &str = "/run/bfd.pid";
 /// Suffix added to the name of the VRRP process's pid file when the daemon runs only the load balancer (`-C`).
-const WITHOUT_VRRP: &str = ".lvs";
+const WITHOUT_VRRP: &str = "lvs";
 /// Default directory of the control sockets.
 const CONTROL_DIRECTORY: &str = "/run/vrrpd";
 
@@ -72,9 +73,8 @@ impl PidPaths {
     /// VRRP-only daemon (`-P`) can therefore run on the same host.
     fn without_vrrp(options: &Options, global: &GlobalDefs) -> Self {
         let paths = Self::with_vrrp(options, global);
-        let mut worker = options.vrrp_pid_file.as_ref().unwrap_or(&paths.others[0]).clone().into_os_string();
-        worker.push(WITHOUT_VRRP);
-        Self { worker: worker.into(), ..paths }
+        let worker = options.vrrp_pid_file.as_ref().unwrap_or(&paths.others[0]);
+        Self { worker: with_suffix(worker, WITHOUT_VRRP), ..paths }
     }
 
     /// Returns the default pid file paths, which apply when no command-line option overrides them.
@@ -123,9 +123,7 @@ impl PidPaths {
         let directory = if self.worker == Path::new(Options::VRRP_PID_FILE) {
             PathBuf::from(CONTROL_DIRECTORY)
         } else {
-            let mut name = self.worker.clone().into_os_string();
-            name.push(".d");
-            name.into()
+            with_suffix(&self.worker, "d")
         };
         directory.join("read.sock")
     }

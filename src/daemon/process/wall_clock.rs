@@ -10,6 +10,11 @@ use vrrpd_sys::kernel;
 /// seconds, so smaller steps do not matter.
 const MIN_STEP: Duration = Duration::from_millis(10);
 
+/// Returns the Unix time that corresponds to [`Instant::ZERO`].
+pub(crate) fn unix_at_zero() -> Duration {
+    kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO))
+}
+
 /// Detects wall clock steps and system suspends by comparing the clocks with their last reported readings.
 #[derive(Debug, Default)]
 pub(crate) struct WallClock {

@@ -56,7 +56,7 @@ impl ServiceStatus {
     /// Waits until a watchdog ping or a status update is due, and schedules the next ones. Returns whether the status
     /// line is to be updated. Cancel-safe.
     pub(super) async fn due(&mut self) -> bool {
-        if let Err(error) = self.timer.set(self.watchdog_at.into_iter().chain(self.status_at).min()) {
+        if let Err(error) = self.timer.set(Instant::earliest(&[self.watchdog_at, self.status_at])) {
             debug!("cannot schedule the next notification to systemd: {error}");
         }
         drop(self.timer.expired().await);

@@ -1,12 +1,13 @@
 //! What the supervisor knows about the probes of `vrrp_script` blocks: which ones the checker process must run, and
 //! whether the VRRP process can expect their results.
 
-use vrrpd_model::config::{Probe, VrrpScript};
+use vrrpd_model::config::VrrpScript;
 
 use super::needs;
 use crate::daemon::ipc::checker::ProbeSetup;
 use crate::daemon::ipc::probes::tracked_checks;
 use crate::daemon::ipc::vrrp::WorkerConfig;
+use crate::daemon::process::tls_reader::ca_files;
 
 /// The checks with probes that instances track.
 #[derive(Debug, Default)]
@@ -25,12 +26,11 @@ impl ProbeChecks {
     pub(super) fn of(config: &WorkerConfig) -> Self {
         let checks = tracked_checks(config.model.without_servers());
         let scheduling = config.model.global().process.of_checkers();
-        let has_ca_file = |probe: &Probe| matches!(probe, Probe::Http(http) if http.ca_file.is_some());
         let setup = (!checks.is_empty()).then(|| ProbeSetup {
             privileges: needs::of_prober(&scheduling, &checks),
             scheduling,
             confinement: config.confinement,
-            has_ca_files: checks.iter().flat_map(VrrpScript::probes).any(has_ca_file),
+            has_ca_files: !ca_files(&checks).is_empty(),
         });
         Self { checks, setup, ..Self::default() }
     }

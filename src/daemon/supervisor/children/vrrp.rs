@@ -189,13 +189,14 @@ impl VrrpProcess {
     /// # Errors
     /// The host lacks the resources for a replacement. Nothing has been changed.
     pub(crate) fn reload(&mut self, config: PackedConfig) -> io::Result<()> {
-        if self.privileges.covers(needs::of_vrrp(&config.without_instances())) || !self.is_running() {
+        let needed = needs::of_vrrp(&config.without_instances());
+        if self.privileges.covers(needed) || !self.is_running() {
             self.process.send(&ToVrrp::Reload(config));
             return Ok(());
         }
         // The VIPs would be lost if no new process could be started. A thread counts against the same limits.
         drop(thread::Builder::new().spawn(|| ())?.join());
-        self.grant_privileges(&config);
+        self.privileges = self.privileges.union(needed);
         info!("Replacing the VRRP process, because the new configuration needs more privileges");
         self.is_being_replaced = true;
         self.held_reload = Some(config);

@@ -46,8 +46,8 @@ pub(crate) enum Request {
 impl Request {
     /// Creates a request to announce the VIPs of these instances, for which no reply is sent.
     pub(crate) fn announce(names: Vec<String>) -> Self {
-        let (task, remark) = (OperatorAction::Announce, Arc::default());
-        Self::Vrrp(OperatorCommand { id: CommandId::default(), names, action: task, info: remark })
+        let (action, info) = (OperatorAction::Announce, Arc::default());
+        Self::Vrrp(OperatorCommand { id: CommandId::default(), names, action, info })
     }
 }
 
@@ -108,7 +108,7 @@ impl Commands {
         Received { command, by, connection }: Received,
     ) -> Option<Request> {
         let to = if let ControlCommand::Switchover { to, .. } = &command { to.clone() } else { None };
-        let (names, task, remark) = match command {
+        let (names, action, info) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload { force, dry_run: true } => return Some(Request::Preview { id, force }),
             ControlCommand::Reload { force, .. } => return Some(Request::Reload { id, by, force }),
@@ -131,12 +131,12 @@ impl Commands {
             }
             ControlCommand::Switchover { names, release, force, lasts, .. } => {
                 info!("switchover of {} requested by {by}", describe(&names));
-                let task = if force {
+                let action = if force {
                     OperatorAction::ForceSwitchOver { release }
                 } else {
                     OperatorAction::SwitchOver { release }
                 };
-                (names, task, command_info(&by, lasts))
+                (names, action, command_info(&by, lasts))
             }
             ControlCommand::Maintenance { on: false, names, .. } => {
                 info!("end of maintenance of {} requested by {by}", describe(&names));
@@ -148,7 +148,7 @@ impl Commands {
                 (names, OperatorAction::EnterMaintenance { release, force }, info)
             }
         };
-        let command = OperatorCommand { id, names, action: task, info: Arc::new(remark) };
+        let command = OperatorCommand { id, names, action, info: Arc::new(info) };
         let step = self.peer_checks.before(command, to)?;
         self.take_step(step)
     }

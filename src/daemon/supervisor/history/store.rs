@@ -25,6 +25,7 @@ use vrrpd_sys::{kernel, os};
 use super::expiry;
 use super::file::{self, WriteError};
 use super::format::{self, Entry};
+use crate::daemon::process::wall_clock;
 
 /// Time between two attempts to write a file that cannot be written.
 const RETRY_INTERVAL: Duration = Duration::from_secs(2);
@@ -353,23 +354,23 @@ fn save(
     append: Option<(Written, Vec<Entry>)>,
     sync: bool,
 ) -> Result<Written, WriteError> {
-    let unix_at_zero = kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO));
+    let unix_at_zero = wall_clock::unix_at_zero();
     let appended = append.and_then(|(before, changes)| {
         let length = file::append(path, before.length, &format::encode(changes, unix_at_zero), sync).ok()?;
         Some(Written { length, ..before })
     });
-    let written = appended.map_or_else(
-        || {
+    let written = match appended {
+        Some(written) => written,
+        None => {
             let length = file::replace(path, &format::encode(all(), unix_at_zero))?;
             expiry::remove_expired(path);
-            Ok(Written { length, limit: 2 * length + SLACK })
-        },
-        Ok,
-    );
-    if written.as_ref().is_ok_and(|file| file.length > SLACK) {
+            Written { length, limit: 2 * length + SLACK }
+        }
+    };
+    if written.length > SLACK {
         os::trim_heap();
     }
-    written
+    Ok(written)
 }
 
 #[cfg(test)]

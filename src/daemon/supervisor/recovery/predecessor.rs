@@ -136,7 +136,7 @@ pub(super) fn may_withhold(model: &Model, instance: &VrrpInstance, record: &Reco
 }
 
 /// Converts a record of the state file into the state from which `instance` resumes.
-pub(crate) fn resume_state(instance: &VrrpInstance, record: &Record, memory: ReplayState) -> ResumeState {
-    let Record { state, last_advert, notify_pending: hooks_wait } = *record;
-    ResumeState { key: instance.key(), state, last_advert, is_notify_pending: hooks_wait, replay: memory }
+pub(crate) fn resume_state(instance: &VrrpInstance, record: &Record, replay: ReplayState) -> ResumeState {
+    let Record { state, last_advert, notify_pending } = *record;
+    ResumeState { key: instance.key(), state, last_advert, is_notify_pending: notify_pending, replay }
 }

@@ -94,7 +94,6 @@ pub(crate) struct Reader {
     receiver: Receiver<FromReader>,
     /// Sends the request to the configuration reader process, buffering what the socket does not accept at once.
     sender: Sender<ReadRequest>,
-    time_limit: Duration,
     deadline: Instant,
     /// Whether another reload is waiting for this configuration reader process to finish.
     is_superseded: bool,
@@ -114,16 +113,7 @@ impl Reader {
         systemd::extend_timeout(time_limit);
         let deadline = Instant::now() + time_limit;
         let request = request.clone();
-        Ok(Self {
-            request,
-            child,
-            receiver,
-            sender,
-            time_limit,
-            deadline,
-            is_superseded: false,
-            progress: None,
-        })
+        Ok(Self { request, child, receiver, sender, deadline, is_superseded: false, progress: None })
     }
 
     /// Whether the child process has begun to read the configuration file, and may therefore miss an edit made now.
@@ -159,7 +149,7 @@ impl Reader {
                 }
                 Ok(Ok(None) | Err(_)) => return Err(ReadError::Exited(self.describe_exit().await)),
                 Err(_) if self.is_superseded => return Err(ReadError::Superseded(activity)),
-                Err(_) => return Err(ReadError::TimedOut(activity, self.time_limit)),
+                Err(_) => return Err(ReadError::TimedOut(activity, self.request.time_limit())),
             }
         }
     }

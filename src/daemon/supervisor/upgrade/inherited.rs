@@ -56,7 +56,7 @@ impl InheritedState {
     /// Reads the previous binary's state from standard input, if this binary was executed by an upgrade or a
     /// rollback. Call this before any file is opened.
     pub(crate) fn receive() -> Result<Option<Self>, HandoverError> {
-        let Some(text) = exec::read_handover_from_stdin() else { return Ok(None) };
+        let Some(text) = exec::read_handover(io::stdin()) else { return Ok(None) };
         let handover = Handover::read(&text)?;
         let numbers = handover.open.all().chain(handover.fifos.iter().map(|fifo| fifo.open));
         let descriptors =

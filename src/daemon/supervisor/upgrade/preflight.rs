@@ -271,7 +271,7 @@ fn prepare(
     name: ProgramName,
     args: impl IntoIterator<Item = OsString>,
 ) -> Result<(PreparedConfig, bool), Refusal> {
-    let handover = Handover::read(&exec::read_handover_from_stdin().ok_or(Refusal::NoHandover)?)?;
+    let handover = Handover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
     let invocation = cli::parse(name, args).map_err(|outcome| {
         Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it does not start a daemon").to_owned())
     })?;

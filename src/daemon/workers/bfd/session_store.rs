@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 use vrrpd_proto::bfd::Session;
 use vrrpd_sys::os;
 
+use crate::daemon::process::pid_file::whole_file;
+
 /// File offset of the second of the two copies of the saved BFD sessions. The file is sparse.
 const SECOND_COPY: u64 = 1 << 30;
 /// Length of the header before each copy of the saved BFD sessions. The header holds the copy's generation number (0
@@ -45,14 +47,7 @@ impl SessionStore {
     pub(crate) fn inherit(file: OwnedFd) -> io::Result<(Self, Vec<SavedSession>)> {
         // A POSIX record lock, which belongs to a process. `flock` would not work, because both share the
         // open file description.
-        let whole = libc::flock {
-            l_type: libc::F_WRLCK as i16,
-            l_whence: libc::SEEK_SET as i16,
-            l_start: 0,
-            l_len: 0,
-            l_pid: 0,
-        };
-        fcntl(&file, FcntlArg::F_SETLKW(&whole))?;
+        fcntl(&file, FcntlArg::F_SETLKW(&whole_file(libc::F_WRLCK)))?;
         Ok(Self::of(file))
     }
 

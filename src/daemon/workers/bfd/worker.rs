@@ -35,7 +35,7 @@ use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::context::Context;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::Signalled;
-use crate::daemon::process::{heartbeat, role};
+use crate::daemon::process::{heartbeat, role, wall_clock};
 use crate::dump::{Dump, bfd_data};
 use crate::exit::Exit;
 
@@ -335,7 +335,7 @@ impl Worker {
         info!("Printing BFD data for process({}) on signal", std::process::id());
         let snapshot = Snapshot {
             model: Arc::new(Model { global: self.global.clone(), ..Model::default() }),
-            unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
+            unix_at_zero: wall_clock::unix_at_zero(),
             ..Snapshot::default()
         };
         self.reporter.queue_dump(bfd_data(&snapshot, self.sessions.all(), self.sessions.discarded()));

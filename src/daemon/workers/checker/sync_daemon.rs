@@ -180,9 +180,6 @@ impl SyncLink {
     /// Looks up the IPVS sync daemon's interface in `namespace`; `None` if it does not exist. Returns `previous`
     /// unchanged if sockets bound to that interface and address would still work.
     fn find(namespace: Option<&str>, name: &IfName, previous: Option<Self>) -> Option<Self> {
-        if namespace.is_none() {
-            return Self::find_here(name, previous);
-        }
         let name = name.clone();
         within(namespace, move || Ok(Self::find_here(&name, previous))).unwrap_or(previous)
     }

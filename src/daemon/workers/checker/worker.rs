@@ -39,7 +39,7 @@ use crate::daemon::process::other_daemon::wait_for_exit;
 use crate::daemon::process::packed::Packed;
 use crate::daemon::process::run::run_child;
 use crate::daemon::process::signals::{Signalled, Signals};
-use crate::daemon::process::{heartbeat, role};
+use crate::daemon::process::{heartbeat, role, wall_clock};
 use crate::dump::{Dump, DumpFile, DumpSource, DumpWriter};
 use crate::exit::Exit;
 
@@ -305,7 +305,7 @@ impl Worker {
                 self.settings.deadline(),
                 Some(now + heartbeat::INTERVAL),
             ];
-            self.timer.set(deadlines.into_iter().flatten().min()).context("set the timer")?;
+            self.timer.set(Instant::earliest(&deadlines)).context("set the timer")?;
             self.handle_next_event(receiver).await?;
         }
         Ok(())
@@ -416,7 +416,7 @@ impl Worker {
         info!("Printing checker data for process({}) on signal", std::process::id());
         let snapshot = Snapshot {
             model: Arc::new(self.config.unpack().into_model()),
-            unix_at_zero: kernel::unix_time().saturating_sub(kernel::now().since(Instant::ZERO)),
+            unix_at_zero: wall_clock::unix_at_zero(),
             ..Snapshot::default()
         };
         let source = DumpSource { balancer: self.balancer.snapshot(), ..snapshot.into() };

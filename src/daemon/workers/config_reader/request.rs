@@ -89,19 +89,12 @@ impl ReadRequest {
         let running = current.filter(|current| current.global.reload.copies.is_none());
         let fingerprints =
             running.iter().flat_map(|running| running.servers()).map(|one| one.fingerprint).collect();
+        let start = Self::for_start(options);
         // The new configuration most likely needs what the running one does.
-        let privileges = current.map_or(Self::for_start(options).privileges, |current| {
+        let privileges = current.map_or(start.privileges, |current| {
             needs(&current.global, Access { agents: !current.longest_stop.is_zero(), namespaces: false })
         });
-        Self {
-            command_line: CommandLine::of(options),
-            reload: Some(number),
-            report,
-            fingerprints,
-            interfaces,
-            privileges,
-            is_preview: false,
-        }
+        Self { reload: Some(number), report, fingerprints, interfaces, privileges, ..start }
     }
 
     /// Creates the request for a preview of a reload, which writes no file.

@@ -12,10 +12,10 @@ use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, timeout};
 use tracing::{info, warn};
 use vrrpd_control::{Agent, ControlService};
+use vrrpd_model::units::Backoff;
 
-/// Initial delay between connection attempts. It doubles after each failure.
-const MIN_RETRY_INTERVAL: Duration = Duration::from_secs(1);
-const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+/// A session that has lasted longer than this resets the delay between connection attempts.
+const STABLE_TIME: Duration = Duration::from_secs(60);
 /// Time for the master agent to accept the shutdown traps.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -65,7 +65,7 @@ async fn maintain_session(
     requested: Rc<Notify>,
     mut connections: mpsc::Receiver<Connection>,
 ) {
-    let mut pause = MIN_RETRY_INTERVAL;
+    let mut backoff = Backoff::RETRY;
     let mut is_logged = false;
     loop {
         requested.notify_one();
@@ -77,14 +77,13 @@ async fn maintain_session(
             warn!("cannot connect to the AgentX master agent, retrying: {error}");
             is_logged = true;
         }
-        if started.elapsed() > MAX_RETRY_INTERVAL {
-            pause = MIN_RETRY_INTERVAL;
+        if started.elapsed() > STABLE_TIME {
+            backoff.reset();
         }
         // No connection has been requested, so the wait ends early only when `finish` closes the channel.
-        if timeout(pause, connections.recv()).await.is_ok() {
+        if timeout(backoff.next_pause(), connections.recv()).await.is_ok() {
             return;
         }
-        pause = (2 * pause).min(MAX_RETRY_INTERVAL);
     }
 }
 

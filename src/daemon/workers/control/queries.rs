@@ -71,12 +71,12 @@ impl InstanceQueries {
         for one in self.named.extract_if(.., |one| batch_start(one.index) == batch.first) {
             one.complete(&batch);
         }
-        let StatusBatch { first, instances, global: overall, .. } = batch;
-        let is_last = overall.is_some();
+        let StatusBatch { first, instances, global, .. } = batch;
+        let is_last = global.is_some();
         service.update(|cache| {
             cache.set_statuses(instances);
-            if let Some(overall) = overall {
-                cache.set_global_status(overall);
+            if let Some(global) = global {
+                cache.set_global_status(global);
             }
         });
         let query = self.all.as_mut()?;

@@ -28,9 +28,8 @@ use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
-use crate::daemon::process::heartbeat;
-use crate::daemon::process::role;
 use crate::daemon::process::run::run_child;
+use crate::daemon::process::{heartbeat, role, wall_clock};
 use crate::exit::Exit;
 
 /// Time without a client after which the control process exits; a little over Prometheus's default scrape interval.
@@ -120,50 +119,40 @@ pub(super) async fn serve(
         if service.update(|cache| cache.nodes.is_enabled()) {
             idle_timeout = IDLE_TIMEOUT_AFTER_NODES;
         }
-        let message = tokio::select! {
+        let mut message = None;
+        tokio::select! {
             biased;
-            message = receiver.next() => message.context("read from the supervisor")?,
+            received = receiver.next() => match received.context("read from the supervisor")? {
+                Some(received) => message = Some(received),
+                None => return Ok(()),
+            },
             () = service.polls().instances.requested() => {
                 requests = queries.query_all(service.update(|cache| cache.instance_count()));
-                continue;
             }
             () = service.polls().servers.requested() => {
                 if service.update(|cache| cache.has_virtual_servers()) {
                     requests.extend(server_query.begin());
                 }
-                continue;
             }
             Some(round) = OptionFuture::from(poller.as_mut().map(Poller::next_round)) => {
                 requests.push(FromControl::NodesPolled(round));
-                continue;
             }
-            Some(Ok(answer)) = peer_queries.join_next() => {
-                requests.push(answer);
-                continue;
-            }
-            () = service.polls().problems.requested() => {
-                requests.extend(problem_query.begin());
-                continue;
-            }
-            () = problem_query.report_timeout(service) => continue,
+            Some(Ok(answer)) = peer_queries.join_next() => requests.push(answer),
+            () = service.polls().problems.requested() => requests.extend(problem_query.begin()),
+            () = problem_query.report_timeout(service) => {}
             named = service.next_queries() => {
                 requests = queries.query(named, service.update(|cache| cache.instance_count()));
-                continue;
             }
             Some(()) = OptionFuture::from(agent.as_ref().map(MasterAgent::wants_connection)) => {
                 requests.push(FromControl::Connect(Peer::MasterAgent));
-                continue;
             }
-            request = bus.next_request() => {
-                requests.push(request);
-                continue;
-            }
-            _ = sender.flush(), if sender.is_waiting() => continue,
+            request = bus.next_request() => requests.push(request),
+            _ = sender.flush(), if sender.is_waiting() => {}
             // The supervisor starts a new control process for the next client.
             () = service.idle_for(idle_timeout), if !is_permanent => return Ok(()),
-        };
+        }
+        let Some(message) = message else { continue };
         set_clock(service);
-        let Some(message) = message else { return Ok(()) };
         match message {
             ToControl::Start(_) => warn!("ignoring a second start message from the supervisor"),
             ToControl::Configuration(description) => {
@@ -221,6 +210,5 @@ fn socket_from_supervisor() -> io::Result<OwnedFd> {
 
 /// Updates the cached wall clock offset, in case the system time was changed.
 fn set_clock(service: &ControlService) {
-    let since_boot = kernel::now().since(vrrpd_model::units::Instant::ZERO);
-    service.update(|cache| cache.set_clock(kernel::unix_time().saturating_sub(since_boot)));
+    service.update(|cache| cache.set_clock(wall_clock::unix_at_zero()));
 }

@@ -24,7 +24,7 @@ use super::backlog::Backlog;
 use super::connection_reset::ConnectionReset;
 use super::driver::Driver;
 use super::etcd_clients::EtcdClients;
-use super::job::{Slice, address_key};
+use super::job::Slice;
 use super::{failed_scripts, rejected, unmet_sysctls};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::ipc::vrrp::{FromVrrp, NodeAlertUpdate, select_fifos};
@@ -606,18 +606,16 @@ impl Executor {
 
     /// Returns the earliest deadline of any notify script, retry or timeout. [`Self::run`] must be called by then.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let retries = [self.routing.deadline(), self.addresses.retry_at()];
-        let retries = retries.into_iter().filter(|_| self.may_retry());
-        // Removals are verified only after the backlog is done.
-        let verification = self.addresses.deadline().filter(|_| !self.has_work());
-        let timers =
-            [self.notify_scripts.deadline(), self.backlog.firewall_timeout(), self.own_interfaces.deadline()];
-        timers
-            .into_iter()
-            .chain([verification, self.resets.waits_until(&self.firewall)])
-            .chain(retries)
-            .flatten()
-            .min()
+        let retry = Instant::earliest(&[self.routing.deadline(), self.addresses.retry_at()]);
+        Instant::earliest(&[
+            retry.filter(|_| self.may_retry()),
+            // Removals are verified only after the backlog is done.
+            self.addresses.deadline().filter(|_| !self.has_work()),
+            self.notify_scripts.deadline(),
+            self.backlog.firewall_timeout(),
+            self.own_interfaces.deadline(),
+            self.resets.waits_until(&self.firewall),
+        ])
     }
 
     /// Whether addresses and routes that the kernel rejected may be retried. Not while a queued job could remove them.
@@ -652,9 +650,8 @@ impl Executor {
         for InterfaceAddress { interface, address } in &added {
             info!("added address {} on interface {} after a retry", address.prefix, interface.get());
         }
-        let is_added = |one: &&Announcement| {
-            added.iter().any(|placed| address_key(placed) == (one.interface, one.address))
-        };
+        let is_added =
+            |one: &&Announcement| added.iter().any(|placed| placed.key() == (one.interface, one.address));
         let announcements: Vec<_> = engine.view().announced().filter(is_added).copied().collect();
         self.announce(&announcements, now);
     }

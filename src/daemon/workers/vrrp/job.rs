@@ -72,7 +72,7 @@ impl FirstRound {
     pub(super) fn next(&mut self, addresses: &[InterfaceAddress], done: usize) -> Range<usize> {
         let from = self.sent;
         for placed in addresses.get(self.matched..done).unwrap_or_default() {
-            let is_next = |next: &Announcement| (next.interface, next.address) == address_key(placed);
+            let is_next = |next: &Announcement| (next.interface, next.address) == placed.key();
             self.sent += usize::from(self.announcements.get(self.sent).is_some_and(is_next));
         }
         self.matched = done;
@@ -125,7 +125,7 @@ pub(super) enum Released<'a> {
 
 impl<'a> Released<'a> {
     pub(super) fn addresses(released: &[InterfaceAddress]) -> Self {
-        Self::Addresses(released.iter().map(address_key).collect())
+        Self::Addresses(released.iter().map(InterfaceAddress::key).collect())
     }
 
     /// Cancels the parts of the queued `work` that would add or announce the addresses or routes being released.
@@ -134,10 +134,10 @@ impl<'a> Released<'a> {
         match (self, work) {
             (Self::Addresses(released), Work::Add(addresses, done, first_round)) => {
                 let announced = first_round.as_ref().map_or(*done, |first_round| first_round.matched);
-                if !addresses[announced..].iter().any(|one| released.contains(&address_key(one))) {
+                if !addresses[announced..].iter().any(|one| released.contains(&one.key())) {
                     return true;
                 }
-                let stays = |one: &&InterfaceAddress| !released.contains(&address_key(one));
+                let stays = |one: &&InterfaceAddress| !released.contains(&one.key());
                 let before = addresses[announced..*done].iter().filter(stays).count();
                 *addresses = addresses[announced..].iter().filter(stays).cloned().collect();
                 *done = before;
@@ -171,9 +171,4 @@ impl<'a> Released<'a> {
             _ => true,
         }
     }
-}
-
-/// Returns the key by which queued address changes are matched: the interface and the IP address.
-pub(super) fn address_key(placed: &InterfaceAddress) -> (IfIndex, IpAddr) {
-    (placed.interface, placed.address.prefix.address())
 }

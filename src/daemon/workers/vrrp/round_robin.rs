@@ -6,8 +6,9 @@ use std::net::IpAddr;
 
 use vrrpd_model::units::IfIndex;
 use vrrpd_proto::engine::InstanceId;
+use vrrpd_proto::vrrp::InterfaceAddress;
 
-use super::job::{Job, Work, address_key};
+use super::job::{Job, Work};
 
 /// Round-robin scheduler for address and route changes: after one batch of a VRRP instance, it defers that
 /// instance's remaining jobs until all other instances have run a batch.
@@ -66,7 +67,7 @@ impl RoundRobin {
         if let Work::Remove(addresses, _) = &job.work
             && self.removal_jobs.insert(job.sequence)
         {
-            self.removed_addresses.extend(addresses.iter().map(address_key));
+            self.removed_addresses.extend(addresses.iter().map(InterfaceAddress::key));
         }
         self.deferred.push(job);
     }
@@ -85,7 +86,7 @@ impl RoundRobin {
             (None, _) => true,
             (Some(_), Work::Add(addresses, ..)) => {
                 !self.removed_addresses.is_empty()
-                    && addresses.iter().any(|one| self.removed_addresses.contains(&address_key(one)))
+                    && addresses.iter().any(|one| self.removed_addresses.contains(&one.key()))
             }
             (Some(_), Work::AddRouting(..)) => {
                 self.deferred.iter().any(|job| matches!(job.work, Work::RemoveRouting(..)))
