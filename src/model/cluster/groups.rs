@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use super::inconsistency::{Block, Effect, Inconsistency};
+use super::inconsistency::{Block, Inconsistency};
 use super::routers::Router;
 use super::settings::{Node, NodeSettings};
 use crate::units::{Family, Vrid};
@@ -10,29 +10,6 @@ use crate::units::{Family, Vrid};
 /// Maps a node index and an instance name to the instance's sync group. Only split groups are listed: those in which
 /// different nodes win the elections of different members.
 pub(super) type SplitGroups<'s> = HashMap<(usize, &'s str), &'s str>;
-
-fn inconsistency(
-    node: usize,
-    other: Option<usize>,
-    code: &'static str,
-    name: &str,
-    text: String,
-) -> Inconsistency {
-    let (block, name, effect) = (Block::SyncGroup, name.to_owned(), Effect::Difference);
-    Inconsistency {
-        node,
-        other,
-        code,
-        block,
-        name,
-        keyword: "group",
-        effect,
-        may_be_nat: false,
-        is_allowed: false,
-        text,
-        summary: None,
-    }
-}
 
 /// Checks that all nodes have the same sync groups.
 pub(super) fn compare(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
@@ -50,7 +27,8 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
                 first.name
             );
             let group = settings.sync_groups.first().map_or("", |group| &group.name);
-            found.push(inconsistency(node, Some(0), "groups-differ", group, text));
+            let code = "groups-differ";
+            found.push(Inconsistency::new(node, Some(0), code, Block::SyncGroup, group, "group", text));
         }
     }
 }
@@ -82,7 +60,8 @@ pub(super) fn find_split<'s>(
                 group.name,
                 other.map_or("another node", |other| nodes[other].name)
             );
-            found.push(inconsistency(node, other, "never-master", &group.name, text));
+            let code = "never-master";
+            found.push(Inconsistency::new(node, other, code, Block::SyncGroup, &group.name, "group", text));
             split.extend(group.members.iter().map(|member| ((node, member.as_str()), group.name.as_str())));
         }
     }

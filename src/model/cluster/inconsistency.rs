@@ -73,6 +73,31 @@ pub enum Effect {
 }
 
 impl Inconsistency {
+    /// Creates a difference that is to be corrected in the block `name` of `node`.
+    pub(super) fn new(
+        node: usize,
+        other: Option<usize>,
+        code: &'static str,
+        block: Block,
+        name: &str,
+        keyword: &'static str,
+        text: String,
+    ) -> Self {
+        Self {
+            node,
+            other,
+            code,
+            block,
+            name: name.to_owned(),
+            keyword,
+            effect: Effect::Difference,
+            may_be_nat: false,
+            is_allowed: false,
+            text,
+            summary: None,
+        }
+    }
+
     /// Creates a difference between an instance and its counterpart on the node `other`.
     pub(super) fn of_instance(
         (node, instance): NodeInstance<'_>,
@@ -81,19 +106,7 @@ impl Inconsistency {
         keyword: &'static str,
         text: String,
     ) -> Self {
-        Self {
-            node,
-            other: Some(other),
-            code,
-            block: Block::Instance,
-            name: instance.name.clone(),
-            keyword,
-            effect: Effect::Difference,
-            may_be_nat: false,
-            is_allowed: false,
-            text,
-            summary: None,
-        }
+        Self::new(node, Some(other), code, Block::Instance, &instance.name, keyword, text)
     }
 }
 

@@ -16,20 +16,21 @@ pub(super) fn check_partners(
     let paired: BTreeSet<usize> = shared.flatten().map(|(node, _)| *node).collect();
     for (node, Node { name, settings }) in nodes.iter().enumerate() {
         if nodes.len() > 1 && !paired.contains(&node) {
+            let instance = settings.instances.first().map_or("", |one| &one.name);
+            let text = format!(
+                "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
+            );
             found.push(Inconsistency {
-                node,
-                other: None,
-                code: "alone",
-                block: Block::Instance,
-                name: settings.instances.first().map(|one| one.name.clone()).unwrap_or_default(),
-                keyword: "virtual_ipaddress",
                 effect: Effect::NoPartner,
-                may_be_nat: false,
-                is_allowed: false,
-                text: format!(
-                    "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
-                ),
-                summary: None,
+                ..Inconsistency::new(
+                    node,
+                    None,
+                    "alone",
+                    Block::Instance,
+                    instance,
+                    "virtual_ipaddress",
+                    text,
+                )
             });
         }
     }
@@ -58,18 +59,11 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
                     format!("{a} and {b} have different real servers"),
                 ),
             };
+            let code = "servers-differ";
+            let text = format!("virtual server {name} {text}");
             found.push(Inconsistency {
-                node,
-                other: Some(first),
-                code: "servers-differ",
-                block: Block::VirtualServer,
-                name: name.clone(),
-                keyword: "real_server",
-                effect: Effect::Difference,
-                may_be_nat: false,
-                is_allowed: false,
-                text: format!("virtual server {name} {text}"),
                 summary: Some(summary),
+                ..Inconsistency::new(node, Some(first), code, Block::VirtualServer, name, "real_server", text)
             });
         }
     }
@@ -87,20 +81,12 @@ pub(super) fn compare_node_lists(nodes: &[Node<'_>], found: &mut Vec<Inconsisten
                 continue;
             }
             let missing = list(missing);
+            let text = format!(
+                "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
+            );
             found.push(Inconsistency {
-                node,
-                other: Some(first),
-                code: "nodes-differ",
-                block: Block::Global,
-                name: String::new(),
-                keyword: "nodes",
-                effect: Effect::Difference,
-                may_be_nat: false,
-                is_allowed: false,
-                text: format!(
-                    "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
-                ),
                 summary: Some(format!("{has} lists {missing} in `nodes` and {lacks} does not")),
+                ..Inconsistency::new(node, Some(first), "nodes-differ", Block::Global, "", "nodes", text)
             });
         }
     }

@@ -1,7 +1,7 @@
 //! The `fence` block: how to fence a node that may still be running services, before another node starts
 //! them.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -66,10 +66,7 @@ impl FenceNode {
 
     /// Path of the fence agent's executable.
     pub fn program(&self) -> PathBuf {
-        if self.agent.starts_with('/') {
-            self.agent.clone().into()
-        } else {
-            [AGENTS, &self.agent].iter().collect()
-        }
+        // An absolute path replaces the directory.
+        Path::new(AGENTS).join(&self.agent)
     }
 }

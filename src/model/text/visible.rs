@@ -22,10 +22,7 @@ pub fn visible(text: &str) -> Cow<'_, str> {
             (_, Some(byte)) => write!(escaped, "\\x{byte:02x}"),
             (c, None) if c.is_ascii_control() => write!(escaped, "\\x{:02x}", u32::from(c)),
             (c, None) if needs_escape(c) => write!(escaped, "\\u{{{:x}}}", u32::from(c)),
-            (c, None) => {
-                escaped.push(c);
-                Ok(())
-            }
+            (c, None) => escaped.write_char(c),
         };
     }
     Cow::Owned(escaped)

@@ -5,7 +5,6 @@ use std::fmt;
 use std::net::IpAddr;
 
 use serde::de::{Error, SeqAccess, Visitor};
-use serde::ser::SerializeSeq;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::RealServer;
@@ -23,13 +22,11 @@ pub(super) fn serialize<S: Serializer>(reals: &[RealServer], serializer: S) -> R
         // JSON keeps the plain form, because other versions read it.
         return reals.serialize(serializer);
     }
-    let mut sent = serializer.serialize_seq(Some(reals.len()))?;
     let mut before = None;
-    for real in reals {
+    serializer.collect_seq(reals.iter().map(|real| {
         let is_like = before.replace(real).is_some_and(|before| differs_only_in_address(real, before));
-        sent.serialize_element(&if is_like { Encoded::Like(real.address) } else { Encoded::Whole(real) })?;
-    }
-    sent.end()
+        if is_like { Encoded::Like(real.address) } else { Encoded::Whole(real) }
+    }))
 }
 
 fn differs_only_in_address(one: &RealServer, other: &RealServer) -> bool {
