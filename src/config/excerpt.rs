@@ -51,7 +51,6 @@ fn truncate(text: &str, max_len: usize) -> &str {
 /// Length in bytes of the word at the start of `rest`: a quoted string, a `$` reference, a brace, or the text
 /// up to the next blank.
 fn word_length(rest: &str) -> usize {
-    let upto = |end: usize| rest.char_indices().nth(end).map_or(rest.len(), |(at, _)| at);
     let mut letters = rest.chars();
     match letters.next() {
         Some('"') => rest.get(1..).and_then(|inner| inner.find('"')).map_or(rest.len(), |at| at + 2),
@@ -60,7 +59,7 @@ fn word_length(rest: &str) -> usize {
             let tail = rest.get(1..).unwrap_or_default();
             tail.find(|c: char| !c.is_alphanumeric() && c != '_').map_or(rest.len(), |at| at + 1)
         }
-        Some('{' | '}') => upto(1),
+        Some('{' | '}') => 1,
         _ => rest.find(|c| is_blank(c) || matches!(c, '{' | '}' | '"')).unwrap_or(rest.len()),
     }
 }

@@ -92,27 +92,16 @@ impl<M> Reading<M> {
     }
 
     pub(super) fn map<N>(self, convert: impl FnOnce(M) -> N) -> Reading<N> {
-        let Self {
-            model,
-            problems,
-            copy,
-            origins,
-            all_problems_fatal,
-            namespace_unavailable,
-            harmful,
-            text_digest,
-            sources,
-        } = self;
         Reading {
-            model: model.map(convert),
-            problems,
-            copy,
-            origins,
-            all_problems_fatal,
-            namespace_unavailable,
-            harmful,
-            text_digest,
-            sources,
+            model: self.model.map(convert),
+            problems: self.problems,
+            copy: self.copy,
+            origins: self.origins,
+            all_problems_fatal: self.all_problems_fatal,
+            namespace_unavailable: self.namespace_unavailable,
+            harmful: self.harmful,
+            text_digest: self.text_digest,
+            sources: self.sources,
         }
     }
 

@@ -42,12 +42,9 @@ fn unescaped(text: &str) -> String {
     let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {
         quoted ^= character == '"';
-        match characters.peek() {
-            Some(next @ ('#' | '!')) if character == '\\' && !quoted => {
-                kept.push(*next);
-                characters.next();
-            }
-            _ => kept.push(character),
+        let is_escape = character == '\\' && !quoted && matches!(characters.peek(), Some('#' | '!'));
+        if !is_escape {
+            kept.push(character);
         }
     }
     kept

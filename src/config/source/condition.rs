@@ -7,19 +7,12 @@ use crate::text::is_blank;
 /// keepalived skips it.
 const VRRPD_ID: &str = "vrrpd";
 
-/// The result of evaluating the `@ID` condition at the start of a line.
-#[derive(Debug, PartialEq, Eq)]
-pub(super) enum Evaluation {
-    /// The line has no `@ID` condition, or one that matches. Its content starts at this byte offset.
-    Kept(usize),
-    /// The line's `@ID` condition does not match, or nothing follows it.
-    Dropped,
-}
-
 /// Evaluates the `@ID` condition at the start of `line`. A line has at most one condition.
-pub(super) fn evaluate(line: &str, config_id: &str) -> Evaluation {
+///
+/// Returns the byte offset of the line's content, or `None` if the condition does not match or nothing follows it.
+pub(super) fn evaluate(line: &str, config_id: &str) -> Option<usize> {
     let start = line.len() - line.trim_start_matches(is_blank).len();
-    let Some(condition) = line[start..].strip_prefix('@') else { return Evaluation::Kept(start) };
+    let Some(condition) = line[start..].strip_prefix('@') else { return Some(start) };
     let (negated, id) = match condition.strip_prefix('^') {
         Some(id) => (true, id),
         None => (false, condition),
@@ -28,9 +21,9 @@ pub(super) fn evaluate(line: &str, config_id: &str) -> Evaluation {
     let rest = &id[word.len()..];
     let matches_id = word == config_id || word == VRRPD_ID;
     if matches_id == negated || rest.trim_matches(is_blank).is_empty() {
-        return Evaluation::Dropped;
+        return None;
     }
-    Evaluation::Kept(line.len() - rest.trim_start_matches(is_blank).len())
+    Some(line.len() - rest.trim_start_matches(is_blank).len())
 }
 
 /// Returns `line` without its `@ID` condition, whether the condition matches or not.
@@ -53,22 +46,22 @@ pub(super) fn id_of(line: &str) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use super::{Evaluation, evaluate};
+    use super::evaluate;
 
     #[test]
     fn the_whole_id_must_match() {
         let cases = [
-            ("  priority 1", Evaluation::Kept(2)),
-            ("@node1 priority 1", Evaluation::Kept(7)),
-            ("  @node1 \t x", Evaluation::Kept(11)),
-            ("@node x", Evaluation::Dropped),
-            ("@^node1 x", Evaluation::Dropped),
-            ("@^node2 x", Evaluation::Kept(8)),
-            ("@ x", Evaluation::Dropped),
-            ("@^ x", Evaluation::Kept(3)),
-            ("@node1", Evaluation::Dropped),
-            ("@vrrpd x", Evaluation::Kept(7)),
-            ("@^vrrpd x", Evaluation::Dropped),
+            ("  priority 1", Some(2)),
+            ("@node1 priority 1", Some(7)),
+            ("  @node1 \t x", Some(11)),
+            ("@node x", None),
+            ("@^node1 x", None),
+            ("@^node2 x", Some(8)),
+            ("@ x", None),
+            ("@^ x", Some(3)),
+            ("@node1", None),
+            ("@vrrpd x", Some(7)),
+            ("@^vrrpd x", None),
         ];
         for (line, want) in cases {
             assert_eq!(evaluate(line, "node1"), want, "{line}");

@@ -78,7 +78,7 @@ pub(super) struct Substituted {
     pub(super) segments: Vec<Segment>,
     /// The lines after the first of a multi-line `$NAME` value. They are read as separate configuration lines.
     pub(super) further: Vec<Rc<str>>,
-    pub(super) errors: Vec<(u32, SubstitutionError)>,
+    pub(super) errors: Vec<SubstitutionError>,
     /// Number of `$NAME` references that were looked up while expanding this line.
     pub(super) steps: u32,
 }
@@ -91,7 +91,8 @@ pub(super) fn definition(line: &str) -> Option<(&str, &str)> {
     Some((name, value.trim_start_matches(is_blank)))
 }
 
-fn identifier(text: &str) -> Option<&str> {
+/// Returns the name of a definition or loop variable at the start of `text`.
+pub(super) fn identifier(text: &str) -> Option<&str> {
     let end = text.find(|c: char| !(c.is_ascii_alphanumeric() || c == '_')).unwrap_or(text.len());
     let name = &text[..end];
     name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_').then_some(name)
@@ -206,13 +207,12 @@ impl Definitions {
             done.text.replace_range(start..end, first);
             at = start;
         }
-        let start = done.segments.first().map_or(0, |segment| segment.at);
         let why = if self.is_recursive(&last) {
             SubstitutionError::Endless(last.into())
         } else {
             SubstitutionError::TooLong
         };
-        done.errors.push((start, why));
+        done.errors.push(why);
         done
     }
 
@@ -238,13 +238,13 @@ impl Definitions {
         found: &Reference<'_>,
         text: &str,
         builtins: &Builtins<'_>,
-        errors: &mut Vec<(u32, SubstitutionError)>,
+        errors: &mut Vec<SubstitutionError>,
     ) -> Option<Rc<[Rc<str>]>> {
         if let Some(lines) = self.values.get(found.name).filter(|_| found.parameters.is_empty()) {
             let last = text[found.end..].trim_matches(is_blank).is_empty();
             return (lines.len() == 1 || last).then(|| Rc::clone(lines));
         }
-        let value = builtin(found, builtins, &self.rng, |what| errors.push((offset(found.start), what)))?;
+        let value = builtin(found, builtins, &self.rng, |what| errors.push(what))?;
         Some([Rc::from(value)].into())
     }
 }
@@ -356,11 +356,7 @@ mod tests {
             let mut all = Definitions::default();
             all.set("A", vec![value.into()]);
             let done = all.substitute("${A}", 0, &Builtins { directory: "", config_id: "" });
-            assert_eq!(
-                done.errors.last().map(|(_, why)| why.clone()),
-                Some(SubstitutionError::Endless("A".into())),
-                "{value}"
-            );
+            assert_eq!(done.errors.last().cloned(), Some(SubstitutionError::Endless("A".into())), "{value}");
         }
     }
 

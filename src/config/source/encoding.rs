@@ -23,15 +23,12 @@ pub(super) struct Decoded {
 
 /// Decodes the bytes of a configuration file to text, detecting UTF-16 and UTF-32.
 pub(super) fn decode(mut bytes: Vec<u8>) -> Decoded {
-    let mut text = match Wide::of(&bytes) {
-        Some(wide) => wide.text(&bytes),
-        None => {
-            if bytes.starts_with(b"\xef\xbb\xbf") {
-                bytes.drain(..3);
-            }
-            any_bytes::text_of(bytes)
+    let mut text = decode_wide(&bytes).unwrap_or_else(|| {
+        if bytes.starts_with(b"\xef\xbb\xbf") {
+            bytes.drain(..3);
         }
-    };
+        any_bytes::text_of(bytes)
+    });
     if text.as_bytes().last() == Some(&END_OF_TEXT) {
         text.pop();
     }
@@ -62,50 +59,34 @@ fn normalize_line_endings(text: String) -> Decoded {
     Decoded { text, lone_return: None }
 }
 
-/// A UTF-16 or UTF-32 encoding with its byte order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Wide {
-    Utf16 { little: bool, mark: bool },
-    Utf32 { little: bool },
+/// Decodes UTF-16 or UTF-32, or returns `None` for any other encoding. They are detected from the byte-order mark, or
+/// from the zero in every other byte of mostly ASCII text.
+fn decode_wide(bytes: &[u8]) -> Option<String> {
+    match bytes {
+        [0xff, 0xfe, 0, 0, rest @ ..] => return Some(decode_utf32(rest, u32::from_le_bytes)),
+        [0, 0, 0xfe, 0xff, rest @ ..] => return Some(decode_utf32(rest, u32::from_be_bytes)),
+        [0xff, 0xfe, rest @ ..] => return Some(decode_utf16(rest, u16::from_le_bytes)),
+        [0xfe, 0xff, rest @ ..] => return Some(decode_utf16(rest, u16::from_be_bytes)),
+        _ => {}
+    }
+    let (pairs, _) = bytes.get(..DETECTION_BYTES).unwrap_or(bytes).as_chunks::<2>();
+    let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
+    match (zeros(0), zeros(1)) {
+        _ if pairs.len() < MIN_DETECTION_CHARS => None,
+        (0, low) if low * 4 > pairs.len() * 3 => Some(decode_utf16(bytes, u16::from_le_bytes)),
+        (high, 0) if high * 4 > pairs.len() * 3 => Some(decode_utf16(bytes, u16::from_be_bytes)),
+        _ => None,
+    }
 }
 
-impl Wide {
-    /// Detects the encoding from the byte-order mark, or from the zero in every other byte of mostly ASCII
-    /// text.
-    fn of(bytes: &[u8]) -> Option<Self> {
-        match bytes {
-            [0xff, 0xfe, 0, 0, ..] => return Some(Self::Utf32 { little: true }),
-            [0, 0, 0xfe, 0xff, ..] => return Some(Self::Utf32 { little: false }),
-            [0xff, 0xfe, ..] => return Some(Self::Utf16 { little: true, mark: true }),
-            [0xfe, 0xff, ..] => return Some(Self::Utf16 { little: false, mark: true }),
-            _ => {}
-        }
-        let (pairs, _) = bytes.get(..DETECTION_BYTES).unwrap_or(bytes).as_chunks::<2>();
-        let zeros = |index: usize| pairs.iter().filter(|pair| pair[index] == 0).count();
-        match (zeros(0), zeros(1)) {
-            _ if pairs.len() < MIN_DETECTION_CHARS => None,
-            (0, low) if low * 4 > pairs.len() * 3 => Some(Self::Utf16 { little: true, mark: false }),
-            (high, 0) if high * 4 > pairs.len() * 3 => Some(Self::Utf16 { little: false, mark: false }),
-            _ => None,
-        }
-    }
+fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> String {
+    let characters = char::decode_utf16(bytes.as_chunks().0.iter().map(|pair| unit(*pair)));
+    characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
+}
 
-    fn text(self, bytes: &[u8]) -> String {
-        match self {
-            Self::Utf16 { little, mark } => {
-                let (pairs, _) = bytes.get(if mark { 2 } else { 0 }..).unwrap_or_default().as_chunks::<2>();
-                let unit = if little { u16::from_le_bytes } else { u16::from_be_bytes };
-                let characters = char::decode_utf16(pairs.iter().map(|pair| unit(*pair)));
-                characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-            }
-            Self::Utf32 { little } => {
-                let (fours, _) = bytes.get(4..).unwrap_or_default().as_chunks::<4>();
-                let unit = if little { u32::from_le_bytes } else { u32::from_be_bytes };
-                let characters = fours.iter().map(|four| char::from_u32(unit(*four)));
-                characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
-            }
-        }
-    }
+fn decode_utf32(bytes: &[u8], unit: fn([u8; 4]) -> u32) -> String {
+    let characters = bytes.as_chunks().0.iter().map(|four| char::from_u32(unit(*four)));
+    characters.map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER)).collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! An open file and the lines that the preprocessor takes from it.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -12,7 +12,6 @@ pub(super) struct OpenFile {
     /// Index of this configuration file among the files recorded in [`Lines`].
     pub(super) index: u16,
     pub(super) path: Arc<Path>,
-    pub(super) directory: PathBuf,
     /// The directory of this configuration file as a string, which is substituted for `$_PWD`.
     pub(super) directory_text: Rc<str>,
     pub(super) text: Text,

@@ -15,8 +15,6 @@ pub(super) const MAX_ALTERNATIVES: usize = 4096;
 pub(super) struct Matches {
     /// The include pattern after `{a,b}` expansion, for use in messages.
     pub(super) pattern: String,
-    /// Whether the pattern contains `*`, `?` or `[`.
-    pub(super) wildcard: bool,
     /// The matching paths, sorted. A pattern without wildcards yields its path whether the file exists or
     /// not.
     pub(super) paths: Result<Vec<PathBuf>, Unreadable>,
@@ -32,7 +30,7 @@ pub(super) fn find(pattern: &str, directory: &Path, files: &dyn Files) -> Option
 fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Matches {
     if !pattern.contains(['*', '?', '[']) {
         let paths = vec![directory.join(any_bytes::path_of(&pattern))];
-        return Matches { pattern, wildcard: false, paths: Ok(paths) };
+        return Matches { pattern, paths: Ok(paths) };
     }
     let whole = if pattern.starts_with('/') || directory.as_os_str().is_empty() {
         pattern.clone()
@@ -40,7 +38,7 @@ fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Matches {
         format!("{}/{pattern}", Pattern::escape(&directory.to_string_lossy()))
     };
     let paths = files.matching(&whole);
-    Matches { pattern, wildcard: true, paths }
+    Matches { pattern, paths }
 }
 
 /// Expands braces, including nested ones: `a{b,c}d` gives `abd` and `acd`. An unmatched brace is literal.

@@ -10,9 +10,7 @@ use std::sync::Arc;
 use vrrpd_model::units::any_bytes::{self, bytes_of};
 
 use super::body_cache::BodyCache;
-use super::condition::Evaluation;
-use super::definition::SubstitutionError;
-use super::definition::{Builtins, Definitions};
+use super::definition::{Builtins, Definitions, SubstitutionError};
 use super::file::{Files, Unreadable};
 use super::include::Strictness;
 use super::input::{Input, OpenFile};
@@ -205,7 +203,7 @@ impl Reader<'_> {
     }
 
     /// Applies all preprocessing steps to one line, in the same order as keepalived.
-    fn preprocess(&mut self, input: Input) {
+    fn preprocess(&mut self, mut input: Input) {
         let most = KEEPALIVED_MAX_LINE;
         if input.copied && input.from == 0 && input.text.len() > most && bytes_of(&input.text).len() > most {
             if self.without_comment(&input.text).len() > MAX_LINE_BYTES {
@@ -217,7 +215,6 @@ impl Reader<'_> {
             return self.report(&input, ProblemKind::NulByte);
         }
         let escaped_start = input.text.trim_start_matches(is_blank).starts_with(['\\']);
-        let mut input = input;
         let stripped = self.without_comment(&input.text);
         // keepalived uses such lines as internal markers and crashes on them. Treat them as ordinary words.
         if !(escaped_start && stripped.is_empty()) {
@@ -255,10 +252,7 @@ impl Reader<'_> {
             None
         };
         let Some(named) = named else {
-            return match condition::evaluate(&input.text, self.config_id) {
-                Evaluation::Kept(start) => Some(input.skip(start)),
-                Evaluation::Dropped => None,
-            };
+            return condition::evaluate(&input.text, self.config_id).map(|start| input.skip(start));
         };
         if !named.further.is_empty() {
             let (origin, from) = (input.origin, input.from);
@@ -266,14 +260,12 @@ impl Reader<'_> {
         }
         let length = named.text.len();
         let line = named.text + input.text.get(named.end..).unwrap_or_default();
-        match condition::evaluate(&line, self.config_id) {
-            Evaluation::Dropped => None,
-            Evaluation::Kept(start) if start >= length => Some(input.skip(named.end + start - length)),
-            Evaluation::Kept(start) => {
-                let text = line.get(start..).unwrap_or_default().to_owned().into();
-                Some(Input { text, copied: false, ..input })
-            }
+        let start = condition::evaluate(&line, self.config_id)?;
+        if start >= length {
+            return Some(input.skip(named.end + start - length));
         }
+        let text = line.get(start..).unwrap_or_default().to_owned().into();
+        Some(Input { text, copied: false, ..input })
     }
 
     /// Reports an unclosed quote in a configuration line that the preprocessor skips, because keepalived does too.
@@ -295,12 +287,9 @@ impl Reader<'_> {
     /// Appends the line to a pending multi-line definition. Returns whether there was one.
     fn continues_definition(&mut self, line: &str) -> bool {
         let Some((_, lines)) = &mut self.collecting else { return false };
-        if line.is_empty() {
-            self.finish_definition();
-            return true;
-        }
         match line.strip_suffix('\\') {
             Some(part) => lines.push(part.into()),
+            None if line.is_empty() => self.finish_definition(),
             None => {
                 lines.push(line.into());
                 self.finish_definition();
@@ -340,7 +329,7 @@ impl Reader<'_> {
         if self.bytes > MAX_BYTES {
             return self.abort(&input, ProblemKind::TooMuchText { most: MAX_BYTES });
         }
-        for (_, error) in &done.errors {
+        for error in &done.errors {
             let why = error.to_string();
             match error {
                 SubstitutionError::TooLong => {
@@ -387,10 +376,6 @@ impl Reader<'_> {
                 self.lines.push(input.text, input.origin, run);
             }
         }
-    }
-
-    fn directory(&self) -> &Path {
-        self.file().map_or(Path::new(""), |file| &file.directory)
     }
 
     /// Returns the file that is currently being read.
@@ -441,8 +426,8 @@ impl Reader<'_> {
         if depth >= MAX_INCLUDE_DEPTH {
             return self.abort_include(position, ProblemKind::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
         }
-        let directory = self.directory().to_owned();
-        let Some(alternatives) = pattern::find(pattern, &directory, self.files) else {
+        let directory = self.file().and_then(|file| file.path.parent()).unwrap_or(Path::new(""));
+        let Some(alternatives) = pattern::find(pattern, directory, self.files) else {
             let problem = ProblemKind::TooManyAlternatives { most: pattern::MAX_ALTERNATIVES };
             return self.abort_include(position, problem);
         };
@@ -456,12 +441,10 @@ impl Reader<'_> {
                     return self.abort_include(position, ProblemKind::IncludeLost { path, why });
                 }
             };
-            if paths.is_empty() {
-                let strict = if several { strictness.brace } else { strictness.wildcard };
-                if strict || (several && !found.wildcard) {
-                    let pattern = found.pattern.clone();
-                    self.problems.add(position, ProblemKind::IncludeWithoutMatch { pattern, strict });
-                }
+            let strict = if several { strictness.brace } else { strictness.wildcard };
+            if paths.is_empty() && strict {
+                let pattern = found.pattern.clone();
+                self.problems.add(position, ProblemKind::IncludeWithoutMatch { pattern, strict });
             }
             for path in paths {
                 if self.is_open(path) {
@@ -524,14 +507,12 @@ impl Reader<'_> {
                 self.report_byte(index, &text, at, problem);
             }
         }
-        let directory = path.parent().map(Path::to_owned).unwrap_or_default();
         // `$_PWD` is absolute even if the file was named by a relative path, as in keepalived.
         let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.to_path_buf());
-        let absolute_directory = absolute.parent().unwrap_or(&directory);
+        let absolute_directory = absolute.parent().or(path.parent()).unwrap_or(Path::new(""));
         self.frames.push(Frame::File(OpenFile {
             index,
             directory_text: any_bytes::text_of(absolute_directory.as_os_str().as_bytes().to_vec()).into(),
-            directory,
             path,
             text,
             position: 0,

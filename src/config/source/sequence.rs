@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::definition::Definitions;
+use super::definition::{Definitions, identifier};
 use crate::text::is_blank;
 
 /// Maximum number of iterations of one loop.
@@ -46,25 +46,17 @@ pub(super) enum LoopError {
 /// Parses a loop at the start of `line`, and returns it with the offset of the text to repeat. Returns `None`
 /// if the line starts with no loop.
 pub(super) fn parse(line: &str, definitions: &Definitions) -> Option<Result<(Loop, usize), LoopError>> {
-    let (kind, rest) = [("~SEQx(", Kind::Hexadecimal), ("~SEQ(", Kind::Decimal), ("~LST(", Kind::List)]
-        .into_iter()
-        .find_map(|(start, kind)| line.strip_prefix(start).map(|rest| (kind, rest)))?;
-    let Some(close) = rest.find(')') else { return Some(Err(LoopError::Unclosed)) };
-    let text = rest[close + 1..].trim_start_matches(is_blank);
-    let arguments = &rest[..close];
+    let (kind, rest) = line
+        .strip_prefix('~')?
+        .split_once('(')
+        .filter(|(kind, _)| matches!(*kind, "SEQ" | "SEQx" | "LST"))?;
+    let Some((arguments, text)) = rest.split_once(')') else { return Some(Err(LoopError::Unclosed)) };
+    let text = text.trim_start_matches(is_blank);
     let made = match kind {
-        Kind::Decimal => numbers(arguments, definitions, false),
-        Kind::Hexadecimal => numbers(arguments, definitions, true),
-        Kind::List => list(arguments, definitions),
+        "LST" => list(arguments, definitions),
+        _ => numbers(arguments, definitions, kind == "SEQx"),
     };
     Some(made.map(|made| (made, line.len() - text.len())))
-}
-
-#[derive(Clone, Copy)]
-enum Kind {
-    Decimal,
-    Hexadecimal,
-    List,
 }
 
 fn numbers(arguments: &str, definitions: &Definitions, hexadecimal: bool) -> Result<Loop, LoopError> {
@@ -118,9 +110,7 @@ fn resolved<'a>(word: &'a str, definitions: &'a Definitions) -> &'a str {
 }
 
 fn variable(word: &str) -> Result<String, LoopError> {
-    let fits = word.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
-        && word.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    if fits { Ok(word.to_owned()) } else { Err(LoopError::NoVariable) }
+    if identifier(word) == Some(word) { Ok(word.to_owned()) } else { Err(LoopError::NoVariable) }
 }
 
 fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, LoopError> {
@@ -147,21 +137,15 @@ fn list(arguments: &str, definitions: &Definitions) -> Result<Loop, LoopError> {
 /// Splits an argument list at the commas outside braces.
 fn items(arguments: &str) -> Vec<&str> {
     let mut depth = 0_usize;
-    let mut parts = Vec::new();
-    let mut start = 0;
-    for (at, byte) in arguments.bytes().enumerate() {
-        match byte {
-            b'{' => depth += 1,
-            b'}' => depth = depth.saturating_sub(1),
-            b',' if depth == 0 => {
-                parts.push(arguments[start..at].trim_matches(is_blank));
-                start = at + 1;
-            }
+    let is_separator = |character| {
+        match character {
+            '{' => depth += 1,
+            '}' => depth = depth.saturating_sub(1),
             _ => {}
         }
-    }
-    parts.push(arguments[start..].trim_matches(is_blank));
-    parts
+        character == ',' && depth == 0
+    };
+    arguments.split(is_separator).map(|item| item.trim_matches(is_blank)).collect()
 }
 
 fn members(item: &str) -> Vec<&str> {

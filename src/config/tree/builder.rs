@@ -70,16 +70,12 @@ impl Iterator for Tree<'_> {
 
 struct Frame {
     statement: Statement,
-    statements: Vec<Statement>,
+    block: Block,
     inside: Inside,
-    /// Whether the keyword that opened this block takes a block. If not, its `{` has already been reported as an error.
-    expected: bool,
     /// Indentation of the statement, or `None` if it does not start its line.
     indent: Option<usize>,
     /// Number of enclosing blocks.
     depth: usize,
-    shared: Option<SharedBody>,
-    unchanged: Option<u32>,
     /// What is needed to cache this block's parse result for identical blocks: its body, and the number of problems
     /// reported before it. The result is cached only if that number has not grown. `None` if the block is not
     /// cacheable.
@@ -104,8 +100,21 @@ struct Opened {
 impl<'l> Tree<'l> {
     /// Creates a parser for `lines` with the top-level keywords `root`.
     pub(crate) fn new(lines: &'l Lines, root: &'static dyn Shapes) -> Self {
-        let (blocks, unchanged) = (lines.blocks(), lines.unchanged());
-        Self { blocks, unchanged, ..Self::for_range(lines, (0, u32::MAX), root) }
+        Self {
+            lines,
+            next: 0,
+            end: u32::MAX,
+            problems: Problems::default(),
+            root,
+            done: VecDeque::new(),
+            open: Vec::new(),
+            last: None,
+            misplaced: None,
+            blocks: lines.blocks(),
+            unchanged: lines.unchanged(),
+            needs_full_read: false,
+            reusable_bodies: FxHashMap::default(),
+        }
     }
 
     /// Parses a block body whose text is identical to one parsed earlier. It reports no problems, because the earlier
@@ -115,26 +124,8 @@ impl<'l> Tree<'l> {
         body: SharedBody,
         shapes: &'static dyn Shapes,
     ) -> Vec<Statement> {
-        Self::for_range(lines, body.lines, shapes).collect()
-    }
-
-    /// Creates a parser for the half-open range of lines from `next` to `end`.
-    fn for_range(lines: &'l Lines, (next, end): (u32, u32), root: &'static dyn Shapes) -> Self {
-        Self {
-            lines,
-            next,
-            end,
-            problems: Problems::default(),
-            root,
-            done: VecDeque::new(),
-            open: Vec::new(),
-            last: None,
-            misplaced: None,
-            blocks: &[],
-            unchanged: &[],
-            needs_full_read: false,
-            reusable_bodies: FxHashMap::default(),
-        }
+        let (next, end) = body.lines;
+        Self { next, end, blocks: &[], unchanged: &[], ..Self::new(lines, shapes) }.collect()
     }
 
     /// Skips the block that the current line opened if an identical body has been parsed before. A virtual
@@ -153,7 +144,7 @@ impl<'l> Tree<'l> {
             }
             let shared = SharedBody { text: block.text, lines: (here + 1, block.last) };
             if self.reusable_bodies.get(&block.text) == Some(&indent) {
-                frame.shared = Some(shared);
+                frame.block.shared_body = Some(shared);
                 self.leave();
                 self.next = block.last;
             } else {
@@ -171,7 +162,7 @@ impl<'l> Tree<'l> {
         }
         self.unchanged = rest;
         match &mut self.open[..] {
-            [frame] if frame.statement.position().line == *line => frame.unchanged = Some(*index),
+            [frame] if frame.statement.position().line == *line => frame.block.unchanged = Some(*index),
             _ => self.needs_full_read = true,
         }
         self.leave();
@@ -192,8 +183,8 @@ impl<'l> Tree<'l> {
         };
         let is_clean =
             shared.lines.1 == here.line && problems == self.problems.count() && self.misplaced.is_none();
-        if is_clean && shapes.reuse_test().is_some_and(|is_reusable| is_reusable(&frame.statements)) {
-            frame.shared = Some(shared);
+        if is_clean && shapes.reuse_test().is_some_and(|is_reusable| is_reusable(&frame.block.statements)) {
+            frame.block.shared_body = Some(shared);
             self.reusable_bodies.insert(shared.text, indent);
         }
     }
@@ -352,10 +343,8 @@ impl<'l> Tree<'l> {
             self.problems.add(statement.position(), ProblemKind::NestedTooDeep { most: MAX_DEPTH });
         }
         // Eight statements are enough for most blocks, and a large file has many blocks.
-        let (statements, shared, unchanged, candidate) = (Vec::with_capacity(8), None, None, None);
-        let frame =
-            Frame { statement, statements, inside, expected, indent, depth, shared, unchanged, candidate };
-        self.open.push(frame);
+        let block = Block { statements: Vec::with_capacity(8), expected, shared_body: None, unchanged: None };
+        self.open.push(Frame { statement, block, inside, indent, depth, candidate: None });
     }
 
     fn close_brace(&mut self, here: Position) {
@@ -380,15 +369,13 @@ impl<'l> Tree<'l> {
 
     /// Closes the innermost block.
     fn leave(&mut self) {
-        let Some(frame) = self.open.pop() else { return };
-        let Frame { mut statement, statements, expected, shared, unchanged, .. } = frame;
-        statement.block = Some(Block { statements, expected, shared_body: shared, unchanged });
-        self.push(statement);
+        let Some(Frame { statement, block, .. }) = self.open.pop() else { return };
+        self.push(Statement { block: Some(block), ..statement });
     }
 
     fn push(&mut self, statement: Statement) {
         match self.open.last_mut() {
-            Some(frame) if frame.depth < MAX_DEPTH => frame.statements.push(statement),
+            Some(frame) if frame.depth < MAX_DEPTH => frame.block.statements.push(statement),
             Some(_) => {}
             None => self.done.push_back(statement),
         }
