@@ -112,11 +112,6 @@ impl Context<'_> {
         self.problems.add(position, ProblemKind::Remark { keyword, what: what.into() });
     }
 
-    /// Looks up `name` in an iproute2 database, in the directories that `global_defs` sets.
-    pub(crate) fn number_of(&self, file: &'static str, name: &str) -> Option<u32> {
-        self.host.iproute_number(&self.defined.iproute, file, name)
-    }
-
     /// Whether the configuration may name this interface: it exists, existed earlier, or may be created later.
     pub(crate) fn accepts_interface(&mut self, name: &IfName, position: Position) -> bool {
         self.dynamic_interfaces || self.host.link(name).is_some() || self.accepts_vanished(name, position)

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use vrrpd_model::config::Command;
 
 use super::incremental::KnownBlocks;
-use super::keyword::{self, Lexed};
+use super::keyword;
 use super::problem::Problems;
 use super::request::Request;
 use super::source::{self, Disk};
@@ -47,10 +47,7 @@ impl Setting {
 
     /// Parses the arguments as `SCRIPT [USER [GROUP]]`.
     pub fn command(&self) -> Option<Command> {
-        match keyword::command(&self.statement.rest) {
-            Lexed::Words(command) => command,
-            Lexed::OpenQuote => None,
-        }
+        keyword::command(&self.statement.rest).ok().flatten()
     }
 
     pub fn children(&self) -> &[Self] {

@@ -10,9 +10,7 @@ pub(crate) struct NotifyDefaults {
     /// `vrrp_notify_priority_changes`: write priority changes to the notify FIFOs by default.
     pub(crate) priority_changes: bool,
     /// `smtp_alert`: send mail on state changes by default.
-    pub(crate) smtp_alert: bool,
-    /// The global `smtp_alert`, or `None` if it is not configured.
-    pub(crate) smtp_alert_given: Option<bool>,
+    pub(crate) smtp_alert: Option<bool>,
     /// `smtp_alert_vrrp`: the mail default for instances and sync groups.
     pub(crate) smtp_alert_vrrp: Option<bool>,
     /// The default `notify_alert` script.

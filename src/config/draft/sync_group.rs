@@ -13,9 +13,3 @@ pub(crate) struct SyncGroupDraft {
     /// `sync_group_tracking_weight`: members may track objects with weights.
     pub(crate) tracking_weight: bool,
 }
-
-impl SyncGroupDraft {
-    pub(crate) fn new(name: Located<String>) -> Self {
-        Self { name, ..Self::default() }
-    }
-}

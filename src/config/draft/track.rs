@@ -15,10 +15,7 @@ pub(crate) struct TrackDrafts {
 }
 
 /// The instance names in a sync group or track group.
-#[derive(Debug, Default)]
-pub(crate) struct MembersDraft {
-    pub(crate) names: Vec<Located<String>>,
-}
+pub(crate) type MembersDraft = Vec<Located<String>>;
 
 /// A `track_group` block. Its members may be defined after it.
 #[derive(Debug)]

@@ -16,9 +16,6 @@ use super::notification::NotifyDraft;
 use super::track::TrackDrafts;
 use crate::text::Position;
 
-/// The source address of adverts (`mcast_src_ip` or `unicast_src_ip`).
-pub(crate) type Source = Located<IpAddr>;
-
 /// The value of `auth_type`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AuthType {
@@ -59,7 +56,8 @@ pub(crate) struct InstanceDraft {
     pub(crate) unicast_ttl: Option<Located<u8>>,
     pub(crate) check_unicast_src: bool,
     pub(crate) unicast_fault_no_peer: bool,
-    pub(crate) source: Option<Source>,
+    /// The source address of adverts (`mcast_src_ip` or `unicast_src_ip`).
+    pub(crate) source: Option<Located<IpAddr>>,
     pub(crate) track_src_ip: bool,
     pub(crate) mcast_dst_ip: Option<Located<IpAddr>>,
     pub(crate) auth_type: Option<Located<AuthType>>,
@@ -91,8 +89,8 @@ pub(crate) struct InstanceDraft {
     pub(crate) vmac: Option<Position>,
     /// Position of the MAC address argument of `use_vmac`.
     pub(crate) vmac_mac: Option<Position>,
-    /// Position of `use_ipvlan`, and whether it has an address argument.
-    pub(crate) ipvlan: Option<Located<bool>>,
+    /// Position of `use_ipvlan`.
+    pub(crate) ipvlan: Option<Position>,
     /// The options of `use_vmac` or `use_ipvlan`. They are boxed because most instances have neither.
     pub(crate) own: Option<Box<OwnInterfaceOptions>>,
     pub(crate) use_vmac_addr: bool,
@@ -124,6 +122,11 @@ impl InstanceDraft {
     /// Returns the sets of addresses that the instance has listed so far, which detect duplicates.
     pub(crate) fn listed(&mut self) -> &mut SeenAddresses {
         self.listed.get_or_insert_default()
+    }
+
+    /// Iterates over all VIPs, including the excluded ones.
+    pub(crate) fn vips(&self) -> impl Iterator<Item = &VirtualAddress> {
+        self.addresses.iter().chain(&self.excluded).map(|vip| &vip.value)
     }
 
     /// Frees the memory that only parsing needed, because a file may have thousands of instances.

@@ -89,10 +89,7 @@ pub(super) struct BfdDraft {
 
 /// Parses a `bfd_instance` block. An invalid or duplicate session is reported and dropped.
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    let Some(name) = statement.words.get(1) else {
-        let (keyword, what) = ("bfd_instance".to_owned(), "a name");
-        return context.problems.add(statement.position(), ProblemKind::Incomplete { keyword, what });
-    };
+    let Some(name) = statement.words.get(1) else { return };
     if name.len() > MAX_NAME_LEN {
         let want = format!("a name of at most {MAX_NAME_LEN} characters");
         let rejected = expected(name, want);

@@ -37,8 +37,7 @@ fn tunnel(
     line: &Line<'_, '_>,
 ) -> Result<Tunnel, Rejected> {
     let mut tunnel = Tunnel::default();
-    while let Some(option) = words.peek().filter(|word| is_option(word, family)) {
-        words.next();
+    while let Some(option) = words.next_if(|word| is_option(word, family)) {
         let value = words.needed("a value after its last option", line)?;
         match &**option {
             "id" => {
@@ -88,7 +87,7 @@ fn labels(word: &Word) -> Result<Vec<u32>, Rejected> {
 }
 
 fn locator(word: &Word) -> Result<u64, Rejected> {
-    let group = |text: &str| u16::from_str_radix(text, 16).ok().filter(|_| !text.is_empty());
+    let group = |text: &str| u16::from_str_radix(text, 16).ok();
     let groups: Option<Vec<u16>> = word.split(':').map(group).collect();
     let groups = groups.filter(|groups| groups.len() == LOCATOR_GROUPS);
     let groups = groups.ok_or_else(|| expected(word, "four groups of hexadecimal digits, separated by :"))?;

@@ -102,7 +102,7 @@ fn find(text: &str, list: &NameList, line: &Line<'_, '_>) -> Option<u32> {
         Some(number) if list.max == U32 => wrapped(number, list),
         Some(number) if (0..=list.max).contains(&number) => u32::try_from(number).ok(),
         Some(_) => None,
-        None => line.context.number_of(list.file, text),
+        None => line.context.host.iproute_number(&line.context.defined.iproute, list.file, text),
     }
 }
 

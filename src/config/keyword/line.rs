@@ -10,7 +10,7 @@ use vrrpd_model::config::{Account, Command};
 use vrrpd_model::units::IfName;
 
 use super::number::{decimal, integer, leading_integer};
-use super::script::{Lexed, command, find_shell_syntax};
+use super::script::{command, find_shell_syntax};
 use crate::context::Context;
 use crate::draft::Located;
 use crate::problem_kind::ProblemKind;
@@ -46,6 +46,8 @@ impl Rejected {
 
 /// `u32::MAX` as an `i64`, for range checks.
 pub(super) const U32: i64 = 4_294_967_295;
+/// `i32::MAX` as an `i64`, for range checks.
+pub(super) const I32: i64 = 2_147_483_647;
 
 /// The result of parsing one configuration line.
 pub(super) type LineResult = Result<(), Rejected>;
@@ -149,10 +151,7 @@ impl<'l, 'c> Line<'l, 'c> {
     /// Parses the first argument as an integer in `low..=high`. As in keepalived, `3;` yields 3 and the
     /// trailing text is reported.
     pub(super) fn number<T: TryFrom<i64>>(&mut self, low: i64, high: i64) -> Result<T, Rejected> {
-        self.leading_number(self.first()?, low, high)
-    }
-
-    fn leading_number<T: TryFrom<i64>>(&mut self, word: &Word, low: i64, high: i64) -> Result<T, Rejected> {
+        let word = self.first()?;
         let value = leading_integer(word).filter(|value| (low..=high).contains(value));
         let Some(value) = value.and_then(|value| T::try_from(value).ok()) else {
             return number(word, low, high);
@@ -167,7 +166,7 @@ impl<'l, 'c> Line<'l, 'c> {
     /// keepalived.
     pub(super) fn number_from_one(&mut self, high: i64) -> Result<u32, Rejected> {
         let word = self.first()?;
-        let value: u32 = self.leading_number(word, 0, high)?;
+        let value: u32 = self.number(0, high)?;
         if value == 0 {
             self.adjusted(word.position, "must be at least 1; 1 is used instead of 0");
         }
@@ -189,10 +188,8 @@ impl<'l, 'c> Line<'l, 'c> {
         high: i64,
     ) -> Result<Duration, Rejected> {
         let want = || format!("{} to {} seconds", plain_seconds(low), plain_seconds(high));
-        let read = decimal(word, places).ok_or_else(|| expected(word, want()))?;
-        if !(low..=high).contains(&read.micros) {
-            return Err(expected(word, want()));
-        }
+        let read = decimal(word, places).filter(|read| (low..=high).contains(&read.micros));
+        let read = read.ok_or_else(|| expected(word, want()))?;
         if read.rounded {
             self.harmless(
                 word.position,
@@ -228,8 +225,12 @@ impl<'l, 'c> Line<'l, 'c> {
         Ok(name)
     }
 
-    /// Parses the rest of the line as command, user and group. Returns `None` if it is empty or the user does
-    /// not exist.
+    /// Parses the rest of the line as command, user and group.
+    pub(super) fn command(&self) -> Result<Option<Command>, Rejected> {
+        command(self.rest()).map_err(|_| expected(self.rest(), "a command with balanced quotes"))
+    }
+
+    /// Parses and checks the command of a script. Returns `None` if it is empty or the user does not exist.
     pub(super) fn script(&mut self) -> Result<Option<Located<Command>>, Rejected> {
         let rest = &self.statement.rest;
         if rest.is_empty() {
@@ -239,10 +240,7 @@ impl<'l, 'c> Line<'l, 'c> {
         if rest.matches('"').count() % 2 == 1 {
             return Err(Rejected { position: rest.position, problem: ProblemKind::UnclosedQuote });
         }
-        let Lexed::Words(made) = command(rest) else {
-            return Err(expected(rest, "a command with balanced quotes"));
-        };
-        let Some(made) = made else { return Err(self.missing("a script")) };
+        let made = self.command()?.ok_or_else(|| self.missing("a script"))?;
         if let Some(account) = &made.account
             && !self.context.host.account(&account.user, account.group.as_deref())
         {
@@ -385,8 +383,8 @@ impl<'l> Words<'l> {
         self.rest.next()
     }
 
-    pub(super) fn peek(&mut self) -> Option<&'l Word> {
-        self.rest.peek().copied()
+    pub(super) fn next_if(&mut self, accepts: impl FnOnce(&str) -> bool) -> Option<&'l Word> {
+        self.rest.next_if(|word| accepts(word))
     }
 
     /// Returns the value after `option`. A missing value is fatal, as in keepalived.

@@ -36,7 +36,7 @@ mod vrrp_script;
 mod vrrp_service;
 
 pub(super) use self::root::{apply, block_of_keyword, shapes};
-pub(super) use self::script::{Lexed, command};
+pub(super) use self::script::command;
 pub use self::table::{Listed, Status};
 
 /// Lists all keywords of all blocks, for documentation and tests.

@@ -5,10 +5,7 @@ use crate::text::is_blank;
 
 /// Parses an integer. Returns `None` if the word is not one or overflows.
 pub(super) fn integer(word: &str) -> Option<i64> {
-    let word = word.trim_start_matches(is_blank);
-    let digits = word.strip_prefix(['+', '-']).unwrap_or(word);
-    let plain = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
-    plain.then(|| word.parse().ok()).flatten()
+    word.trim_start_matches(is_blank).parse().ok()
 }
 
 /// Parses the integer at the start of a word. Returns `None` unless other text follows it.
@@ -16,7 +13,7 @@ pub(super) fn leading_integer(word: &str) -> Option<i64> {
     let start = word.len() - word.trim_start_matches(is_blank).trim_start_matches(['+', '-']).len();
     let digits = word.get(start..)?.bytes().take_while(u8::is_ascii_digit).count();
     let (number, rest) = word.split_at_checked(start + digits)?;
-    (digits > 0 && !rest.is_empty()).then(|| integer(number)).flatten()
+    if rest.is_empty() { None } else { integer(number) }
 }
 
 /// A parsed decimal fraction.
@@ -45,7 +42,7 @@ pub(super) fn decimal(word: &str, places: u32) -> Option<Decimal> {
     }
     let next = fraction.as_bytes().get(places as usize).copied();
     if next.is_some_and(|digit| digit >= b'5') {
-        micros += unit.min(10_i64.pow(6 - places.min(6)));
+        micros += unit;
     }
     Some(Decimal { micros, rounded: next.is_some() })
 }

@@ -8,7 +8,7 @@ use vrrpd_model::units::IfName;
 use super::bfd_instance::BFD_INSTANCE;
 use super::garp_group::{GARP_GROUP, GarpGroupDraft};
 use super::global_defs::GLOBAL_DEFS;
-use super::line::{Line, LineResult, Rejected, only_name};
+use super::line::{Line, LineResult, Rejected, U32, only_name};
 use super::sync_group::VRRP_SYNC_GROUP;
 use super::table::{Keyword, Table};
 use super::takeover::VRRP_TAKEOVER;
@@ -19,7 +19,7 @@ use super::virtual_server::{SSL, VIRTUAL_SERVER, ssl};
 use super::vrrp_instance::{AUTHENTICATION, VRRP_INSTANCE};
 use super::vrrp_script::{ScriptDraft, VRRP_SCRIPT};
 use super::vrrp_service::VRRP_SERVICE;
-use super::{address, bfd_instance, cut_value, route, rule, takeover, virtual_server, vrrp_service};
+use super::{address, bfd_instance, route, rule, takeover, virtual_server, vrrp_service};
 use crate::context::{Context, TrackDefaults};
 use crate::draft::{Draft, InstanceDraft, Located, MembersDraft, Seen, SyncGroupDraft, TrackGroupDraft};
 use crate::problem_kind::ProblemKind;
@@ -35,9 +35,8 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         Row::opens("global_defs", "{ ... }", &GLOBAL_DEFS, global_defs),
         Row::opens("vrrp_script", "<name> { ... }", &VRRP_SCRIPT, vrrp_script),
         Row::opens("vrrp_instance", "<name> { ... }", &VRRP_INSTANCE, vrrp_instance),
-        Row::words("child_wait_time", "<seconds>", |d, l| {
-            d.global.model.child_wait_time = Duration::from_secs(l.number(0, i64::from(u32::MAX))?);
-            Ok(())
+        Row::number("child_wait_time", "<seconds>", 0..=U32, |d, n| {
+            d.global.model.child_wait_time = Duration::from_secs(n.into())
         }),
         Row::unique("instance", "<name>", |d, l| {
             d.global.model.place.instance = Some(l.first()?.to_string());
@@ -77,12 +76,12 @@ pub(super) static ROOT: Table<Draft> = Table::new(
         ),
         Row::entries("static_rules", "{ [from <prefix>] [table <table>] ... }", rule::static_rule),
         Row::opens("bfd_instance", "<name> { ... }", &BFD_INSTANCE, bfd_instance::open).bare_is_error(),
-        Row::opens("vrrp_service", "<name> { ... }", &VRRP_SERVICE, vrrp_service).bare_is_error(),
+        Row::opens("vrrp_service", "<name> { ... }", &VRRP_SERVICE, vrrp_service::open).bare_is_error(),
         Row::opens(
             "vrrp_takeover",
             "<vrrp_sync_group>|<vrrp_instance> { ... }",
             &VRRP_TAKEOVER,
-            vrrp_takeover,
+            takeover::open,
         )
         .bare_is_error(),
         Row::opens_entries("virtual_server_group", "<name> { ... }", virtual_server::group).bare_is_fatal(),
@@ -137,16 +136,11 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
     context.dynamic_interfaces = draft.global.model.dynamic_interfaces != DynamicInterfaces::Off;
     waiting.retain(|statement| !is_global(&statement));
     for statement in waiting.into_iter().chain(tree) {
-        block(&statement, &mut draft, &mut seen, context);
+        if !(context.vrrp_only && statement.keyword().starts_with("virtual_server")) {
+            ROOT.statement(&statement, &mut draft, &mut seen, context);
+        }
     }
     draft
-}
-
-fn block(statement: &Statement, draft: &mut Draft, seen: &mut Seen, context: &mut Context<'_>) {
-    let virtual_server = statement.keyword().starts_with("virtual_server");
-    if !(context.vrrp_only && virtual_server) {
-        ROOT.statement(statement, draft, seen, context);
-    }
 }
 
 /// Parses `net_namespace`. All interfaces are looked up in that namespace, wherever the keyword appears.
@@ -165,16 +159,6 @@ fn net_namespace(draft: &mut Draft, line: &mut Line<'_, '_>) -> LineResult {
 
 fn global_defs(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
     GLOBAL_DEFS.apply(statement.children(), &mut draft.global, &mut draft.seen_in_global, context);
-}
-
-fn vrrp_service(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    cut_value::check(statement, context);
-    vrrp_service::open(draft, statement, context);
-}
-
-fn vrrp_takeover(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
-    cut_value::check(statement, context);
-    takeover::open(draft, statement, context);
 }
 
 fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
@@ -221,9 +205,9 @@ fn sync_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     if let Some(first) = draft.sync_groups.iter().find(|known| known.name.value == name.value) {
         return redefined("vrrp_sync_group", name, first.name.position, context);
     }
-    let mut group = SyncGroupDraft::new(name);
+    let mut group = SyncGroupDraft { name, ..SyncGroupDraft::default() };
     VRRP_SYNC_GROUP.parse(statement, &mut group, context);
-    if group.members.names.is_empty() {
+    if group.members.is_empty() {
         let (name, what) = (group.name.value, "has no members and is ignored".to_owned());
         return context.problems.add_harmless(group.name.position, ProblemKind::SyncGroup { name, what });
     }
@@ -237,7 +221,7 @@ fn track_group(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     }
     let mut members = MembersDraft::default();
     TRACK_GROUP.parse(statement, &mut members, context);
-    if members.names.is_empty() {
+    if members.is_empty() {
         let what = format!("`{}` has no members and is ignored", name.value);
         return context.adjusted(name.position, "track_group", what);
     }

@@ -19,6 +19,10 @@ use crate::text::{Position, Word};
 const DEFAULT4: Prefix = Prefix::whole(Family::V4.unspecified());
 const DEFAULT6: Prefix = Prefix::whole(Family::V6.unspecified());
 
+/// The warning for a tracked route or rule whose `protocol` is not keepalived's.
+pub(super) const FOREIGN_PROTOCOL: &str = "entries can be tracked only with protocol 18, which is used instead; add \
+                                           `no_track` to keep another protocol";
+
 /// A route that is being parsed.
 struct RouteLine {
     model: Route,
@@ -64,7 +68,7 @@ fn route(line: &mut Line<'_, '_>, of_static: bool) -> Result<(Route, Option<Loca
             if route.second_gateway.is_some() {
                 return Err(expected(word, "either `nexthop` or `or`, not both"));
             }
-            next_hops(&mut route.model.next_hops, &mut route.family, word, &mut words, line)?;
+            next_hops(&mut route.model.next_hops, &mut route.family, &mut words, line)?;
             break;
         }
         match &**word {
@@ -84,11 +88,7 @@ impl RouteLine {
             self.model.destination = DEFAULT6;
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.harmless(
-                position,
-                "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
-                 keep another protocol",
-            );
+            line.harmless(position, FOREIGN_PROTOCOL);
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(second) = self.second_gateway {
@@ -111,15 +111,8 @@ impl RouteLine {
                 // keepalived ignores the word after this option.
                 words.next();
             }
-            "to" => {
-                let destination = words.value(word)?;
-                self.destination(destination, line)?;
-            }
-            "src" => {
-                let source = words.value(word)?;
-                self.model.source = Some(address(source)?);
-                self.family.require(Family::of(address(source)?), source)?;
-            }
+            "to" => self.destination(words.value(word)?, line)?,
+            "src" => self.model.source = Some(self.family.address(words.value(word)?)?),
             "as" => {
                 if &**words.value(word)? == "to" {
                     words.next();
@@ -212,8 +205,8 @@ impl RouteLine {
         if self.second_gateway.is_some() {
             return Err(Rejected::repeated(word.position, "or"));
         }
-        self.second_gateway = Some(address(value)?);
-        self.family.require(Family::of(address(value)?), value)
+        self.second_gateway = Some(self.family.address(value)?);
+        Ok(())
     }
 
     /// Parses the source prefix of `from`, which only IPv6 supports.
@@ -320,9 +313,14 @@ impl RouteFamily {
             value = words.value(value)?;
             self.require(family, value)?;
         }
-        let gateway = address(value)?;
-        self.require(Family::of(gateway), value)?;
-        Ok(gateway)
+        self.address(value)
+    }
+
+    /// Parses an address, which must have the route's family.
+    fn address(&mut self, word: &Word) -> Result<IpAddr, Rejected> {
+        let address = address(word)?;
+        self.require(Family::of(address), word)?;
+        Ok(address)
     }
 }
 
@@ -336,12 +334,10 @@ pub(super) fn mixed(word: &Word) -> Rejected {
 fn next_hops(
     hops: &mut Vec<NextHop>,
     family: &mut RouteFamily,
-    first: &Word,
     words: &mut Words<'_>,
     line: &mut Line<'_, '_>,
 ) -> LineResult {
-    let mut hop = Some(first);
-    while hop.is_some() {
+    loop {
         match next_hop(family, words, line) {
             Ok(hop) => hops.push(hop),
             Err(rejected) => {
@@ -350,12 +346,12 @@ fn next_hops(
                 return Ok(());
             }
         }
-        hop = words.next();
-        if let Some(word) = hop.filter(|word| &***word != "nexthop") {
-            return Err(line.surplus(word));
+        match words.next() {
+            None => return Ok(()),
+            Some(word) if &**word == "nexthop" => {}
+            Some(word) => return Err(line.surplus(word)),
         }
     }
-    Ok(())
 }
 
 fn next_hop(
@@ -364,8 +360,7 @@ fn next_hop(
     line: &mut Line<'_, '_>,
 ) -> Result<NextHop, Rejected> {
     let mut hop = NextHop::default();
-    while let Some(word) = words.peek().filter(|word| is_hop_option(word)) {
-        words.next();
+    while let Some(word) = words.next_if(is_hop_option) {
         match &**word {
             "via" => hop.gateway = Some(family.gateway(word, words)?),
             "dev" => hop.dev = Some(line.interface(words.value(word)?)?),

@@ -4,8 +4,8 @@ use vrrpd_model::config::{Prefix, Route, Rule, RuleAction};
 use vrrpd_model::units::Family;
 
 use super::iproute::{GROUPS, TABLES, TOS, c_number, named, named_byte, realms};
-use super::line::{Line, LineResult, Rejected, U32, Words, expected, number};
-use super::route::{RouteFamily, mixed, track_group, without_interface};
+use super::line::{I32, Line, LineResult, Rejected, U32, Words, expected, number};
+use super::route::{FOREIGN_PROTOCOL, RouteFamily, mixed, track_group, without_interface};
 use crate::draft::{Draft, InstanceDraft, Located};
 use crate::text::{Position, Word};
 
@@ -79,7 +79,7 @@ impl RuleLine {
                 self.table_option = Some(word.position);
             }
             "suppress_prefixlength" | "sup_pl" => {
-                self.model.suppress_prefix_length = Some(number(words.value(word)?, 0, i64::from(i32::MAX))?);
+                self.model.suppress_prefix_length = Some(number(words.value(word)?, 0, I32)?);
                 self.table_option = Some(word.position);
             }
             "suppress_ifgroup" | "sup_group" => {
@@ -106,10 +106,7 @@ impl RuleLine {
                 self.model.ip_protocol = ip_protocol(value, line).or(self.model.ip_protocol);
             }
             "no_track" => self.model.no_track = true,
-            "type" => {
-                let action = words.value(word)?;
-                return self.action(action, words, line);
-            }
+            "type" => return self.action(words.value(word)?, words, line),
             _ => return self.action(word, words, line),
         }
         Ok(())
@@ -165,11 +162,7 @@ impl RuleLine {
             return Err(line.ignored(position, what));
         }
         if let Some(position) = self.foreign_protocol.filter(|_| !self.model.no_track) {
-            line.harmless(
-                position,
-                "entries can be tracked only with protocol 18, which is used instead; add `no_track` to \
-                 keep another protocol",
-            );
+            line.harmless(position, FOREIGN_PROTOCOL);
             self.model.protocol = Route::KEEPALIVED;
         }
         if let Some(group) = self.track_group.as_ref().filter(|_| self.model.incoming.is_none()) {
@@ -211,11 +204,8 @@ fn fwmark(word: &Word) -> Result<(Option<u32>, Option<u32>), Rejected> {
         _ => c_number(text).and_then(|mark| u32::try_from(mark).ok()),
     };
     let wrong = || expected(word, "a 32-bit mark, with or without /mask");
-    let (mark, mask) = match word.split_once('/') {
-        Some((mark, mask)) => (mark, (!mask.is_empty()).then_some(mask)),
-        None => (&**word, None),
-    };
-    let mask = mask.map(|mask| read(mask).ok_or_else(wrong)).transpose()?;
+    let (mark, mask) = word.split_once('/').unwrap_or((word, ""));
+    let mask = if mask.is_empty() { None } else { Some(read(mask).ok_or_else(wrong)?) };
     Ok((Some(read(mark).ok_or_else(wrong)?), mask))
 }
 

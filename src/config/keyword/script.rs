@@ -6,52 +6,42 @@ use vrrpd_model::units::any_bytes::character_of;
 use super::shell_syntax::{ShellSyntax, shell_syntax};
 use crate::text::is_blank;
 
-/// The result of splitting text into words, which fails on an unclosed quote.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Lexed<T> {
-    Words(T),
-    OpenQuote,
-}
+/// The error for text that cannot be split into words, because a quote is not closed.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct OpenQuote;
 
 /// Parses `SCRIPT [USER [GROUP]]`. Yields `None` if there is no script.
-pub(crate) fn command(rest: &str) -> Lexed<Option<Command>> {
-    let Lexed::Words(words) = split(rest, false) else { return Lexed::OpenQuote };
-    let mut words = words.into_iter();
-    let Some(line) = words.next() else { return Lexed::Words(None) };
-    let Lexed::Words(argv) = split(&line, true) else { return Lexed::OpenQuote };
+pub(crate) fn command(rest: &str) -> Result<Option<Command>, OpenQuote> {
+    let mut words = split(rest, false)?.into_iter();
+    let Some(line) = words.next() else { return Ok(None) };
+    let argv = split(&line, true)?;
     let account = words.next().map(|user| Account { user, group: words.next() });
     let some = argv.first().is_some_and(|program| !program.is_empty());
-    Lexed::Words(some.then_some(Command { argv, account }))
+    Ok(some.then_some(Command { argv, account }))
 }
 
 /// Finds shell syntax in the command of `SCRIPT [USER [GROUP]]`, which no shell interprets.
 pub(super) fn find_shell_syntax(rest: &str) -> Option<ShellSyntax> {
-    match split(rest, false) {
-        Lexed::Words(words) => shell_syntax(words.first()?),
-        Lexed::OpenQuote => None,
-    }
+    shell_syntax(split(rest, false).ok()?.first()?)
 }
 
 /// Splits text into words, interpreting C escape sequences.
-pub(super) fn words(text: &str) -> Lexed<Vec<String>> {
+pub(super) fn words(text: &str) -> Result<Vec<String>, OpenQuote> {
     split(text, true)
 }
 
 /// Like [`words`], with the byte offset at which each word starts.
-pub(super) fn located_words(text: &str) -> Lexed<Vec<(usize, String)>> {
+pub(super) fn located_words(text: &str) -> Result<Vec<(usize, String)>, OpenQuote> {
     split_located(text, true)
 }
 
-fn split(text: &str, escapes: bool) -> Lexed<Vec<String>> {
-    match split_located(text, escapes) {
-        Lexed::Words(words) => Lexed::Words(words.into_iter().map(|(_, word)| word).collect()),
-        Lexed::OpenQuote => Lexed::OpenQuote,
-    }
+fn split(text: &str, escapes: bool) -> Result<Vec<String>, OpenQuote> {
+    Ok(split_located(text, escapes)?.into_iter().map(|(_, word)| word).collect())
 }
 
 /// Splits text at whitespace outside single or double quotes, and returns each word with its byte offset. With
 /// `escapes`, C escape sequences are interpreted.
-fn split_located(text: &str, escapes: bool) -> Lexed<Vec<(usize, String)>> {
+fn split_located(text: &str, escapes: bool) -> Result<Vec<(usize, String)>, OpenQuote> {
     let mut start = 0;
     let mut words = Vec::new();
     let mut word: Option<String> = None;
@@ -78,7 +68,7 @@ fn split_located(text: &str, escapes: bool) -> Lexed<Vec<(usize, String)>> {
         }
     }
     words.extend(word.map(|word| (start, word)));
-    if quote.is_some() { Lexed::OpenQuote } else { Lexed::Words(words) }
+    if quote.is_some() { Err(OpenQuote) } else { Ok(words) }
 }
 
 /// Parses the escape sequence after a backslash.
@@ -121,7 +111,7 @@ mod tests {
     use super::*;
 
     fn parts(rest: &str) -> Option<(Vec<String>, Option<String>, Option<String>)> {
-        let Lexed::Words(Some(made)) = command(rest) else { return None };
+        let Ok(Some(made)) = command(rest) else { return None };
         let (user, group) = made.account.map_or((None, None), |a| (Some(a.user), a.group));
         Some((made.argv, user, group))
     }
@@ -153,8 +143,8 @@ mod tests {
 
     #[test]
     fn open_quotes_and_nothing_are_no_command() {
-        assert_eq!(command("'/x/y"), Lexed::OpenQuote);
-        assert_eq!(command("\"/x 'y\""), Lexed::OpenQuote);
-        assert_eq!(command("\"\""), Lexed::Words(None));
+        assert_eq!(command("'/x/y"), Err(OpenQuote));
+        assert_eq!(command("\"/x 'y\""), Err(OpenQuote));
+        assert_eq!(command("\"\""), Ok(None));
     }
 }

@@ -1,11 +1,13 @@
 //! Keyword tables, and how statements are dispatched through them.
 
+use std::ops::RangeInclusive;
 use std::sync::OnceLock;
+use std::time::Duration;
 
 use vrrpd_model::config::Command;
 use vrrpd_model::text::nearest;
 
-use super::line::{Line, LineResult};
+use super::line::{Line, LineResult, Rejected};
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
@@ -55,6 +57,8 @@ pub(super) enum Bare {
 
 /// Parses one configuration line into the settings `D` of its block.
 type Parser<D> = fn(&mut D, &mut Line<'_, '_>) -> LineResult;
+/// Parses the first argument of a line as seconds, with the keyword's range and precision.
+type SecondsParser = fn(&mut Line<'_, '_>) -> Result<Duration, Rejected>;
 /// Parses a statement and its nested block into the settings `D` of the enclosing block.
 type BlockParser<D> = fn(&mut D, &Statement, &mut Context<'_>);
 
@@ -66,6 +70,12 @@ pub(super) enum Syntax<D: 'static> {
     FlagAt(fn(&mut D, Position)),
     /// The keyword takes an optional boolean, which defaults to true.
     Bool(fn(&mut D, bool)),
+    /// The keyword takes any word.
+    Text(fn(&mut D, String)),
+    /// The keyword takes an integer from `low` to `high`.
+    Number { low: i64, high: i64, set: fn(&mut D, u32) },
+    /// The keyword takes a duration.
+    Seconds(SecondsParser, fn(&mut D, Duration)),
     /// The keyword takes arguments that its handler parses.
     Words(Parser<D>),
     /// The keyword takes a command line, optionally followed by a user and a group.
@@ -110,6 +120,23 @@ impl<D> Keyword<D> {
 
     pub(super) const fn boolean(name: &'static str, set: fn(&mut D, bool)) -> Self {
         Self::new(name, "[<bool>]", Syntax::Bool(set), Bare::Allowed)
+    }
+
+    pub(super) const fn text(name: &'static str, usage: &'static str, set: fn(&mut D, String)) -> Self {
+        Self::new(name, usage, Syntax::Text(set), Bare::Fatal)
+    }
+
+    pub(super) const fn number(
+        name: &'static str,
+        usage: &'static str,
+        range: RangeInclusive<i64>,
+        set: fn(&mut D, u32),
+    ) -> Self {
+        Self::new(name, usage, Syntax::Number { low: *range.start(), high: *range.end(), set }, Bare::Fatal)
+    }
+
+    pub(super) const fn seconds(name: &'static str, parse: SecondsParser, set: fn(&mut D, Duration)) -> Self {
+        Self::new(name, "<seconds>", Syntax::Seconds(parse, set), Bare::Fatal)
     }
 
     /// Declares a keyword with arguments. By default, missing arguments are fatal.
@@ -187,6 +214,7 @@ impl<D> Keyword<D> {
     fn shape(&self) -> Shape {
         match &self.takes {
             Syntax::Flag(_) | Syntax::FlagAt(_) | Syntax::Bool(_) | Syntax::Words(_) => Shape::Line,
+            Syntax::Text(_) | Syntax::Number { .. } | Syntax::Seconds(..) => Shape::Line,
             Syntax::Script(_) => Shape::Script,
             Syntax::Entries(_) | Syntax::OpensEntries(_) => Shape::Entries,
             Syntax::Block(table) => Shape::Block(*table),
@@ -340,6 +368,11 @@ impl<D> Table<D> {
             Syntax::Flag(set) => set(draft),
             Syntax::FlagAt(set) => set(draft, statement.position()),
             Syntax::Bool(set) => line.parse(|line| line.boolean().map(|value| set(draft, value))),
+            Syntax::Text(set) => line.parse(|line| line.first().map(|word| set(draft, word.to_string()))),
+            Syntax::Number { low, high, set } => {
+                line.parse(|line| line.number(*low, *high).map(|value| set(draft, value)))
+            }
+            Syntax::Seconds(parse, set) => line.parse(|line| parse(line).map(|value| set(draft, value))),
             Syntax::Words(set) => line.parse(|line| set(draft, line)),
             Syntax::Script(set) => {
                 line.parse(|line| line.script().map(|script| set(draft, script.map(Box::new))))

@@ -2,11 +2,11 @@
 
 use vrrpd_model::config::{HostPort, LeaseStore, StoreLoss};
 
-use super::fence;
 use super::fence::FENCE;
 use super::line::{Line, LineResult, Rejected, expected, number};
 use super::table::{Keyword, Table};
 use super::vrrp_service::read;
+use super::{cut_value, fence};
 use crate::context::Context;
 use crate::draft::{Draft, LeaseDraft, Located, ServiceEntry, TakeoverDraft};
 use crate::text::Word;
@@ -101,6 +101,7 @@ fn host_port(authority: &str) -> Option<HostPort> {
 }
 
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+    cut_value::check(statement, context);
     read(&VRRP_TAKEOVER, &mut draft.takeovers, TakeoverDraft::new, |known| &known.name, statement, context);
 }
 

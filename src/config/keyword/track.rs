@@ -16,13 +16,6 @@ use crate::text::{Position, Word};
 /// Largest weight that does not overflow a priority.
 const MAX_WEIGHT: i16 = 253;
 
-/// The options after the name of a tracked object.
-struct Options {
-    /// The `weight` option of a `track_*` entry; `None` if it is missing or invalid.
-    weight: Option<Weight>,
-    reverse: Option<bool>,
-}
-
 /// Parses a `track_interface` entry: `IF [weight N [reverse]]`.
 pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Line<'_, '_>) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("an interface"))?;
@@ -31,9 +24,8 @@ pub(super) fn interface(known: &mut Vec<Located<TrackInterface>>, line: &mut Lin
         report_listed_twice("interface", first, Some(known.position), line);
         return Ok(());
     }
-    let options = options(line, &["reverse"], MAX_WEIGHT)?;
-    let weight = options.weight.unwrap_or_default();
-    let reverse = options.reverse.unwrap_or(false);
+    let TrackDefaults { weight, reverse } =
+        options(line, TrackDefaults::default(), &["reverse"], MAX_WEIGHT)?;
     known.push(Located::new(TrackInterface { name, weight, reverse }, first.position));
     Ok(())
 }
@@ -62,11 +54,8 @@ fn add_script(known: &mut Vec<Located<TrackScript>>, first: &Word, line: &mut Li
         report_listed_twice("script", first, Some(known.position), line);
         return Ok(());
     }
-    let options = options(line, &["reverse", "noreverse"], MAX_WEIGHT)?;
-    let name = first.to_string();
-    let weight = options.weight.unwrap_or(script.weight);
-    let reverse = options.reverse.unwrap_or(script.reverse);
-    known.push(Located::new(TrackScript { name, weight, reverse }, first.position));
+    let TrackDefaults { weight, reverse } = options(line, script, &["reverse", "noreverse"], MAX_WEIGHT)?;
+    known.push(Located::new(TrackScript { name: first.to_string(), weight, reverse }, first.position));
     Ok(())
 }
 
@@ -108,9 +97,7 @@ fn add_entry(
         report_listed_twice(kind, first, Some(known.position), line);
         return Ok(());
     }
-    let options = options(line, &["reverse", "noreverse"], max)?;
-    let weight = options.weight.unwrap_or(defined.weight);
-    let reverse = options.reverse.unwrap_or(defined.reverse);
+    let TrackDefaults { weight, reverse } = options(line, defined, &["reverse", "noreverse"], max)?;
     known.push(Located::new(Tracked { name: first.to_string(), weight, reverse }, first.position));
     Ok(())
 }
@@ -150,18 +137,23 @@ pub(super) fn report_listed_twice(
     );
 }
 
-fn options(line: &mut Line<'_, '_>, senses: &[&str], max: i16) -> Result<Options, Rejected> {
-    let mut options = Options { weight: None, reverse: None };
+/// Overrides the defaults in `options` with the valid options after the name of a tracked object.
+fn options(
+    line: &mut Line<'_, '_>,
+    mut options: TrackDefaults,
+    senses: &[&str],
+    max: i16,
+) -> Result<TrackDefaults, Rejected> {
     let mut words = line.arguments().iter();
     let Some(keyword) = words.next() else { return Ok(options) };
     if &**keyword != "weight" {
         return Err(line.unknown_option(keyword));
     }
     let value = words.next().ok_or_else(|| line.missing("a number after `weight`"))?;
-    options.weight = weight(value, max, line);
+    options.weight = weight(value, max, line).unwrap_or(options.weight);
     if let Some(sense) = words.next() {
         if senses.contains(&&**sense) {
-            options.reverse = Some(&**sense == "reverse");
+            options.reverse = &**sense == "reverse";
         } else {
             line.reject(line.unknown_option(sense));
         }

@@ -29,7 +29,7 @@ pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     ],
 );
 
-const DEFAULT_WEIGHT: i64 = 1;
+const DEFAULT_WEIGHT: i16 = 1;
 
 /// A `track_file` block that is being parsed.
 #[derive(Debug, Default)]
@@ -42,14 +42,13 @@ pub(super) struct FileDraft {
 /// The parsed `weight` keyword of a `track_file` or `vrrp_track_process` block.
 #[derive(Debug, Default)]
 pub(super) struct WeightDraft {
-    value: Option<i64>,
+    value: Option<i16>,
     reverse: bool,
 }
 
 impl WeightDraft {
-    pub(super) fn finish(&self, default: i64) -> TrackDefaults {
-        let value = self.value.unwrap_or(default).clamp(-MAX_WEIGHT, MAX_WEIGHT);
-        let weight = i16::try_from(value).ok().and_then(Weight::new).unwrap_or_default();
+    pub(super) fn finish(&self, default: i16) -> TrackDefaults {
+        let weight = Weight::new(self.value.unwrap_or(default)).unwrap_or_default();
         TrackDefaults { weight, reverse: self.reverse }
     }
 }
@@ -72,22 +71,18 @@ impl FileDraft {
             Some(here) if here.as_os_str().is_empty() => Some(Path::new(".")),
             other => other,
         };
-        match directory {
-            Some(directory) if context.host.is_directory(directory) => {
-                // Make the path absolute, because the daemon changes its working directory.
-                let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
-                let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
-                let path = whole.unwrap_or_else(|| path.clone());
-                let known = self.weight.finish(DEFAULT_WEIGHT);
-                let TrackDefaults { weight, reverse } = known;
-                let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial: self.initial };
-                Ok((file, known))
-            }
-            _ => Err((
-                Some(position),
-                format!("is ignored, because the directory of `{path}` cannot be watched"),
-            )),
+        if !directory.is_some_and(|directory| context.host.is_directory(directory)) {
+            let why = format!("is ignored, because the directory of `{path}` cannot be watched");
+            return Err((Some(position), why));
         }
+        // Make the path absolute, because the daemon changes its working directory.
+        let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
+        let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
+        let path = whole.unwrap_or_else(|| path.clone());
+        let known = self.weight.finish(DEFAULT_WEIGHT);
+        let TrackDefaults { weight, reverse } = known;
+        let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial: self.initial };
+        Ok((file, known))
     }
 }
 
@@ -99,7 +94,7 @@ fn file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
 
 /// Parses `weight N [reverse]` in a `track_file` or `vrrp_track_process` block. Repeating the keyword is an
 /// error unless the earlier value was the default.
-pub(super) fn weight(weight: &mut WeightDraft, default: i64, line: &mut Line<'_, '_>) -> LineResult {
+pub(super) fn weight(weight: &mut WeightDraft, default: i16, line: &mut Line<'_, '_>) -> LineResult {
     if weight.value.is_some_and(|value| value != default) {
         return Err(Rejected::repeated(line.position(), "weight"));
     }

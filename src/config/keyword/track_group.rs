@@ -19,7 +19,7 @@ pub(super) static TRACK_GROUP: Table<MembersDraft> = Table::new(
 
 /// Parses a line of `group`, which may have any number of instance names.
 pub(super) fn members(draft: &mut MembersDraft, line: &mut Line<'_, '_>) -> LineResult {
-    draft.names.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.position)));
+    draft.extend(line.all().iter().map(|word| Located::new(word.to_string(), word.position)));
     Ok(())
 }
 

@@ -14,7 +14,7 @@ type Row = Keyword<ProcessDraft>;
 
 /// Maximum of `quorum` and `quorum_max`.
 const MAX_QUORUM: i64 = 65_535;
-const DEFAULT_WEIGHT: i64 = 0;
+const DEFAULT_WEIGHT: i16 = 0;
 
 pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
     "vrrp_track_process",
@@ -25,19 +25,12 @@ pub(super) static VRRP_TRACK_PROCESS: Table<ProcessDraft> = Table::new(
             .bare_is_error(),
         Row::words("quorum", "<1-65535>", quorum),
         Row::words("quorum_max", "<0-65535>", quorum_max),
-        Row::words("delay", "<seconds>", |d, l| {
-            d.terminate_delay = delay(l)?;
-            d.fork_delay = d.terminate_delay;
-            Ok(())
+        Row::seconds("delay", delay, |d, time| {
+            d.terminate_delay = time;
+            d.fork_delay = time;
         }),
-        Row::words("terminate_delay", "<seconds>", |d, l| {
-            d.terminate_delay = delay(l)?;
-            Ok(())
-        }),
-        Row::words("fork_delay", "<seconds>", |d, l| {
-            d.fork_delay = delay(l)?;
-            Ok(())
-        }),
+        Row::seconds("terminate_delay", delay, |d, time| d.terminate_delay = time),
+        Row::seconds("fork_delay", delay, |d, time| d.fork_delay = time),
         Row::flag("full_command", |d| d.full_command = true),
     ],
 );
@@ -54,9 +47,9 @@ pub(super) struct ProcessDraft {
     fork_delay: Duration,
     weight: WeightDraft,
     /// `quorum`: minimum number of matching processes, 1 by default.
-    quorum: Option<i64>,
+    quorum: Option<u32>,
     /// `quorum_max`: maximum number of matching processes, unlimited by default.
-    quorum_max: Option<i64>,
+    quorum_max: Option<u32>,
 }
 
 impl ProcessDraft {
@@ -69,7 +62,6 @@ impl ProcessDraft {
         let parameters: Vec<String> = words.collect();
         let exact = (!parameters.is_empty()).then_some(ParameterMatch::Exact);
         let parameter_match = self.parameter_match.or(exact);
-        let count = |number: i64| u32::try_from(number).unwrap_or(u32::MAX);
         let none_may_run = self.quorum_max == Some(0);
         let block = TrackProcess {
             name: name.to_owned(),
@@ -79,8 +71,8 @@ impl ProcessDraft {
             parameters,
             parameter_match,
             full_command: self.full_command || parameter_match.is_some(),
-            quorum: if none_may_run { 0 } else { count(self.quorum.unwrap_or(1)) },
-            quorum_max: self.quorum_max.map(count),
+            quorum: if none_may_run { 0 } else { self.quorum.unwrap_or(1) },
+            quorum_max: self.quorum_max,
             terminate_delay: self.terminate_delay,
             fork_delay: self.fork_delay,
         };
@@ -122,7 +114,7 @@ fn quorum_max(draft: &mut ProcessDraft, line: &mut Line<'_, '_>) -> LineResult {
 
 /// Checks that `quorum` does not exceed `quorum_max`. `quorum_max 0` with a quorum of 1 is allowed, and means
 /// that no matching process may run.
-fn fits(least: i64, most: Option<i64>, word: &Word) -> LineResult {
+fn fits(least: u32, most: Option<u32>, word: &Word) -> LineResult {
     match most {
         Some(most) if least > most && (least, most) != (1, 0) => {
             Err(expected(word, "a `quorum` that is not above `quorum_max`"))

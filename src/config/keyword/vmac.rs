@@ -1,6 +1,5 @@
 //! Parses the arguments of `use_vmac`, `use_ipvlan` and `garp_extra_if`.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_host::Kind;
@@ -8,8 +7,8 @@ use vrrpd_model::config::{ExtraAnnouncements, IpvlanMode, Prefix};
 use vrrpd_model::units::IfName;
 
 use super::iproute::{GROUPS, named};
-use super::line::{Line, LineResult, Rejected, Words, expected, number};
-use crate::draft::{InstanceDraft, Located};
+use super::line::{Line, LineResult, Rejected, Words, expected, interface_name, number};
+use crate::draft::InstanceDraft;
 use crate::text::Word;
 
 /// Parses `use_vmac [[name] IFNAME] [MAC] [group GROUP] [netlink_notify_msg]`.
@@ -38,7 +37,7 @@ pub(super) fn use_vmac(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> Li
 /// Parses `use_ipvlan [[name] IFNAME] [ADDR[/MASK]] [group GROUP] [bridge|private|vepa]`.
 pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.vmac = Some(line.position());
-    draft.ipvlan = Some(Located::new(false, line.position()));
+    draft.ipvlan = Some(line.position());
     let (mut name, mut mode, mut address) = (false, false, false);
     let mut words = Words::new(line.arguments());
     while let Some(word) = words.next() {
@@ -60,7 +59,6 @@ pub(super) fn use_ipvlan(draft: &mut InstanceDraft, line: &mut Line<'_, '_>) -> 
                     return Err(expected(word, "an address of the instance's address family"));
                 }
                 draft.own_options().address = Some(prefix);
-                draft.ipvlan = Some(Located::new(true, line.position()));
             }
             (_, None) => draft.own_options().name = Some(interface(word, &mut name, line)?),
         }
@@ -81,11 +79,9 @@ pub(super) fn extra(line: &mut Line<'_, '_>, min: i64) -> Result<Option<ExtraAnn
 /// Parses the `ADDR[/MASK]` argument of `use_ipvlan`. Returns `None` for any other word, which is then an
 /// interface name.
 fn prefix(word: &str) -> Option<Prefix> {
-    let (address, length) = word.split_once('/').map_or((word, None), |(a, l)| (a, Some(l)));
-    let address: IpAddr = address.parse().ok()?;
-    match length {
-        Some(length) => Prefix::new(address, length.parse().ok()?),
-        None => Some(Prefix::host(address)),
+    match word.split_once('/') {
+        Some((address, length)) => Prefix::new(address.parse().ok()?, length.parse().ok()?),
+        None => word.parse().ok().map(Prefix::host),
     }
 }
 
@@ -99,14 +95,13 @@ fn once(word: &Word, seen: &mut bool) -> LineResult {
 /// Parses the name of a VMAC or ipvlan, which must be unique in the configuration.
 fn interface(word: &Word, seen: &mut bool, line: &mut Line<'_, '_>) -> Result<IfName, Rejected> {
     once(word, seen)?;
-    let name = IfName::new(word).filter(|_| !matches!(&**word, "." | "..") && !word.contains(['/', ':']));
-    let name = name.ok_or_else(|| expected(word, "an interface name of 1 to 15 characters"))?;
-    if !line.context.defined.own_interfaces.contains(&name) {
-        reject_foreign_interface(word, &name, line)?;
-        line.context.defined.own_interfaces.insert(name.clone());
-        return Ok(name);
+    let name = interface_name(word)?;
+    if line.context.defined.own_interfaces.contains(&name) {
+        return Err(Rejected::listed_twice("interface", word));
     }
-    Err(Rejected::listed_twice("interface", word))
+    reject_foreign_interface(word, &name, line)?;
+    line.context.defined.own_interfaces.insert(name.clone());
+    Ok(name)
 }
 
 /// Parses a MAC address of six bytes, or five if the VRID is to be appended. Multicast and VRRP addresses are
@@ -128,12 +123,9 @@ fn reject_foreign_interface(word: &Word, name: &IfName, line: &Line<'_, '_>) -> 
         _ => (Kind::PrivateMacvlan, "a private macvlan"),
     };
     let host = line.context.host;
-    match host.link(name).filter(|link| host.is_real() && link.kind != ours) {
-        None => Ok(()),
-        Some(_) => {
-            let what =
-                format!("interface `{name}` already exists and is not {description}; the name is ignored");
-            Err(line.ignored(word.position, what))
-        }
+    if host.link(name).is_some_and(|link| host.is_real() && link.kind != ours) {
+        let what = format!("interface `{name}` already exists and is not {description}; the name is ignored");
+        return Err(line.ignored(word.position, what));
     }
+    Ok(())
 }

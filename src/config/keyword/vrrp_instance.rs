@@ -7,7 +7,7 @@ use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_model::units::{Family, IfName, Priority, Version, Vrid};
 
 use super::auth_hmac::AUTH_HMAC;
-use super::line::{Line, LineResult, U32, expected, number, plain_address};
+use super::line::{I32, Line, LineResult, U32, expected, number, plain_address};
 use super::table::{Keyword, Table};
 use super::{address, route, rule, track, unicast_peer, vmac};
 use crate::draft::{AuthType, HmacDraft, InstanceDraft, Located};
@@ -177,10 +177,7 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::boolean("smtp_alert", |d, yes| d.notify.smtp_alert = Some(yes)),
         Row::boolean("notify_priority_changes", |d, yes| d.notify.priority_changes = Some(yes)),
         // Gratuitous ARP and neighbour advertisements.
-        Row::words("garp_master_delay", "<seconds>", |d, l| {
-            d.garp.delay = Some(l.number(0, MAX_DELAY_SECS)?);
-            Ok(())
-        }),
+        Row::number("garp_master_delay", "<seconds>", 0..=MAX_DELAY_SECS, |d, n| d.garp.delay = Some(n)),
         Row::words("garp_master_repeat", "<number>", |d, l| {
             d.garp.repeat = Some(l.number_from_one(U32)?);
             Ok(())
@@ -194,14 +191,10 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
             d.garp.refresh_repeat = Some(l.number_from_one(U32)?);
             Ok(())
         }),
-        Row::words("garp_lower_prio_delay", "<seconds>", |d, l| {
-            d.garp.lower_prio_delay = Some(l.number(0, MAX_DELAY_SECS)?);
-            Ok(())
+        Row::number("garp_lower_prio_delay", "<seconds>", 0..=MAX_DELAY_SECS, |d, n| {
+            d.garp.lower_prio_delay = Some(n)
         }),
-        Row::words("garp_lower_prio_repeat", "<number>", |d, l| {
-            d.garp.lower_prio_repeat = Some(l.number(0, i64::from(i32::MAX))?);
-            Ok(())
-        }),
+        Row::number("garp_lower_prio_repeat", "<number>", 0..=I32, |d, n| d.garp.lower_prio_repeat = Some(n)),
         Row::words("garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vmac_garp_intvl", "[all] <seconds>", extra_interval)
             .bare_is_error()

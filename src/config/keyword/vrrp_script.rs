@@ -6,10 +6,9 @@ use std::time::Duration;
 use vrrpd_model::config::{Account, Command, Probe, Test, VrrpScript};
 use vrrpd_model::units::Weight;
 
-use super::line::{Line, LineResult, Rejected, expected, number};
+use super::line::{I32, Line, LineResult, Rejected, expected, number};
 use super::number::integer;
 use super::probe;
-use super::script::{Lexed, command};
 use super::table::{Keyword, Table};
 use crate::context::Context;
 use crate::draft::Seen;
@@ -33,14 +32,8 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
             Ok(())
         })
         .bare_is_allowed(),
-        Row::words("interval", "<seconds>", |d, l| {
-            d.interval = Some(period(l)?);
-            Ok(())
-        }),
-        Row::words("timeout", "<seconds>", |d, l| {
-            d.timeout = Some(period(l)?);
-            Ok(())
-        }),
+        Row::seconds("interval", period, |d, time| d.interval = Some(time)),
+        Row::seconds("timeout", period, |d, time| d.timeout = Some(time)),
         Row::words("weight", "<-253..253> [reverse]", weight),
         Row::words("rise", "<number>", |d, l| {
             d.rise = None;
@@ -138,11 +131,7 @@ impl ScriptDraft {
 
 /// Parses the `script` keyword. The command line is one word, so arguments outside its quotes are dropped.
 fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let rest = line.rest();
-    let Lexed::Words(made) = command(rest) else {
-        return Err(expected(rest, "a command with balanced quotes"));
-    };
-    let Some(made) = made else {
+    let Some(made) = line.command()? else {
         line.warn(line.position(), "needs a command; the line is ignored");
         return Ok(());
     };
@@ -158,7 +147,7 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
     draft.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
     draft.test = Some(match file {
         Some(path) => Test::Readable(path.to_owned()),
-        None => Test::Run(Command { account: None, ..made }),
+        None => Test::Run(made),
     });
     Ok(())
 }
@@ -174,7 +163,7 @@ fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
 }
 
 fn count(line: &Line<'_, '_>) -> Result<Option<NonZeroU32>, Rejected> {
-    number(line.first()?, 1, i64::from(i32::MAX)).map(NonZeroU32::new)
+    number(line.first()?, 1, I32).map(NonZeroU32::new)
 }
 
 fn weight(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::config::{Agent, OnFail};
 
+use super::cut_value;
 use super::line::{Line, LineResult, Rejected, expected, only_name};
 use super::table::{Keyword, Table};
 use crate::context::Context;
@@ -56,6 +57,7 @@ pub(super) static VRRP_SERVICE: Table<ServiceDraft> = Table::new(
 const MIN_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) fn open(draft: &mut Draft, statement: &Statement, context: &mut Context<'_>) {
+    cut_value::check(statement, context);
     let new = |name| ServiceDraft { name, ..ServiceDraft::default() };
     read(&VRRP_SERVICE, &mut draft.services, new, |known| &known.name, statement, context);
 }

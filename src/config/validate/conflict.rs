@@ -26,12 +26,12 @@ pub(super) fn find(instances: &[Arc<VrrpInstance>], context: &Context<'_>) -> Ve
                     found.push((index, earlier));
                 }
             }
-            (Transport::Unicast(unicast), interface, Some(source)) => {
+            (Transport::Unicast(unicast), _, Some(source)) => {
                 let mut collides = None;
                 for peer in &unicast.peers {
                     let known =
                         dialogs.entry((instance.vrid, instance.family, source, peer.address)).or_default();
-                    let same = |other: &&usize| same_interface(interface.as_ref(), instances, **other);
+                    let same = |other: &&usize| same_interface(instance, &instances[**other]);
                     collides = collides.or(known.iter().find(same).copied());
                     known.push(index);
                 }
@@ -44,10 +44,6 @@ pub(super) fn find(instances: &[Arc<VrrpInstance>], context: &Context<'_>) -> Ve
 }
 
 /// Whether both instances have the same interface, or at least one has none.
-fn same_interface(interface: Option<&IfName>, instances: &[Arc<VrrpInstance>], other: usize) -> bool {
-    let other = instances.get(other).and_then(|other| other.interface.as_ref());
-    match (interface, other) {
-        (Some(one), Some(two)) => one == two,
-        _ => true,
-    }
+fn same_interface(one: &VrrpInstance, other: &VrrpInstance) -> bool {
+    one.interface.is_none() || other.interface.is_none() || one.interface == other.interface
 }

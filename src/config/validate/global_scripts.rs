@@ -49,7 +49,7 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
                 let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
                 context.problems.add(position, problem);
                 // keepalived still tries to start such a script.
-                keepalived_tries(&Some(why))
+                keepalived_tries(&why)
             }
         };
         if tried && keepalived_checks(script.keyword, blocks, context) {
@@ -66,10 +66,8 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
         let script = global.scripts.iter().find(|script| script.keyword == keyword && keeps(keyword));
         script.map(|script| TimedCommand { command: script.command.value.clone(), timeout })
     };
-    let startup = timed("startup_script", global.startup_timeout);
-    let shutdown = timed("shutdown_script", global.shutdown_timeout);
-    global.model.process.startup = startup;
-    global.model.process.shutdown = shutdown;
+    global.model.process.startup = timed("startup_script", global.startup_timeout);
+    global.model.process.shutdown = timed("shutdown_script", global.shutdown_timeout);
     global.notify.fifo.reader.take_if(|_| !keeps("notify_fifo_script"));
     global.notify.vrrp_fifo.reader.take_if(|_| !keeps("vrrp_notify_fifo_script"));
     global.notify.lvs_fifo.reader.take_if(|_| !keeps("lvs_notify_fifo_script"));

@@ -6,29 +6,27 @@ use vrrpd_model::config::{Linkbeat, UpDownDelay, VrrpInstance};
 use vrrpd_model::units::IfName;
 
 use crate::context::Context;
-use crate::draft::Located;
+use crate::draft::{Located, values};
 
 /// Shortens each `interface_up_down_delays` entry that is so long that a backup router would take over meanwhile.
 pub(super) fn delays(
-    delays: Vec<Located<UpDownDelay>>,
+    mut delays: Vec<Located<UpDownDelay>>,
     instances: &[Arc<VrrpInstance>],
     context: &mut Context<'_>,
 ) -> Vec<UpDownDelay> {
-    let mut cut = Vec::with_capacity(delays.len());
-    for Located { value: mut delay, position } in delays {
+    for Located { value: delay, position } in &mut delays {
         let name = delay.name.clone();
         for instance in instances.iter().filter(|one| one.interface.as_ref() == Some(&name)) {
-            if cap_delay(&mut delay, instance) {
+            if cap_delay(delay, instance) {
                 let what = format!(
                     "delay is reduced, because it is too long for the advert interval of `{}`",
                     instance.name
                 );
-                context.warn(position, "interface_up_down_delays", what);
+                context.warn(*position, "interface_up_down_delays", what);
             }
         }
-        cut.push(delay);
     }
-    cut
+    values(delays)
 }
 
 /// Caps an `interface_up_down_delays` entry so that the delay ends before a backup router would take over.

@@ -12,7 +12,7 @@ use super::{
     tls_client, virtual_server,
 };
 use crate::context::Context;
-use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft};
+use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft, values};
 use crate::incremental::{BaseModel, ModelUpdate, add_fingerprints};
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
@@ -52,9 +52,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let notify = instances.iter_mut().map(|instance| &mut instance.notify);
     let notify = notify.chain(sync_groups.iter_mut().map(|group| &mut group.notify));
     let (scripts, formerly_ignored_checks) = scripts::complete(scripts, notify.collect(), &global, context);
-    let mails = [global.notify.smtp_alert_given, global.notify.smtp_alert_vrrp, global.model.mail.checkers];
+    let mails = [global.notify.smtp_alert, global.notify.smtp_alert_vrrp, global.model.mail.checkers];
     global.model.snmp.mail_alerts = mails;
-    global.model.mail.checkers = global.model.mail.checkers.or(global.notify.smtp_alert_given);
+    global.model.mail.checkers = global.model.mail.checkers.or(global.notify.smtp_alert);
     global.model.fifos = fifos::complete(&mut global, context);
     check_track_groups(&track_groups, &instances, context);
     let names: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
@@ -86,7 +86,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
     let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
     tls_client::validate(ssl, &global.model.balancing.tls, &parsed, context);
-    let virtual_server_groups: Vec<_> = virtual_server_groups.into_iter().map(|group| group.value).collect();
+    let virtual_server_groups = values(virtual_server_groups);
     virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
     let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: garp_groups };
     let omitted_scripts =
@@ -126,21 +126,20 @@ fn remove_conflicts(
     let waits = global.model.dynamic_interfaces == DynamicInterfaces::AllowChanges;
     let mut left_out = FxHashSet::default();
     for (later, earlier) in conflict::find(&instances, context) {
-        if let (Some(instance), Some(other), Some(position)) =
-            (instances.get(later), instances.get(earlier), positions.get(later))
-        {
-            let (name, vrid, other) = (&instance.name, instance.vrid, &other.name);
-            let what = format!("has the same virtual_router_id {vrid} as `{other}` on the same link");
-            let problem = if waits {
-                left_out.insert(later);
-                let what = format!("`{name}` {what} and is ignored");
-                ProblemKind::Remark { keyword: "vrrp_instance", what }
-            } else {
-                ProblemKind::Unusable { name: name.clone(), what }
-            };
-            let first = positions.get(earlier).map(|position| (*position, "first used here"));
-            context.problems.add_related(*position, problem, first);
-        }
+        let (name, vrid, other) = (&instances[later].name, instances[later].vrid, &instances[earlier].name);
+        let what = format!("has the same virtual_router_id {vrid} as `{other}` on the same link");
+        let problem = if waits {
+            left_out.insert(later);
+            let what = format!("`{name}` {what} and is ignored");
+            ProblemKind::Remark { keyword: "vrrp_instance", what }
+        } else {
+            ProblemKind::Unusable { name: name.clone(), what }
+        };
+        context.problems.add_related(
+            positions[later],
+            problem,
+            Some((positions[earlier], "first used here")),
+        );
     }
     let numbered = instances.into_iter().enumerate();
     numbered.filter(|(index, _)| !left_out.contains(index)).map(|(_, instance)| instance).collect()
@@ -152,7 +151,7 @@ fn check_track_groups(groups: &[TrackGroupDraft], instances: &[InstanceDraft], c
         return;
     }
     let names: FxHashSet<&str> = instances.iter().map(|instance| instance.name.value.as_str()).collect();
-    let members = groups.iter().flat_map(|group| &group.members.names);
+    let members = groups.iter().flat_map(|group| &group.members);
     for name in members.filter(|name| !names.contains(name.value.as_str())) {
         let what = format!("refers to `{}`, which is not a defined vrrp_instance", name.value);
         context.warn(name.position, "track_group", what);

@@ -31,6 +31,9 @@ pub(super) fn complete(draft: NotifyDraft, global: &GlobalDraft) -> NotifyScript
         master_rx_lower_pri: command(master_rx_lower_pri),
         alert: command(alert.or_else(|| global.notify.alert.clone())),
         priority_changes: priority_changes.unwrap_or(global.notify.priority_changes),
-        smtp_alert: smtp_alert.or(global.notify.smtp_alert_vrrp).unwrap_or(global.notify.smtp_alert),
+        smtp_alert: smtp_alert
+            .or(global.notify.smtp_alert_vrrp)
+            .or(global.notify.smtp_alert)
+            .unwrap_or(false),
     }
 }

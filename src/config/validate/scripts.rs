@@ -30,7 +30,11 @@ pub(super) fn complete(
     let mut formerly_ignored = BTreeSet::new();
     for Located { value: mut script, position } in scripts {
         let result = check_script(&script, position, global, context);
-        if matches!(script.test, Test::Run(_)) && result.as_ref().map_or_else(keepalived_tries, |()| true) {
+        let is_tried = match &result {
+            Ok(()) => true,
+            Err(why) => why.as_ref().is_some_and(keepalived_tries),
+        };
+        if matches!(script.test, Test::Run(_)) && is_tried {
             used.get_or_insert(position);
         }
         if result.is_err() {
@@ -76,8 +80,8 @@ pub(super) fn remove_unusable(
 }
 
 /// Whether keepalived still tries to run a script with this problem and only fails at run time.
-pub(super) fn keepalived_tries(why: &Option<BadProgram>) -> bool {
-    matches!(why, Some(BadProgram::NotExecutable | BadProgram::NotAFile))
+pub(super) fn keepalived_tries(why: &BadProgram) -> bool {
+    matches!(why, BadProgram::NotExecutable | BadProgram::NotAFile)
 }
 
 /// Checks that a `vrrp_script` can run, and reports a problem if not. Fails with `Some` if its program is unusable, and
@@ -148,29 +152,26 @@ fn check_notify_script(
     context: &mut Context<'_>,
 ) -> Option<Position> {
     let Located { value: command, position } = slot.as_deref()?;
-    let (position, mut tried) = (*position, false);
-    let problem = match check_program(command, context) {
+    let position = *position;
+    let tried = match check_program(command, context) {
         // A missing user takes precedence over a missing program.
         _ if lacks_user(command, global, context) => {
-            let what =
-                "scripts are disabled, because they have no user to run as; set `script_user`".to_owned();
             // keepalived reports this only once.
-            (!std::mem::replace(reported_no_user, true))
-                .then_some(ProblemKind::Adjusted { keyword: "notify", what })
+            if !std::mem::replace(reported_no_user, true) {
+                let what = "scripts are disabled, because they have no user to run as; set `script_user`";
+                context.adjusted(position, "notify", what);
+            }
+            false
         }
         Ok(()) => {
             script_content::check(command, position, context);
             return Some(position);
         }
         Err((path, why)) => {
-            let problem = ProblemKind::Script { path, why: why.to_string(), noted: true };
-            tried = keepalived_tries(&Some(why));
-            Some(problem)
+            context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted: true });
+            keepalived_tries(&why)
         }
     };
-    if let Some(problem) = problem {
-        context.problems.add(position, problem);
-    }
     *slot = None;
     tried.then_some(position)
 }

@@ -15,8 +15,7 @@ pub(super) fn complete(
 ) -> Statics {
     let StaticsDraft { addresses, routes, rules, tracked_interfaces } = draft;
     for (name, dev) in &tracked_interfaces {
-        let members =
-            groups.iter().filter(|group| group.name == *name).flat_map(|group| &group.members.names);
+        let members = groups.iter().filter(|group| group.name == *name).flat_map(|group| &group.members);
         for member in members {
             for instance in instances.iter_mut().filter(|instance| instance.name == member.value) {
                 require_interface(Arc::make_mut(instance), dev);

@@ -28,15 +28,15 @@ pub(super) fn resolve(
     let mut kept = Vec::with_capacity(groups.len());
     for mut group in groups {
         let members = members(&mut group, instances, &known, context);
-        let [first, rest @ ..] = &members[..] else {
+        if members.is_empty() {
             report(&group, group.name.position, "has no valid members and is ignored", context);
             continue;
-        };
-        if rest.is_empty() {
+        }
+        if members.len() == 1 {
             let (name, what) = (group.name.value.clone(), "has only one member".to_owned());
             context.problems.add_harmless(group.name.position, ProblemKind::SyncGroup { name, what });
         }
-        if owners_mixed(*first, rest, instances) {
+        if owners_mixed(members.iter().map(|at| &instances[*at])) {
             let what = "mixes an address owner (priority 255) with other members, which cannot always be MASTER \
                  together";
             report(&group, group.name.position, what, context);
@@ -55,7 +55,7 @@ fn members(
     context: &mut Context<'_>,
 ) -> Vec<usize> {
     let mut members = Vec::new();
-    for name in take(&mut group.members.names) {
+    for name in take(&mut group.members) {
         let at = known.get(&name.value).copied();
         let Some((at, instance)) = at.and_then(|at| Some((at, instances.get_mut(at)?))) else {
             let what = format!("lists `{}`, which is not a defined vrrp_instance", name.value);
@@ -70,31 +70,20 @@ fn members(
         instance.grouped = Some(group.tracking_weight);
         instance.notify.priority_changes = instance.notify.priority_changes.or(group.notify.priority_changes);
         members.push(at);
-        group.members.names.push(name);
+        group.members.push(name);
     }
     members
 }
 
 /// Whether a sync group lists an address owner before a BACKUP member. As in keepalived, only explicit
 /// `state` and `priority` values are considered, and the reverse order is not detected.
-fn owners_mixed(first: usize, rest: &[usize], instances: &[InstanceDraft]) -> bool {
-    let owns = |at: usize| {
-        instances.get(at).is_some_and(|instance| {
-            let state = instance.state.as_ref().map(|state| state.value);
-            state == Some(InitialState::Master)
-                && instance.priority.as_ref().is_some_and(|priority| priority.value.is_owner())
-        })
+fn owners_mixed<'i>(members: impl Iterator<Item = &'i InstanceDraft>) -> bool {
+    let state = |member: &InstanceDraft| member.state.as_ref().map(|state| state.value);
+    let is_owner = |member: &InstanceDraft| {
+        state(member) == Some(InitialState::Master)
+            && member.priority.as_ref().is_some_and(|priority| priority.value.is_owner())
     };
-    let follows = |at: usize| {
-        let state = instances.get(at).and_then(|instance| instance.state.as_ref());
-        state.is_some_and(|state| state.value == InitialState::Backup)
-    };
-    let mut owner = owns(first);
-    rest.iter().any(|at| {
-        let mixed = owner && follows(*at);
-        owner |= owns(*at);
-        mixed
-    })
+    members.skip_while(|member| !is_owner(member)).any(|member| state(member) == Some(InitialState::Backup))
 }
 
 fn report(group: &SyncGroupDraft, position: Position, what: &str, context: &mut Context<'_>) {
@@ -115,7 +104,7 @@ pub(super) fn complete(
     let by_name: FxHashMap<String, usize> = instances.iter().enumerate().map(index).collect();
     let mut done = Vec::with_capacity(groups.len());
     for mut group in groups {
-        let members = group.members.names.iter().filter_map(|name| by_name.get(&name.value).copied());
+        let members = group.members.iter().filter_map(|name| by_name.get(&name.value).copied());
         let members: Vec<usize> = members.collect();
         if members.iter().any(|member| instances[*member].priority.is_owner()) {
             clear_weights(&mut group, context);
@@ -139,7 +128,7 @@ fn build(draft: SyncGroupDraft, global: &GlobalDraft) -> SyncGroup {
     let TrackDrafts { interfaces, scripts, files, processes, bfds } = tracks;
     SyncGroup {
         name: name.value,
-        members: values(members.names),
+        members: values(members),
         track_interfaces: values(interfaces),
         track_scripts: values(scripts),
         track_files: values(files),
@@ -185,8 +174,7 @@ fn check_duplicate_interfaces(group: &SyncGroupDraft, member: &VrrpInstance, con
 fn inherit_tracking(group: &SyncGroup, member: &mut VrrpInstance) {
     for tracked in &group.track_interfaces {
         let own = member.interface.as_ref() == Some(&tracked.name) && !member.dont_track_primary;
-        let known = member.track_interfaces.iter().position(|known| known.name == tracked.name);
-        match known.map(|at| &mut member.track_interfaces[at]) {
+        match member.track_interfaces.iter_mut().find(|known| known.name == tracked.name) {
             Some(known) if known.weight.is_fault() => {}
             Some(known) => *known = tracked.clone(),
             None if own && tracked.weight.is_fault() => {}

@@ -32,9 +32,6 @@ pub(super) fn complete(
     groups: &[SyncGroup],
     context: &mut Context<'_>,
 ) -> Vec<VrrpTakeover> {
-    if services.is_empty() && takeovers.is_empty() {
-        return Vec::new();
-    }
     // A service belongs only to the first `vrrp_takeover` block that lists it.
     let mut free = HashMap::new();
     for draft in services {
@@ -63,24 +60,13 @@ pub(super) fn complete(
             if let Some((_, service)) = free.remove(&listed) {
                 let list = if address.is_some_and(|address| at < address) { &mut above } else { &mut below };
                 list.extend(service.map(Arc::new));
+            } else if let Some(other) = owners.get(&listed) {
+                let what = format!("lists `{listed}`, which already belongs to `{other}`");
+                report_block("vrrp_takeover", &name.value, position, &what, None, context);
             } else {
-                let here = Located::new(name.value.clone(), position);
-                match owners.get(&listed) {
-                    Some(other) => {
-                        let what = format!("lists `{listed}`, which already belongs to `{other}`");
-                        report(&here, &what, None, context);
-                    }
-                    None => {
-                        let near = nearest(&listed, free.keys().map(String::as_str).chain(["address"]));
-                        let near = near.map(str::to_owned);
-                        report(
-                            &here,
-                            &format!("lists `{listed}`, which is not a defined vrrp_service"),
-                            near,
-                            context,
-                        );
-                    }
-                }
+                let near = nearest(&listed, free.keys().map(String::as_str).chain(["address"]));
+                let what = format!("lists `{listed}`, which is not a defined vrrp_service");
+                report_block("vrrp_takeover", &name.value, position, &what, near.map(str::to_owned), context);
             }
             owners.insert(listed, name.value.clone());
         }

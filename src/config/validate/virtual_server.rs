@@ -11,7 +11,7 @@ use vrrpd_model::config::{Command, Given, VirtualServer, VirtualServerGroup};
 use super::scripts::keepalived_tries;
 use super::{script_content, scripts};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, Located, ServerDraft};
+use crate::draft::{GlobalDraft, Located, ServerDraft, values};
 use crate::incremental::ServerUpdate;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -155,7 +155,7 @@ fn check_command(
     let allowed = || context.host.may_run(account, name, secure).map_err(|why| (name.to_owned(), why));
     let Err((path, why)) = runs.and_then(|()| allowed()) else { return (true, true) };
     context.problems.add(position, ProblemKind::Script { path, why: why.to_string(), noted: true });
-    (keepalived_tries(&Some(why)), false)
+    (keepalived_tries(&why), false)
 }
 
 /// The state of validating one `virtual_server` block.
@@ -180,7 +180,7 @@ impl<'b> ServerValidator<'b, '_> {
         self.ports();
         self.check_missing_ports();
         let ServerDraft { server, sorry, real_servers, .. } = self.draft;
-        let real_servers = real_servers.into_iter().map(|real| real.value).collect();
+        let real_servers = values(real_servers);
         Some(VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server })
     }
 
@@ -265,8 +265,7 @@ impl<'b> ServerValidator<'b, '_> {
     fn remove_duplicates(&mut self) {
         let mut known = FxHashSet::default();
         let again = |real: &mut Located<RealServer>| !known.insert((real.value.address, real.value.port));
-        let surplus: Vec<_> = self.draft.real_servers.extract_if(.., again).collect();
-        for real in surplus {
+        for real in self.draft.real_servers.extract_if(.., again) {
             let what = format!("{} is listed twice; the first entry is used", real.value.address);
             self.context.harmless(real.position, "real_server", what);
         }
@@ -335,11 +334,12 @@ impl<'b> ServerValidator<'b, '_> {
         // Addresses of a group may have several ports, so a real server keeps its port for its name and its
         // checks.
         let has_group = matches!(self.draft.server.service, Service::Group(_));
-        let mut wrong = Vec::new();
+        let what = "port differs from the virtual server's, which only NAT supports; the virtual server's \
+                    port is used";
         for real in &mut self.draft.real_servers {
             let RealServer { forwarding, port, checkers, .. } = &mut real.value;
             if *forwarding != Some(Forwarding::Nat) && differs(*port) {
-                wrong.push((real.position, "real_server"));
+                self.context.harmless(real.position, "real_server", what);
                 if has_group {
                     continue;
                 }
@@ -354,16 +354,8 @@ impl<'b> ServerValidator<'b, '_> {
             let SorryServer { forwarding, port, .. } = &mut sorry.value;
             if *forwarding != Some(Forwarding::Nat) && differs(*port) {
                 *port = if has_group { *port } else { 0 };
-                wrong.push((sorry.position, "sorry_server"));
+                self.context.harmless(sorry.position, "sorry_server", what);
             }
-        }
-        for (position, keyword) in wrong {
-            self.context.harmless(
-                position,
-                keyword,
-                "port differs from the virtual server's, which only NAT supports; the virtual server's \
-                 port is used",
-            );
         }
     }
 

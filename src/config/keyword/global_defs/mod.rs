@@ -19,11 +19,9 @@ use self::value::{
     fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path, process_name,
     remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
 };
-use super::line::U32;
+use super::line::{I32, U32, number, warn_if_empty};
 use super::table::{Keyword, Table};
 use crate::draft::GlobalDraft;
-use crate::keyword::line::number;
-use crate::problem_kind::ProblemKind;
 
 type Row = Keyword<GlobalDraft>;
 
@@ -34,11 +32,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
     "global_defs",
     &[
         // The router ID, process names and interface settings.
-        Row::words("router_id", "<name>", |g, l| {
-            g.model.router_id = Some(l.first()?.to_string());
-            Ok(())
-        })
-        .bare_is_error(),
+        Row::text("router_id", "<name>", |g, name| g.model.router_id = Some(name)).bare_is_error(),
         Row::flag("process_names", |g| {
             g.model.process.worker_name = Some("keepalived_vrrp".to_owned());
             g.model.process.checkers.name = Some("keepalived_lvs".to_owned());
@@ -62,10 +56,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.vrrp.down_timer_adverts = l.number(1, 100)?;
             Ok(())
         }),
-        Row::words("vrrp_garp_master_delay", "<seconds>", |g, l| {
-            g.garp.delay = l.number(0, MAX_DELAY_SECS)?;
-            Ok(())
-        }),
+        Row::number("vrrp_garp_master_delay", "<seconds>", 0..=MAX_DELAY_SECS, |g, n| g.garp.delay = n),
         Row::words("vrrp_garp_master_repeat", "<number>", |g, l| {
             g.garp.repeat = l.number_from_one(U32)?;
             Ok(())
@@ -79,27 +70,19 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.garp.refresh_repeat = l.number_from_one(U32)?;
             Ok(())
         }),
-        Row::words("vrrp_garp_lower_prio_delay", "<seconds>", |g, l| {
-            g.garp.lower_prio_delay = Some(l.number(0, MAX_DELAY_SECS)?);
-            Ok(())
+        Row::number("vrrp_garp_lower_prio_delay", "<seconds>", 0..=MAX_DELAY_SECS, |g, n| {
+            g.garp.lower_prio_delay = Some(n)
         }),
-        Row::words("vrrp_garp_lower_prio_repeat", "<number>", |g, l| {
-            g.garp.lower_prio_repeat = Some(l.number(0, i64::from(i32::MAX))?);
-            Ok(())
+        Row::number("vrrp_garp_lower_prio_repeat", "<number>", 0..=I32, |g, n| {
+            g.garp.lower_prio_repeat = Some(n)
         }),
         Row::boolean("vrrp_min_garp", |g, yes| {
             if yes {
                 minimise(&mut g.garp);
             }
         }),
-        Row::words("vrrp_garp_interval", "<seconds>", |g, l| {
-            g.announce_gaps.arp = l.seconds(6, 1, U32)?;
-            Ok(())
-        }),
-        Row::words("vrrp_gna_interval", "<seconds>", |g, l| {
-            g.announce_gaps.na = l.seconds(6, 1, U32)?;
-            Ok(())
-        }),
+        Row::seconds("vrrp_garp_interval", |l| l.seconds(6, 1, U32), |g, time| g.announce_gaps.arp = time),
+        Row::seconds("vrrp_gna_interval", |l| l.seconds(6, 1, U32), |g, time| g.announce_gaps.na = time),
         Row::words("vrrp_garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", extra_interval)
             .bare_is_error()
@@ -163,15 +146,13 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::flag("set_supplementary_groups", |g| g.model.supplementary_groups = true),
         Row::boolean("use_symlink_paths", |g, yes| g.model.symlink_paths = yes),
         Row::script("startup_script", |g, script| remember(g, "startup_script", script)).bare_is_error(),
-        Row::words("startup_script_timeout", "<seconds>", |g, l| {
-            g.startup_timeout = Some(Duration::from_secs(l.number::<u64>(1, 1000)?));
-            Ok(())
+        Row::number("startup_script_timeout", "<seconds>", 1..=1000, |g, n| {
+            g.startup_timeout = Some(Duration::from_secs(n.into()))
         })
         .bare_is_error(),
         Row::script("shutdown_script", |g, script| remember(g, "shutdown_script", script)).bare_is_error(),
-        Row::words("shutdown_script_timeout", "<seconds>", |g, l| {
-            g.shutdown_timeout = Some(Duration::from_secs(l.number::<u64>(1, 1000)?));
-            Ok(())
+        Row::number("shutdown_script_timeout", "<seconds>", 1..=1000, |g, n| {
+            g.shutdown_timeout = Some(Duration::from_secs(n.into()))
         })
         .bare_is_error(),
         Row::unique("notify_fifo", "<path> [<user> [<group>]]", |g, l| {
@@ -219,16 +200,8 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.mail.recipients.extend(l.all().iter().map(|word| word.to_string()));
             Ok(())
         })
-        .when_opened(|_, statement, context| {
-            if statement.block.as_ref().is_some_and(|block| block.statements.is_empty()) {
-                let (keyword, what) = ("notification_email", "is empty".to_owned());
-                context.problems.add(statement.position(), ProblemKind::Doubtful { keyword, what });
-            }
-        }),
-        Row::boolean("smtp_alert", |g, yes| {
-            g.notify.smtp_alert = yes;
-            g.notify.smtp_alert_given = Some(yes);
-        }),
+        .when_opened(|_, statement, context| warn_if_empty("notification_email", statement, context)),
+        Row::boolean("smtp_alert", |g, yes| g.notify.smtp_alert = Some(yes)),
         Row::boolean("smtp_alert_vrrp", |g, yes| g.notify.smtp_alert_vrrp = Some(yes)),
         Row::boolean("smtp_alert_checker", |g, yes| g.model.mail.checkers = Some(yes)),
         Row::flag("no_email_faults", |g| g.model.mail.faults = false),
@@ -246,21 +219,18 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             g.model.balancing.marks.priority = l.number(-2_147_483_648, 2_147_483_647)?;
             Ok(())
         }),
-        Row::words("nftables_ipvs_start_fwmark", "<number>", |g, l| {
-            g.model.balancing.marks.first = l.number(1, U32)?;
-            Ok(())
+        Row::number("nftables_ipvs_start_fwmark", "<number>", 1..=U32, |g, n| {
+            g.model.balancing.marks.first = n
         }),
-        Row::words("lvs_netlink_cmd_rcv_bufs", "<bytes>", |g, l| {
-            g.model.balancing.netlink.requests.bytes = l.number(0, U32)?;
-            Ok(())
+        Row::number("lvs_netlink_cmd_rcv_bufs", "<bytes>", 0..=U32, |g, n| {
+            g.model.balancing.netlink.requests.bytes = n
         })
         .bare_is_error(),
         Row::boolean("lvs_netlink_cmd_rcv_bufs_force", |g, yes| {
             g.model.balancing.netlink.requests.force = yes;
         }),
-        Row::words("lvs_netlink_monitor_rcv_bufs", "<bytes>", |g, l| {
-            g.model.balancing.netlink.notices.bytes = l.number(0, U32)?;
-            Ok(())
+        Row::number("lvs_netlink_monitor_rcv_bufs", "<bytes>", 0..=U32, |g, n| {
+            g.model.balancing.netlink.notices.bytes = n
         })
         .bare_is_error(),
         Row::boolean("lvs_netlink_monitor_rcv_bufs_force", |g, yes| {
@@ -277,33 +247,22 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         // vrrpd always matches interfaces by index, because names can change.
         Row::flag("nftables_ifindex", |_| {}),
         Row::flag("nftables_counters", |g| g.model.firewall.counters = true),
-        Row::words("vmac_prefix", "<name>", |g, l| {
-            g.vmac_prefix = Some(l.first()?.to_string());
-            Ok(())
-        })
-        .non_repeatable(),
-        Row::words("vmac_addr_prefix", "<name>", |g, l| {
-            g.vmac_addr_prefix = Some(l.first()?.to_string());
-            Ok(())
-        })
-        .non_repeatable(),
+        Row::text("vmac_prefix", "<name>", |g, name| g.vmac_prefix = Some(name)).non_repeatable(),
+        Row::text("vmac_addr_prefix", "<name>", |g, name| g.vmac_addr_prefix = Some(name)).non_repeatable(),
         Row::flag("disable_local_igmp", |g| g.model.place.disable_local_igmp = true),
         // Receive buffer sizes.
-        Row::words("vrrp_netlink_cmd_rcv_bufs", "<bytes>", |g, l| {
-            g.model.netlink.requests.bytes = l.number(0, U32)?;
-            Ok(())
+        Row::number("vrrp_netlink_cmd_rcv_bufs", "<bytes>", 0..=U32, |g, n| {
+            g.model.netlink.requests.bytes = n
         })
         .bare_is_error(),
         Row::boolean("vrrp_netlink_cmd_rcv_bufs_force", |g, yes| g.model.netlink.requests.force = yes),
-        Row::words("vrrp_netlink_monitor_rcv_bufs", "<bytes>", |g, l| {
-            g.model.netlink.notices.bytes = l.number(0, U32)?;
-            Ok(())
+        Row::number("vrrp_netlink_monitor_rcv_bufs", "<bytes>", 0..=U32, |g, n| {
+            g.model.netlink.notices.bytes = n
         })
         .bare_is_error(),
         Row::boolean("vrrp_netlink_monitor_rcv_bufs_force", |g, yes| g.model.netlink.notices.force = yes),
-        Row::words("process_monitor_rcv_bufs", "<bytes>", |g, l| {
-            g.model.netlink.processes.bytes = l.number(0, U32)?;
-            Ok(())
+        Row::number("process_monitor_rcv_bufs", "<bytes>", 0..=U32, |g, n| {
+            g.model.netlink.processes.bytes = n
         })
         .bare_is_error(),
         Row::boolean("process_monitor_rcv_bufs_force", |g, yes| g.model.netlink.processes.force = yes),
@@ -338,16 +297,10 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         }),
         Row::flag("enable_dbus", |g| g.model.message_bus.enabled = true),
-        Row::words("dbus_service_name", "<name>", |g, l| {
-            g.model.message_bus.service_name = l.first()?.to_string();
-            Ok(())
-        })
-        .bare_is_error(),
-        Row::words("dbus_no_interface_name", "<name>", |g, l| {
-            g.model.message_bus.no_interface = l.first()?.to_string();
-            Ok(())
-        })
-        .bare_is_error(),
+        Row::text("dbus_service_name", "<name>", |g, name| g.model.message_bus.service_name = name)
+            .bare_is_error(),
+        Row::text("dbus_no_interface_name", "<name>", |g, name| g.model.message_bus.no_interface = name)
+            .bare_is_error(),
         Row::boolean("data_use_instance", |g, yes| g.model.dumps.use_instance = yes),
         Row::words("json_version", "1|2", |g, l| {
             let version = l.number::<u8>(1, 2)?;
@@ -363,9 +316,8 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::words("json_dump_file", "<path>", |g, l| dump_file(&mut g.model.dumps.json, l)).bare_is_error(),
         // vrrpd extensions. `@vrrpd control off` hides such a line from keepalived.
         Row::boolean("control", |g, yes| g.model.control = yes),
-        Row::words("control_group", "<group>", |g, l| {
-            g.model.control_group = Some(ControlGroup { name: l.first()?.to_string(), gid: None });
-            Ok(())
+        Row::text("control_group", "<group>", |g, name| {
+            g.model.control_group = Some(ControlGroup { name, gid: None })
         })
         .bare_is_error(),
         Row::boolean("publish_script_output", |g, yes| g.model.publish_script_output = yes),
@@ -400,10 +352,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
             Ok(())
         })
         .bare_is_allowed(),
-        Row::words("config_save_dir", "<directory>", |g, l| {
-            g.model.reload.copies = Some(l.first()?.to_string().into());
-            Ok(())
-        }),
+        Row::text("config_save_dir", "<directory>", |g, path| g.model.reload.copies = Some(path.into())),
         // keepalived's processes read a temporary copy of the configuration. vrrpd's do not.
         Row::unique("tmp_config_directory", "<directory>", |_, _| Ok(())),
         Row::words("iproute_usr_dir", "<directory>", |_, l| {

@@ -6,7 +6,7 @@ use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
 use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, ReceivePolicy};
 use crate::keyword::line::{
-    Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
+    I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
 };
 use crate::keyword::vmac;
 use crate::problem_kind::ProblemKind;
@@ -103,7 +103,7 @@ pub(super) fn delay_after_boot(draft: &mut GlobalDraft, line: &mut Line<'_, '_>)
 
 pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> LineResult {
     let word = line.first()?;
-    let value = number::<i64>(word, i64::from(i32::MIN), i64::from(i32::MAX))?;
+    let value = number::<i64>(word, i64::from(i32::MIN), I32)?;
     let limited = value.clamp(1, 99);
     if limited != value {
         line.adjusted(word.position, format!("must be 1 to 99; {limited} is used instead of {value}"));
@@ -113,7 +113,7 @@ pub(super) fn rt_priority(setting: &mut Option<u8>, line: &mut Line<'_, '_>) -> 
 }
 
 pub(super) fn cpus(setting: &mut Vec<u32>, line: &Line<'_, '_>) -> LineResult {
-    let cpus = line.arguments().iter().map(|word| number(word, 0, i64::from(i32::MAX)));
+    let cpus = line.arguments().iter().map(|word| number(word, 0, I32));
     *setting = cpus.collect::<Result<_, _>>()?;
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::vec::IntoIter;
 
 use crate::invalid_probe::InvalidProbe;
 use crate::keyword::line::{Line, Rejected};
-use crate::keyword::script::{Lexed, located_words};
+use crate::keyword::script::located_words;
 use crate::problem_kind::ProblemKind;
 use crate::text::{Position, Word, is_blank};
 
@@ -26,7 +26,7 @@ impl Arguments {
             return Err(rejected(text.position, InvalidProbe::Brace, None));
         }
         // Comments and braces are recognized by double quotes alone, even escaped ones, so those must pair up too.
-        let (Lexed::Words(words), 0) = (located_words(text), text.matches('"').count() % 2) else {
+        let (Ok(words), 0) = (located_words(text), text.matches('"').count() % 2) else {
             return Err(invalid(text, InvalidProbe::OpenQuote));
         };
         let ends = words.iter().skip(1).map(|(at, _)| *at).chain([text.len()]);

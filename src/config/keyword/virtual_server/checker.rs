@@ -40,52 +40,34 @@ impl<C: Default> Draft<C> {
 impl<C: 'static> Draft<C> {
     /// The timing keywords of periodic health checks.
     pub(super) const SCHEDULE: [Keyword<Self>; 6] = [
-        Keyword::words("retry", "<0-4294967295>", |d: &mut Self, l| {
-            d.schedule.retry = Some(l.number(0, U32)?);
-            Ok(())
-        }),
-        Keyword::words("delay_before_retry", "<seconds>", |d: &mut Self, l| {
-            d.schedule.delay_before_retry = Some(delay(l)?);
-            Ok(())
-        }),
-        Keyword::words("warmup", "<seconds>", |d: &mut Self, l| {
-            d.schedule.warmup = Some(delay(l)?);
-            Ok(())
-        }),
-        Keyword::words("delay_loop", "<seconds>", |d: &mut Self, l| {
-            d.schedule.delay_loop = Some(period(l)?);
-            Ok(())
-        }),
-        Keyword::boolean("alpha", |d: &mut Self, yes| d.schedule.alpha = Some(yes)),
-        Keyword::boolean("log_all_failures", |d: &mut Self, yes| d.schedule.log_all_failures = Some(yes)),
+        Keyword::number("retry", "<0-4294967295>", 0..=U32, |d, n| d.schedule.retry = Some(n)),
+        Keyword::seconds("delay_before_retry", delay, |d, time| d.schedule.delay_before_retry = Some(time)),
+        Keyword::seconds("warmup", delay, |d, time| d.schedule.warmup = Some(time)),
+        Keyword::seconds("delay_loop", period, |d, time| d.schedule.delay_loop = Some(time)),
+        Keyword::boolean("alpha", |d, yes| d.schedule.alpha = Some(yes)),
+        Keyword::boolean("log_all_failures", |d, yes| d.schedule.log_all_failures = Some(yes)),
     ];
 
     /// The connection keywords of network health checks.
     pub(super) const CONNECTION: [Keyword<Self>; 7] = [
         Keyword::words("connect_ip", "<address>", connect_ip),
-        Keyword::words("connect_port", "<1-65535>", |d: &mut Self, l| {
+        Keyword::words("connect_port", "<1-65535>", |d, l| {
             d.connection.port = Some(l.number(1, 65_535)?);
             Ok(())
         }),
         Keyword::words("bindto", "<address>", bindto),
-        Keyword::words("bind_port", "<1-65535>", |d: &mut Self, l| {
+        Keyword::words("bind_port", "<1-65535>", |d, l| {
             d.connection.source_port = Some(l.number(1, 65_535)?);
             Ok(())
         }),
-        Keyword::words("bind_if", "<interface>", |d: &mut Self, l| {
+        Keyword::words("bind_if", "<interface>", |d, l| {
             let word = l.first()?;
             d.connection.interface = IfName::new(word);
             let bad = !word.is_empty() && d.connection.interface.is_none();
             if bad { Err(expected(word, "an interface name of at most 15 characters")) } else { Ok(()) }
         }),
-        Keyword::words("connect_timeout", "<seconds>", |d: &mut Self, l| {
-            d.connection.timeout = Some(timeout(l)?);
-            Ok(())
-        }),
-        Keyword::words("fwmark", "<0-4294967295>", |d: &mut Self, l| {
-            d.connection.fwmark = l.number(0, U32)?;
-            Ok(())
-        }),
+        Keyword::seconds("connect_timeout", timeout, |d, time| d.connection.timeout = Some(time)),
+        Keyword::number("fwmark", "<0-4294967295>", 0..=U32, |d, n| d.connection.fwmark = n),
     ];
 }
 

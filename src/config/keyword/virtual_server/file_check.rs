@@ -3,7 +3,7 @@
 use vrrpd_model::config::virtual_server::{Checker, FileCheck, RealServer};
 
 use crate::context::Context;
-use crate::keyword::line::{Line, LineResult, number};
+use crate::keyword::line::{I32, Line, LineResult, number};
 use crate::keyword::table::{Keyword, Table};
 use crate::keyword::track::undefined;
 use crate::tree::Statement;
@@ -52,7 +52,7 @@ fn track_file(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
 }
 
 fn weight(draft: &mut FileDraft, line: &mut Line<'_, '_>) -> LineResult {
-    draft.weight = Some(number(line.first()?, -i64::from(i32::MAX), i64::from(i32::MAX))?);
+    draft.weight = Some(number(line.first()?, -I32, I32)?);
     draft.reverse = match line.arguments().get(1) {
         None => false,
         Some(word) => match &**word {

@@ -1,12 +1,13 @@
 //! The `HTTP_GET` and `SSL_GET` blocks.
 
-use vrrpd_model::config::virtual_server::{Checker, HttpGet, HttpProtocol, RealServer};
+use vrrpd_model::config::virtual_server::HttpProtocol::{V1_0, V1_0Close, V1_1};
+use vrrpd_model::config::virtual_server::{Checker, HttpGet, RealServer};
 
 use super::checker::{Draft, reachable};
 use super::shared::set_string;
 use super::url::{HTTP_URL, SSL_URL, UrlDraft};
 use crate::context::Context;
-use crate::keyword::line::{Line, LineResult, U32, expected};
+use crate::keyword::line::{Line, LineResult, U32};
 use crate::keyword::table::{Keyword, Table};
 use crate::tree::Statement;
 
@@ -18,11 +19,8 @@ const COMMON: [Row; 5] = [
     Row::words("http_protocol", "1.0|1.0c|1.1", protocol).bare_is_error(),
     Row::boolean("enable_sni", |d, yes| d.check.sni = yes),
     Row::boolean("fast_recovery", |d, yes| d.check.fast_recovery = yes),
-    Row::words("nb_get_retry", "<0-4294967295>", |d, l| {
-        d.schedule.retry = Some(l.number(0, U32)?);
-        Ok(())
-    })
-    .deprecated("use `retry`"),
+    Row::number("nb_get_retry", "<0-4294967295>", 0..=U32, |d, n| d.schedule.retry = Some(n))
+        .deprecated("use `retry`"),
 ];
 
 pub(super) static HTTP_GET: Table<HttpDraft> = Table::new(
@@ -83,12 +81,7 @@ fn url(
 }
 
 fn protocol(draft: &mut HttpDraft, line: &mut Line<'_, '_>) -> LineResult {
-    let word = line.first()?;
-    draft.check.protocol = match &**word {
-        "1.0" => HttpProtocol::V1_0,
-        "1.0c" | "1.0C" => HttpProtocol::V1_0Close,
-        "1.1" => HttpProtocol::V1_1,
-        _ => return Err(expected(word, "1.0, 1.0c or 1.1")),
-    };
+    let versions = [("1.0", V1_0), ("1.0c", V1_0Close), ("1.0C", V1_0Close), ("1.1", V1_1)];
+    draft.check.protocol = line.choice(&versions, "1.0, 1.0c or 1.1")?;
     Ok(())
 }

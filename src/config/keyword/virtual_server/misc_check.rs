@@ -7,8 +7,7 @@ use vrrpd_model::config::{Account, Command};
 
 use super::checker::Draft;
 use crate::context::Context;
-use crate::keyword::line::{Line, LineResult, expected};
-use crate::keyword::script::{Lexed, command};
+use crate::keyword::line::{Line, LineResult};
 use crate::keyword::table::{Keyword, Table};
 use crate::source::KEEPALIVED_MAX_LINE;
 use crate::tree::Statement;
@@ -56,13 +55,10 @@ pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut
 
 /// Parses `misc_path`. The command is one word, so unquoted arguments are dropped.
 fn path(draft: &mut Draft<MiscDraft>, line: &mut Line<'_, '_>) -> LineResult {
-    let rest = line.rest();
-    let Lexed::Words(made) = command(rest) else {
-        return Err(expected(rest, "a command with balanced quotes"));
-    };
+    let made = line.command()?;
     line.warn_of_shell_syntax();
     draft.check.is_too_long = line.rest().len() > KEEPALIVED_MAX_LINE;
-    draft.check.command = made.map(|command| Command { account: None, ..command });
+    draft.check.command = made;
     Ok(())
 }
 

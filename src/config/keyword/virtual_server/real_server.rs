@@ -11,14 +11,14 @@ use super::file_check::FILE_CHECK;
 use super::forwarding::{USAGE, forwarding};
 use super::http_get::{HTTP_GET, SSL_GET};
 use super::misc_check::MISC_CHECK;
-use super::shared::{HasDefaults, Rows, commands, port};
+use super::shared::{HasDefaults, commands, port};
 use super::smtp_check::SMTP_CHECK;
 use super::tcp_check::{PING_CHECK, TCP_CHECK};
 use super::udp_check::UDP_CHECK;
 use super::{bfd_check, dns_check, file_check, http_get, misc_check, smtp_check, tcp_check, udp_check};
 use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
-use crate::keyword::line::{Line, Rejected, U32, plain_address};
+use crate::keyword::line::{I32, Line, Rejected, U32, plain_address};
 use crate::keyword::table::{Keyword, Table};
 use crate::tree::{Statement, Tree};
 
@@ -27,22 +27,13 @@ type Row = Keyword<RealServer>;
 pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
     "virtual_server/real_server",
     &[
-        Row::words("weight", "<0-2147483647>", |d, l| {
-            d.weight = Some(l.number(0, i64::from(i32::MAX))?);
-            Ok(())
-        }),
+        Row::number("weight", "<0-2147483647>", 0..=I32, |d, n| d.weight = Some(n)),
         Row::words("lvs_method", USAGE, |d, l| {
             d.forwarding = Some(forwarding(l)?);
             Ok(())
         }),
-        Row::words("uthreshold", "<0-4294967295>", |d, l| {
-            d.upper_threshold = l.number(0, U32)?;
-            Ok(())
-        }),
-        Row::words("lthreshold", "<0-4294967295>", |d, l| {
-            d.lower_threshold = l.number(0, U32)?;
-            Ok(())
-        }),
+        Row::number("uthreshold", "<0-4294967295>", 0..=U32, |d, n| d.upper_threshold = n),
+        Row::number("lthreshold", "<0-4294967295>", 0..=U32, |d, n| d.lower_threshold = n),
         Row::boolean("inhibit_on_failure", |d, yes| d.defaults.inhibit = Some(yes)),
         Row::boolean("alpha", |d, yes| d.defaults.alpha = Some(yes)),
         Row::script("notify_up", |d, script| d.notify_up = script.map(|script| script.value)),
@@ -59,7 +50,7 @@ pub(super) static REAL_SERVER: Table<RealServer> = Table::new(
         Row::opens("BFD_CHECK", "{ ... }", &BFD_CHECK, bfd_check::open),
     ],
 )
-.sharing(&[&Rows::<RealServer>::DEFAULTS])
+.sharing(&[&RealServer::SHARED_KEYWORDS])
 // Block bodies with scripts are not cached, because a problem with a script is reported at each occurrence.
 .reuse_test(|statements| commands(statements).0.is_empty());
 

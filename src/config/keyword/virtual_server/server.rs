@@ -8,10 +8,10 @@ use vrrpd_model::units::Family;
 use super::forwarding::{USAGE, forwarding};
 use super::real_server;
 use super::real_server::REAL_SERVER;
-use super::shared::{HasDefaults, Rows, commands, port};
+use super::shared::{HasDefaults, commands, port};
 use crate::context::Context;
 use crate::draft::{Draft, Located, ServerDraft};
-use crate::keyword::line::{Line, LineResult, Rejected, U32, expected, number, plain_address};
+use crate::keyword::line::{I32, Line, LineResult, Rejected, U32, expected, number, plain_address};
 use crate::keyword::table::{Keyword, Table};
 use crate::text::Word;
 use crate::tree::Statement;
@@ -64,10 +64,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             d.server.ha_suspend = true;
             d.remember("ha_suspend", at);
         }),
-        Row::words("weight", "<1-2147483647>", |d, l| {
-            d.server.weight = l.number(1, i64::from(i32::MAX))?;
-            Ok(())
-        }),
+        Row::number("weight", "<1-2147483647>", 1..=I32, |d, n| d.server.weight = n),
         Row::words("quorum", "<1-4294967295>", |d, l| {
             d.server.quorum = 1;
             d.remember(l.keyword, l.position());
@@ -104,7 +101,7 @@ pub(in crate::keyword) static VIRTUAL_SERVER: Table<ServerDraft> = Table::new(
             .bare_is_fatal(),
     ],
 )
-.sharing(&[&Rows::<ServerDraft>::DEFAULTS]);
+.sharing(&[&ServerDraft::SHARED_KEYWORDS]);
 
 impl HasDefaults for ServerDraft {
     fn defaults(&mut self) -> &mut Defaults {
@@ -133,12 +130,11 @@ pub(in crate::keyword) fn open(draft: &mut Draft, statement: &Statement, context
         let what = "has no real server and is ignored";
         return context.harmless(statement.position(), "virtual_server", what);
     }
-    let wrong_family = block.sorry.as_ref().is_some_and(|sorry| {
-        let tunnel = matches!(sorry.value.forwarding, Some(Forwarding::Tunnel(_)));
-        let family = Family::of(sorry.value.address);
-        !tunnel && block.server.family.is_some_and(|own| own != family)
-    });
-    if let Some(sorry) = block.sorry.take_if(|_| wrong_family) {
+    let has_wrong_family = |sorry: &SorryServer| {
+        let is_tunneled = matches!(sorry.forwarding, Some(Forwarding::Tunnel(_)));
+        !is_tunneled && block.server.family.is_some_and(|own| own != Family::of(sorry.address))
+    };
+    if let Some(sorry) = block.sorry.take_if(|sorry| has_wrong_family(&sorry.value)) {
         let what = "has a different address family than its virtual server and is ignored";
         context.adjusted(sorry.position, "sorry_server", what);
     }

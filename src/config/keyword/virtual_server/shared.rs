@@ -1,14 +1,13 @@
 //! Value parsers and keyword rows that several virtual server blocks share, and the source positions of their
 //! scripts.
 
-use std::marker::PhantomData;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::Defaults;
 
 use crate::draft::{Commands, Located};
 use crate::keyword::line::{Line, LineResult, Rejected, U32, number};
-use crate::keyword::script::{Lexed, command};
+use crate::keyword::script::command;
 use crate::keyword::table::Keyword;
 use crate::text::Word;
 use crate::tree::Statement;
@@ -16,41 +15,23 @@ use crate::tree::Statement;
 /// Longest delay or timeout accepted in a `virtual_server` block, in microseconds (about 30,000 years).
 const MAX_MICROS: i64 = 999_999_999_999_000_000;
 
-/// Namespace for the keyword rows that several block types share. `D` is the block's settings type.
-pub(super) struct Rows<D>(PhantomData<D>);
-
 /// A `virtual_server` or `real_server` block that is being parsed, whose settings its nested blocks inherit.
-pub(super) trait HasDefaults {
+pub(super) trait HasDefaults: Sized + 'static {
     fn defaults(&mut self) -> &mut Defaults;
-}
 
-impl<D: HasDefaults + 'static> Rows<D> {
     /// The keywords that `virtual_server` and `real_server` share.
-    pub(super) const DEFAULTS: [Keyword<D>; 8] = [
-        Keyword::words("retry", "<1-4294967295>", |d: &mut D, l| {
-            d.defaults().retry = Some(l.number(1, U32)?);
-            Ok(())
-        }),
-        Keyword::words("delay_before_retry", "<seconds>", |d: &mut D, l| {
-            d.defaults().delay_before_retry = Some(delay(l)?);
-            Ok(())
-        }),
-        Keyword::words("warmup", "<seconds>", |d: &mut D, l| {
-            d.defaults().warmup = Some(delay(l)?);
-            Ok(())
-        }),
-        Keyword::words("connect_timeout", "<seconds>", |d: &mut D, l| {
-            d.defaults().connect_timeout = Some(timeout(l)?);
-            Ok(())
-        }),
-        Keyword::words("delay_loop", "<seconds>", |d: &mut D, l| {
-            d.defaults().delay_loop = Some(period(l)?);
-            Ok(())
-        }),
-        Keyword::boolean("smtp_alert", |d: &mut D, yes| d.defaults().smtp_alert = Some(yes)),
-        Keyword::words("virtualhost", "<name>", |d: &mut D, l| set_string(&mut d.defaults().virtualhost, l))
-            .bare_is_error(),
-        Keyword::words("snmp_name", "<name>", |d: &mut D, l| {
+    const SHARED_KEYWORDS: [Keyword<Self>; 8] = [
+        Keyword::number("retry", "<1-4294967295>", 1..=U32, |d, n| d.defaults().retry = Some(n)),
+        Keyword::seconds("delay_before_retry", delay, |d, time| d.defaults().delay_before_retry = Some(time)),
+        Keyword::seconds("warmup", delay, |d, time| d.defaults().warmup = Some(time)),
+        Keyword::seconds("connect_timeout", timeout, |d, time| d.defaults().connect_timeout = Some(time)),
+        Keyword::seconds("delay_loop", period, |d, time| d.defaults().delay_loop = Some(time)),
+        Keyword::boolean("smtp_alert", |d, yes| d.defaults().smtp_alert = Some(yes)),
+        Keyword::words("virtualhost", "<name>", |d: &mut Self, l| {
+            set_string(&mut d.defaults().virtualhost, l)
+        })
+        .bare_is_error(),
+        Keyword::words("snmp_name", "<name>", |d: &mut Self, l| {
             l.at_most(1)?;
             set_string(&mut d.defaults().snmp_name, l)
         })
@@ -104,12 +85,10 @@ pub(super) fn commands(statements: &[Statement]) -> Commands {
 fn collect(statements: &[Statement], found: &mut Vec<Located<Vec<String>>>) {
     for statement in statements {
         if SCRIPT_KEYWORDS.contains(&statement.keyword())
-            && let Lexed::Words(Some(made)) = command(&statement.rest)
+            && let Ok(Some(made)) = command(&statement.rest)
         {
             found.push(Located::new(made.argv, statement.rest.position));
         }
-        if let Some(block) = &statement.block {
-            collect(&block.statements, found);
-        }
+        collect(statement.children(), found);
     }
 }

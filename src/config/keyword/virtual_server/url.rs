@@ -5,7 +5,7 @@ use vrrpd_model::config::virtual_server::Url;
 use super::shared::set_string;
 use crate::keyword::line::{Line, LineResult, expected, number};
 use crate::keyword::number::status_codes;
-use crate::keyword::script::{Lexed, words};
+use crate::keyword::script::words;
 use crate::keyword::table::{Keyword, Table};
 
 type Row = Keyword<UrlDraft>;
@@ -91,9 +91,7 @@ fn status_code(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
 fn regex(draft: &mut UrlDraft, line: &mut Line<'_, '_>) -> LineResult {
     let rest = line.rest();
     let cut_off = rest.chars().rev().take_while(|last| *last == '\\').count() % 2 == 1;
-    let Lexed::Words(words) = words(rest) else {
-        return Err(expected(rest, "a pattern with balanced quotes"));
-    };
+    let words = words(rest).map_err(|_| expected(rest, "a pattern with balanced quotes"))?;
     let (Some(pattern), None, false) = (words.first(), words.get(1), cut_off) else {
         return Err(expected(rest, "one pattern, quoted if it contains spaces, that does not end in \\"));
     };

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use vrrpd_model::config::{NameWish, OwnInterface, OwnKind, VirtualAddress, VrrpInstance};
+use vrrpd_model::config::{NameWish, OwnInterface, OwnKind, VrrpInstance};
 use vrrpd_model::units::{Family, IfName, MacAddr, Vrid};
 
 use super::basics::Basics;
@@ -53,8 +53,8 @@ pub(super) fn resolve(
         context.adjusted(position, "vmac_xmit_base", "is ignored in strict mode");
         draft.vmac_xmit_base = None;
     }
-    let addressless = draft.ipvlan.as_ref().filter(|ipvlan| !ipvlan.value && family == Family::V4);
-    if let Some(position) = addressless.map(|ipvlan| ipvlan.position) {
+    if let Some(position) = draft.ipvlan.filter(|_| family == Family::V4 && options(draft).address.is_none())
+    {
         context.adjusted(position, "use_ipvlan", "needs an address for IPv4; the instance stays in FAULT");
     }
     check_address_vmacs(draft, context);
@@ -62,18 +62,14 @@ pub(super) fn resolve(
 }
 
 /// Reports `use_vmac` on VIPs that the instance's VMAC already covers.
-fn check_address_vmacs(draft: &mut InstanceDraft, context: &mut Context<'_>) {
-    let own = draft.interface.as_ref().map(|interface| interface.value.clone());
-    let vmacs = std::mem::take(&mut draft.address_vmacs);
-    let redundant = |dev: &Option<_>| dev.is_none() || *dev == own;
-    for vmac in vmacs.into_iter().filter(|vmac| redundant(&vmac.value)) {
-        if draft.vmac.is_some() && draft.ipvlan.is_none() {
-            context.adjusted(
-                vmac.position,
-                "use_vmac",
-                "on a VIP is redundant, because it is already set for the instance",
-            );
-        }
+fn check_address_vmacs(draft: &InstanceDraft, context: &mut Context<'_>) {
+    if draft.vmac.is_none() || draft.ipvlan.is_some() {
+        return;
+    }
+    let own = draft.interface.as_ref().map(|interface| &interface.value);
+    for vmac in draft.address_vmacs.iter().filter(|vmac| vmac.value.is_none() || vmac.value.as_ref() == own) {
+        let what = "on a VIP is redundant, because it is already set for the instance";
+        context.adjusted(vmac.position, "use_vmac", what);
     }
 }
 
@@ -104,8 +100,9 @@ fn instance_interface(
     draft.vmac?;
     let parent = draft.interface.as_ref()?.value.clone();
     let OwnInterfaceOptions { name, mac, group, mode, address } = options(draft);
-    let keeps_ipv6 =
-        has_ipv6_vip(draft, |address| address.dev.is_none() || address.dev.as_ref() == Some(&parent));
+    let keeps_ipv6 = draft
+        .vips()
+        .any(|vip| vip.prefix.family() == Family::V6 && vip.dev.as_ref().is_none_or(|dev| *dev == parent));
     let is_vmac = draft.ipvlan.is_none();
     let kind = match is_vmac {
         true => OwnKind::Vmac(mac_address(mac, family, vrid)),
@@ -130,11 +127,6 @@ fn options(draft: &InstanceDraft) -> OwnInterfaceOptions {
     draft.own.as_deref().cloned().unwrap_or_default()
 }
 
-fn has_ipv6_vip(draft: &InstanceDraft, here: impl Fn(&VirtualAddress) -> bool) -> bool {
-    let all = draft.addresses.iter().chain(&draft.excluded);
-    all.map(|placed| &placed.value).any(|address| address.prefix.family() == Family::V6 && here(address))
-}
-
 /// Returns the additional VMAC interfaces for VIPs that have `use_vmac`. There is one per parent interface
 /// and address family, unless the instance's own VMAC already covers that pair.
 fn address_interfaces(
@@ -144,8 +136,7 @@ fn address_interfaces(
     prefix: &str,
 ) -> Vec<OwnInterface> {
     let base = draft.interface.as_ref().map(|interface| interface.value.clone());
-    let all = draft.addresses.iter().chain(&draft.excluded);
-    let requesting = all.map(|placed| &placed.value).filter(|a| a.on_vmac || draft.use_vmac_addr);
+    let requesting = draft.vips().filter(|a| a.on_vmac || draft.use_vmac_addr);
     let parents =
         requesting.filter_map(|a| Some((a.dev.clone().or_else(|| base.clone())?, a.prefix.family())));
     let mut seen: HashSet<(IfName, Family)> = own
@@ -186,12 +177,11 @@ pub(in crate::validate) fn name_all(instances: &mut [Arc<VrrpInstance>], context
 /// Returns the configured MAC address, with the VRID as a missing sixth byte, or else the virtual MAC address
 /// (RFC 9568 §7.3).
 fn mac_address(given: Option<Vec<u8>>, family: Family, vrid: Vrid) -> MacAddr {
-    let given = given.map(|mut bytes| {
-        bytes.resize(6, vrid.get());
-        bytes
-    });
-    let given = given.and_then(|bytes| <[u8; 6]>::try_from(bytes).ok());
-    given.map_or_else(|| OwnInterface::virtual_mac(family, vrid), MacAddr)
+    match given.as_deref() {
+        Some(&[a, b, c, d, e]) => MacAddr([a, b, c, d, e, vrid.get()]),
+        Some(&[a, b, c, d, e, f]) => MacAddr([a, b, c, d, e, f]),
+        _ => OwnInterface::virtual_mac(family, vrid),
+    }
 }
 
 #[cfg(test)]

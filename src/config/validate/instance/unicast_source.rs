@@ -42,10 +42,7 @@ fn check_default_source(
     let (Some(own_addresses), Some(interface)) = (context.host.own_addresses(), &draft.interface) else {
         return;
     };
-    let is_virtual = |address: IpAddr| {
-        let all = draft.addresses.iter().chain(&draft.excluded);
-        all.into_iter().any(|one| one.value.prefix.address() == address)
-    };
+    let is_virtual = |address: IpAddr| draft.vips().any(|vip| vip.prefix.address() == address);
     let count = own_addresses.on(&interface.value, family).filter(|own| !is_virtual(*own)).count();
     if unicast.check_source && count > 1 {
         let what = format!(
