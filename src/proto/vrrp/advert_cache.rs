@@ -3,8 +3,10 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::units::{AdvertInterval, Priority};
+use vrrpd_model::units::AdvertInterval;
 
+use super::election::Election;
+use super::state::Peer;
 use crate::packet::Datagram;
 
 /// The last advert that a backup received, if that advert only restarted the master-down timer. Boxed,
@@ -27,7 +29,7 @@ struct CacheKey {
     destination: IpAddr,
     hop_limit: Option<u8>,
     claimed_len: usize,
-    master: Option<(IpAddr, Priority)>,
+    master: Option<Peer>,
     interval: AdvertInterval,
 }
 
@@ -42,28 +44,18 @@ impl AdvertCache {
     /// Whether `datagram` equals the cached advert, and the instance still has the same master and advert
     /// interval.
     #[inline]
-    pub(super) fn contains(
-        &self,
-        datagram: &Datagram<'_>,
-        master: Option<(IpAddr, Priority)>,
-        interval: AdvertInterval,
-    ) -> bool {
+    pub(super) fn contains(&self, datagram: &Datagram<'_>, election: &Election) -> bool {
         self.0.as_ref().is_some_and(|cached| {
-            cached.key == Some(CacheKey::new(datagram, master, interval))
+            cached.key == Some(CacheKey::new(datagram, election))
                 && datagram.payload == cached.payload
                 && datagram.sealed.is_none()
         })
     }
 
     /// Caches an advert whose only effect was to restart the master-down timer.
-    pub(super) fn store(
-        &mut self,
-        datagram: &Datagram<'_>,
-        master: Option<(IpAddr, Priority)>,
-        interval: AdvertInterval,
-    ) {
+    pub(super) fn store(&mut self, datagram: &Datagram<'_>, election: &Election) {
         let cached = self.0.get_or_insert_default();
-        cached.key = Some(CacheKey::new(datagram, master, interval));
+        cached.key = Some(CacheKey::new(datagram, election));
         cached.payload.clear();
         cached.payload.extend_from_slice(datagram.payload);
     }
@@ -71,8 +63,9 @@ impl AdvertCache {
 
 impl CacheKey {
     #[inline]
-    fn new(datagram: &Datagram<'_>, master: Option<(IpAddr, Priority)>, interval: AdvertInterval) -> Self {
+    fn new(datagram: &Datagram<'_>, election: &Election) -> Self {
         let Datagram { source, destination, hop_limit, claimed_len, .. } = *datagram;
+        let (master, interval) = (election.accepted_master(), election.master_interval());
         Self { source, destination, hop_limit, claimed_len, master, interval }
     }
 }

@@ -81,7 +81,7 @@ impl AdvertCodec {
         }
         let settings = election.settings();
         let authentication = self.authenticator.next(now);
-        let to = |destination, interface, hop_limit| {
+        let to = |destination, hop_limit| {
             Action::Send(Transmission {
                 advert: Advert {
                     vrid: settings.vrid,
@@ -93,17 +93,17 @@ impl AdvertCodec {
                 checksum: checksum_form(settings),
                 source: path.source,
                 destination,
-                interface,
+                interface: path.interface,
                 hop_limit,
                 id: self.id,
             })
         };
         match &settings.transport {
-            Transport::Multicast { group } => out(to(*group, path.interface, Some(255))),
+            Transport::Multicast { group } => out(to(*group, Some(255))),
             Transport::Unicast(unicast) => {
                 let hop_limit = unicast.ttl.or(path.source.is_ipv4().then_some(255));
                 for peer in &unicast.peers {
-                    out(to(peer.address, path.interface, hop_limit));
+                    out(to(peer.address, hop_limit));
                 }
             }
         }
@@ -177,7 +177,7 @@ impl AdvertCodec {
     fn reject(&mut self, from: IpAddr, error: DecodeError, cx: &mut Context<'_>) {
         self.counters.rare().count(error);
         if cx.may_log(PacketMessage::Dropped(error)) {
-            let (name, ours) = (cx.election.name(), cx.election.settings().version());
+            let (name, ours) = (cx.election.name(), cx.settings().version());
             warn!(instance = %name, "{}", Rejected { from, error, ours });
             let rejection = |reason| Action::Reject(Rejection { name: name.clone(), from, reason });
             cx.out.extend(RejectReason::of(error).map(rejection));
@@ -206,7 +206,7 @@ impl AdvertCodec {
     /// Returns whether an advert's sender is acceptable. If not, counts and logs the packet.
     fn check_peer(&mut self, datagram: &Datagram<'_>, freshness: Freshness, cx: &mut Context<'_>) -> bool {
         let from = datagram.source;
-        match peer_error(cx.election.settings(), datagram, freshness) {
+        match peer_error(cx.settings(), datagram, freshness) {
             None => return true,
             Some(PeerError::Unknown) => {
                 self.counters.rare().source_errors += 1;
@@ -252,7 +252,7 @@ impl AdvertCodec {
 /// Logs the mismatches between an advert and the configuration that are tolerated, so that a cluster can
 /// be reconfigured node by node. Returns `true` if there is no mismatch.
 pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &mut Context<'_>) -> bool {
-    let own = cx.election.settings().advert_interval;
+    let own = cx.settings().advert_interval;
     let same_interval = advert.interval == own;
     if !same_interval && cx.may_log(PacketMessage::Interval) {
         info!(
@@ -262,7 +262,7 @@ pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &
         );
     }
     let form_matters = own.version() == Version::V3 && from.is_ipv4();
-    let same_form = !form_matters || advert.form == checksum_form(cx.election.settings());
+    let same_form = !form_matters || advert.form == checksum_form(cx.settings());
     if !same_form && cx.may_log(PacketMessage::ChecksumForm) {
         info!(
             instance = %cx.election.name(), %from, theirs = ?advert.form,
@@ -273,16 +273,15 @@ pub(super) fn check_consistency(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &
 }
 
 fn warn_of_other_addresses(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &Context<'_>) {
-    let (ours, theirs) = (cx.election.settings().addresses.len(), advert.listing.count());
-    let missing =
-        own_addresses(cx.election.settings()).find(|own| advert.listing.iter().all(|theirs| theirs != *own));
+    let (ours, theirs) = (cx.settings().addresses.len(), advert.listing.count());
+    let missing = own_addresses(cx.settings()).find(|own| advert.listing.iter().all(|theirs| theirs != *own));
     let (priority, list) = (advert.priority.byte(), format_addresses(advert.listing.iter()));
     match missing {
         Some(missing) if ours == theirs => warn!(
             instance = %cx.election.name(),
             "ip address associated with VRID {} not present in advert from {from}: {missing}; it has priority \
              {priority} and lists {list}",
-            cx.election.settings().vrid
+            cx.settings().vrid
         ),
         Some(_) | None => warn!(
             instance = %cx.election.name(),

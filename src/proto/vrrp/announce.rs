@@ -1,8 +1,6 @@
 //! The schedule of a master's gratuitous ARP and neighbour advertisements (`garp_master_*`,
 //! `garp_lower_prio_*`).
 
-use std::time::Duration;
-
 use tracing::info;
 use vrrpd_model::config::AnnounceSchedule;
 use vrrpd_model::units::{IfName, Instant};
@@ -10,6 +8,7 @@ use vrrpd_model::units::{IfName, Instant};
 use super::context::Context;
 use super::defence::Defence;
 use super::log_limiter::PacketMessage;
+use super::timing::next_period;
 use super::vips::{Vips, push_announcements};
 use crate::packet::Claim;
 
@@ -35,10 +34,8 @@ impl Bursts {
         Self {
             second: (!schedule.delay.is_zero()).then(|| now + schedule.delay),
             refresh: refreshes.then(|| now + schedule.delay + schedule.refresh),
-            after_lower: None,
             extra: schedule.extra.map(|extra| now + schedule.delay + extra.every),
-            defence: Defence::default(),
-            claims: Defence::default(),
+            ..Self::default()
         }
     }
 
@@ -63,7 +60,7 @@ impl Bursts {
 
     /// Sends the announcements that are due.
     pub(super) fn due(&mut self, cx: &mut Context<'_>) {
-        let schedule = &cx.election.settings().announce;
+        let schedule = &cx.settings().announce;
         let rounds = self.take_due_rounds(cx.now, schedule);
         let is_extra_due = self.take_extra_due(cx.now, schedule);
         let defence_rounds = self.claims.due(cx.now);
@@ -81,7 +78,7 @@ impl Bursts {
 
     /// Announces the VIPs after a lower-priority advert, and schedules the repeat.
     pub(super) fn answer_lower_priority(&mut self, cx: &mut Context<'_>) {
-        let schedule = &cx.election.settings().announce;
+        let schedule = &cx.settings().announce;
         self.after_lower(cx.now, schedule);
         self.repair_caches(schedule.lower_prio_repeat, cx);
     }
@@ -104,7 +101,7 @@ impl Bursts {
     fn take_extra_due(&mut self, now: Instant, schedule: &AnnounceSchedule) -> bool {
         let due = self.extra.filter(|&at| at <= now);
         if let (Some(at), Some(extra)) = (due, schedule.extra) {
-            self.extra = Some(next(at, extra.every, now));
+            self.extra = Some(next_period(at, extra.every, now));
         }
         due.is_some()
     }
@@ -119,22 +116,17 @@ impl Bursts {
             rounds = rounds.saturating_add(schedule.lower_prio_repeat);
         }
         if let Some(at) = self.refresh.filter(|&at| at <= now) {
-            self.refresh = Some(next(at, schedule.refresh, now));
+            self.refresh = Some(next_period(at, schedule.refresh, now));
             rounds = rounds.saturating_add(schedule.refresh_repeat);
         }
         rounds
     }
 }
 
-/// Returns when a periodic announcement is next due: `at + period`, or `now + period` if that has passed.
-fn next(at: Instant, period: Duration, now: Instant) -> Instant {
-    let next = at + period;
-    if next > now { next } else { now + period }
-}
-
 #[cfg(test)]
 mod tests {
     use std::num::NonZeroU32;
+    use std::time::Duration;
 
     use super::*;
 

@@ -1,6 +1,5 @@
 //! The inputs to an instance's election that come from the rest of the host.
 
-use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -103,61 +102,47 @@ pub struct Path {
 }
 
 /// A reason for an instance to be in FAULT.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 pub enum Fault {
+    #[error("interface {0} does not exist")]
     InterfaceMissing(IfName),
     /// The interface is not up and running.
+    #[error("interface {0} is down")]
     InterfaceDown(IfName),
+    #[error("interface {0} does not support multicast")]
     NoMulticast(IfName),
     /// The instance has no source address for its adverts.
+    #[error("no source address for adverts")]
     NoSource,
     /// `unicast_fault_no_peer` is set and no peer is configured.
+    #[error("no unicast peer is configured")]
     NoPeers,
     /// The receive socket could not be opened. An instance that cannot receive adverts must not become
     /// MASTER.
+    #[error("cannot receive adverts, because the socket could not be opened")]
     SocketFailed,
     /// A tracked script with weight 0 failed.
+    #[error("script {0} failed")]
     Script(String),
     /// The value of this tracked file indicates a fault.
+    #[error("tracked file {0} reports a failure")]
     File(String),
     /// A `vrrp_track_process` with weight 0 has too few or too many processes.
+    #[error("tracked process {0} has too few or too many running processes")]
     Process(String),
     /// A tracked `bfd_instance` with weight 0 is down or, with `reverse`, up.
-    Bfd {
-        name: String,
-        up: bool,
-    },
+    #[error("BFD session {name} is {}", if *.up { "up" } else { "down" })]
+    Bfd { name: String, up: bool },
     /// A VIP belongs to a virtual server that IPVS cannot provide. The field is the reason.
+    #[error("IPVS cannot provide the virtual servers: {0}")]
     CannotBalance(Arc<str>),
     /// Another member of the named sync group is in FAULT.
+    #[error("a member of sync group {0} is in FAULT")]
     SyncGroup(Arc<str>),
     /// The configured authentication cannot be used, for example because its key file is missing.
+    #[error("the configured authentication is unusable")]
     AuthenticationUnusable,
     /// A tracked check with probes and weight 0 failed.
+    #[error("check {0} failed")]
     Probes(String),
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::InterfaceMissing(name) => write!(f, "interface {name} does not exist"),
-            Self::InterfaceDown(name) => write!(f, "interface {name} is down"),
-            Self::NoMulticast(name) => write!(f, "interface {name} does not support multicast"),
-            Self::NoSource => f.write_str("no source address for adverts"),
-            Self::NoPeers => f.write_str("no unicast peer is configured"),
-            Self::AuthenticationUnusable => f.write_str("the configured authentication is unusable"),
-            Self::SocketFailed => {
-                f.write_str("cannot receive adverts, because the socket could not be opened")
-            }
-            Self::Script(name) => write!(f, "script {name} failed"),
-            Self::Probes(name) => write!(f, "check {name} failed"),
-            Self::File(name) => write!(f, "tracked file {name} reports a failure"),
-            Self::Process(name) => {
-                write!(f, "tracked process {name} has too few or too many running processes")
-            }
-            Self::Bfd { name, up } => write!(f, "BFD session {name} is {}", if *up { "up" } else { "down" }),
-            Self::CannotBalance(reason) => write!(f, "IPVS cannot provide the virtual servers: {reason}"),
-            Self::SyncGroup(name) => write!(f, "a member of sync group {name} is in FAULT"),
-        }
-    }
 }

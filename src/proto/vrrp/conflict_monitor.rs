@@ -73,7 +73,7 @@ impl ConflictMonitor {
         let timing = if is_silent {
             Timing::SILENT_HOST
         } else {
-            Timing::of_claims(cx.election.settings().advert_interval.duration())
+            Timing::of_claims(cx.settings().advert_interval.duration())
         };
         if let Some(probe) = seen.probe {
             self.conflicts.start_probing(cx.now, what, timing, probe);
@@ -100,7 +100,7 @@ impl ConflictMonitor {
             return;
         }
         // A firewall may deliberately separate two clusters that use the same VRID.
-        if !shares_a_vip(cx.election.settings(), datagram) {
+        if !shares_a_vip(cx.settings(), datagram) {
             return;
         }
         let from = datagram.source;
@@ -118,8 +118,7 @@ impl ConflictMonitor {
         if self.conflicts.suspects(cx.now, |other| other.is_kind_of(what) && !other.has_peer_of(what)) {
             return;
         }
-        let timing =
-            Timing::of_adverts(cx.election.settings().advert_interval.duration(), advert.interval.duration());
+        let timing = Timing::of_adverts(cx.settings().advert_interval.duration(), advert.interval.duration());
         let is_fresh = match advert.freshness {
             Freshness::Sequence(number) => self.conflicts.accept_sequence(cx.now, what, timing, number),
             Freshness::None | Freshness::Stamp(_) => true,
@@ -149,12 +148,12 @@ impl ConflictMonitor {
             }
             _ => Difference::of(error).map(|difference| {
                 // Another cluster with the same VRID is a mismatch, but no VIP is on two nodes.
-                let is_peer = shares_a_vip(cx.election.settings(), datagram);
+                let is_peer = shares_a_vip(cx.settings(), datagram);
                 Conflict::Disagreement(from, if is_peer { difference } else { Difference::Addresses })
             }),
         };
         if let Some(what) = what {
-            self.record_router_conflict(what, stated_interval(datagram), cx);
+            self.record_advert(what, stated_interval(datagram), cx);
         }
     }
 
@@ -165,13 +164,9 @@ impl ConflictMonitor {
         interval: AdvertInterval,
         cx: &mut Context<'_>,
     ) {
-        let is_peer = shares_a_vip(cx.election.settings(), datagram);
+        let is_peer = shares_a_vip(cx.settings(), datagram);
         let difference = if is_peer { Difference::SomeAddresses } else { Difference::Addresses };
-        self.record_router_conflict(
-            Conflict::Disagreement(datagram.source, difference),
-            interval.duration(),
-            cx,
-        );
+        self.record_advert(Conflict::Disagreement(datagram.source, difference), interval.duration(), cx);
     }
 
     /// Records an advert from a second master. Returns when the split brain began, once it is confirmed.
@@ -182,7 +177,7 @@ impl ConflictMonitor {
         cx: &mut Context<'_>,
     ) -> Option<Instant> {
         let what = Conflict::SecondMaster(from, priority);
-        self.record_router_conflict(what, interval.duration(), cx);
+        self.record_advert(what, interval.duration(), cx);
         self.conflicts.confirmed().find(|(_, other)| other.is_kind_of(what)).map(|(since, _)| since)
     }
 
@@ -201,13 +196,8 @@ impl ConflictMonitor {
     }
 
     /// Records a conflicting advert from a router that advertises every `interval`.
-    pub(super) fn record_router_conflict(
-        &mut self,
-        what: Conflict,
-        interval: Duration,
-        cx: &mut Context<'_>,
-    ) {
-        let timing = Timing::of_adverts(cx.election.settings().advert_interval.duration(), interval);
+    pub(super) fn record_advert(&mut self, what: Conflict, interval: Duration, cx: &mut Context<'_>) {
+        let timing = Timing::of_adverts(cx.settings().advert_interval.duration(), interval);
         self.record(what, timing, cx);
     }
 
@@ -219,10 +209,8 @@ impl ConflictMonitor {
         }
         let confirmation = self.conflicts.record(cx.now, what, timing);
         if let Confirmation::New(what) = confirmation {
-            cx.out.push(notice(
-                cx.election,
-                NoticeKind::Conflict { what, state: cx.election.reported_state(), is_over: false },
-            ));
+            let state = cx.election.reported_state();
+            cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: false }));
         }
         confirmation != Confirmation::Pending
     }
@@ -234,10 +222,8 @@ impl ConflictMonitor {
 
     pub(super) fn end(&mut self, is_over: impl Fn(Conflict, Instant) -> bool, cx: &mut Context<'_>) {
         while let Some(what) = self.conflicts.take(&is_over) {
-            cx.out.push(notice(
-                cx.election,
-                NoticeKind::Conflict { what, state: cx.election.reported_state(), is_over: true },
-            ));
+            let state = cx.election.reported_state();
+            cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: true }));
         }
     }
 }

@@ -1,5 +1,6 @@
 //! What the parts of an instance share while they handle one event.
 
+use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::Instant;
 
 use super::action::Action;
@@ -14,7 +15,11 @@ pub(super) struct Context<'a> {
     pub(super) out: &'a mut Vec<Action>,
 }
 
-impl Context<'_> {
+impl<'a> Context<'a> {
+    pub(super) fn settings(&self) -> &'a VrrpInstance {
+        self.election.settings()
+    }
+
     pub(super) fn may_log(&mut self, message: PacketMessage) -> bool {
         self.log_limiter.admit(self.now, message)
     }

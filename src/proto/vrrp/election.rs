@@ -17,7 +17,7 @@ use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
 use super::state::{AdminState, Peer, State};
 use super::switchover_role::SwitchoverRole;
-use super::timing::{arrival_time, lead, stall_threshold};
+use super::timing::{arrival_time, lead, next_period, stall_threshold};
 use crate::packet::{Datagram, ReceivedAdvert};
 
 /// Minimum time between two answers to lower-priority or priority 0 adverts.
@@ -378,9 +378,7 @@ impl Election {
             self.send(now, WirePriority::Is(self.conditions.priority), out);
             out.apply(self, Effect::AddVips);
         } else {
-            let interval = self.settings.advert_interval.duration();
-            let next = master.next_advert + interval;
-            let next = if next > now { next } else { now + interval };
+            let next = next_period(master.next_advert, self.settings.advert_interval.duration(), now);
             self.advertise_until(now, next, out);
         }
     }
@@ -418,7 +416,7 @@ impl Election {
         self.send(now, WirePriority::Is(self.conditions.priority), out);
     }
 
-    /// Sends one advert to the multicast group or to every unicast peer, except during `vrrp_startup_delay`.
+    /// Sends one advert, except during `vrrp_startup_delay`.
     fn send(&self, now: Instant, priority: WirePriority, out: &mut dyn Effects) {
         if !self.is_quiet(now) {
             out.apply(self, Effect::SendAdvert(priority));
@@ -494,7 +492,7 @@ impl Election {
     /// Whether the master at `from` wins the election against this instance (RFC 9568 §6.4.3).
     fn peer_wins(&self, priority: Priority, from: IpAddr) -> bool {
         let ours = self.conditions.priority;
-        let higher_address = || self.conditions.path.as_ref().is_some_and(|path| from > path.source);
+        let higher_address = || self.source().is_some_and(|source| from > source);
         priority > ours || (priority == ours && higher_address())
     }
 
@@ -693,19 +691,19 @@ impl Election {
     }
 
     /// Continues as MASTER after a restart of the VRRP process, or else sends the priority 0 advert that it did not.
+    /// Returns whether the instance continues.
     pub(super) fn resume(
         &mut self,
         now: Instant,
         last_advert: Instant,
         conditions: &InstanceConditions,
         out: &mut dyn Effects,
-    ) {
-        if !conditions.faults.is_empty()
-            || conditions.admin_state == AdminState::Maintenance
-            || self.lacks_lease()
-        {
+    ) -> bool {
+        let is_eligible = conditions.faults.is_empty() && conditions.admin_state != AdminState::Maintenance;
+        if !is_eligible || self.lacks_lease() {
             self.conditions.path = conditions.path.clone();
-            return self.send_release(conditions.release_path, out);
+            self.send_release(conditions.release_path, out);
+            return false;
         }
         self.conditions = conditions.clone();
         if self.is_withheld {
@@ -725,6 +723,7 @@ impl Election {
             out.apply(self, Effect::AddVips);
         }
         out.apply(self, Effect::ReportState);
+        true
     }
 }
 
@@ -789,17 +788,15 @@ impl Election {
     /// It then keeps the VIPs but listens for another master before it advertises again. Returns whether it
     /// is listening.
     fn detect_stall(&mut self, now: Instant) -> bool {
-        let stalls_after = stall_threshold(&self.settings);
         let Phase::Master(master) = &mut self.phase else { return false };
-        let interval = self.settings.advert_interval.duration();
-        if !master.listening && master.since_last_advert(now) > stalls_after {
+        if !master.listening && master.since_last_advert(now) > stall_threshold(&self.settings) {
             warn!(
                 instance = %self.name,
                 silent_ms = master.since_last_advert(now).as_millis(),
                 "this node was stalled; listening for another master before advertising again"
             );
             master.listening = true;
-            master.next_advert = now + interval;
+            master.next_advert = now + self.settings.advert_interval.duration();
         }
         master.listening
     }
@@ -970,10 +967,7 @@ impl Election {
 impl Election {
     /// Withholds the VIPs until [`Self::allow_vips`]: a master removes them but keeps advertising.
     pub fn withhold_vips(&mut self, out: &mut dyn Effects) {
-        if self.is_withheld {
-            return;
-        }
-        if self.is_master() {
+        if self.is_master() && !self.is_withheld {
             out.apply(self, Effect::RemoveVips);
             self.is_withheld = true;
             let is_leaving = matches!(self.switchover_role, SwitchoverRole::Leaving { .. });

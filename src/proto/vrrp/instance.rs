@@ -186,21 +186,18 @@ impl Instance {
         was_elected: bool,
         out: &mut Vec<Action>,
     ) {
-        let was_master = saved.is_some_and(|saved| was_elected || saved.state == State::Master);
-        if was_elected && saved.is_some_and(|saved| saved.state != State::Master) {
-            // The previous VRRP process may have died while it was removing the VIPs.
-            remove_resources(&resources.routing, &resources.addresses, out);
-        }
+        self.notifier.resume(saved);
         if let Some(saved) = saved {
+            if was_elected && saved.state != State::Master {
+                // The previous VRRP process may have died while it was removing the VIPs.
+                remove_resources(&resources.routing, &resources.addresses, out);
+            }
             self.election.inherit(now, saved.state);
             self.codec.authenticator_mut().restore(&saved.replay);
-        }
-        self.notifier.resume(saved);
-        if let Some(saved) = saved.filter(|_| was_master) {
-            self.run_election(now, out, |election, out| {
+            let resume = |election: &mut Election, out: &mut dyn Effects| {
                 election.resume(now, saved.last_advert, &conditions, out)
-            });
-            if self.is_master() {
+            };
+            if (was_elected || saved.state == State::Master) && self.run_election(now, out, resume) {
                 return;
             }
         }
@@ -281,13 +278,11 @@ impl Instance {
     /// Handles a packet for this virtual router. A rejected packet changes no timer and no state.
     pub fn receive(&mut self, now: Instant, datagram: &Datagram<'_>, out: &mut Vec<Action>) {
         self.advert_cache.invalidate();
-        if self.election.is_quiet(now)
-            || self.state() == State::Init
-            || is_looped_back(&self.election, datagram)
-        {
+        let state = self.state();
+        if self.election.is_quiet(now) || state == State::Init || is_looped_back(&self.election, datagram) {
             return;
         }
-        if self.state() == State::Fault {
+        if state == State::Fault {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
@@ -313,11 +308,7 @@ impl Instance {
         let is_accepted =
             self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
         if is_accepted && is_consistent && has_our_addresses && self.codec.authenticator().is_stateless() {
-            self.advert_cache.store(
-                datagram,
-                self.election.accepted_master(),
-                self.election.master_interval(),
-            );
+            self.advert_cache.store(datagram, &self.election);
         }
     }
 
@@ -325,8 +316,7 @@ impl Instance {
     /// does nothing, for any other packet.
     #[inline]
     pub fn receive_repeated(&mut self, now: Instant, datagram: &Datagram<'_>) -> bool {
-        let (master, interval) = (self.election.accepted_master(), self.election.master_interval());
-        if !self.advert_cache.contains(datagram, master, interval) || self.state() != State::Backup {
+        if !self.advert_cache.contains(datagram, &self.election) || self.state() != State::Backup {
             return false;
         }
         self.codec.counters_mut().received += 1;
@@ -361,7 +351,7 @@ impl Instance {
         out: &mut Vec<Action>,
     ) {
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-        self.monitor.record_router_conflict(what, interval, cx);
+        self.monitor.record_advert(what, interval, cx);
     }
 
     /// Handles a clock jump of length `time`, which may have been a pause of the machine. If peers would have
@@ -369,7 +359,7 @@ impl Instance {
     pub fn handle_clock_jump(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
         if self.is_master() && time > min_peer_timeout(self.settings()) && !self.election.is_stalled(now) {
             let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-            self.bursts.repair_caches(self.election.settings().announce.repeat.get(), cx);
+            self.bursts.repair_caches(cx.settings().announce.repeat.get(), cx);
         }
     }
 

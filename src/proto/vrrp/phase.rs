@@ -1,11 +1,11 @@
 //! The states of an instance, each with the data and timers that exist only in that state.
 
-use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::units::{Instant, Priority};
+use vrrpd_model::units::Instant;
 
 use super::advert_watch::AdvertWatch;
+use super::state::Peer;
 
 /// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
 /// therefore cannot fire.
@@ -31,7 +31,7 @@ pub(super) struct Backup {
     /// Whether the master-down timer has already been extended once, because this process woke up late.
     pub(super) is_extended: bool,
     /// The address and priority of a lower-priority master whose adverts this backup discards in order to preempt it.
-    pub(super) lower_master: Option<(IpAddr, Priority)>,
+    pub(super) lower_master: Option<Peer>,
     /// When this backup considers a lower-priority master dead, unless another advert arrives from it.
     pub(super) lower_master_until: Option<Instant>,
 }

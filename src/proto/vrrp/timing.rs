@@ -29,6 +29,12 @@ pub(super) fn arrival_time(now: Instant, waited: Duration, interval: AdvertInter
     if waited < interval.duration() { now - waited } else { now }
 }
 
+/// Returns when a periodic timer that was due `at` is next due: `at + period`, or `now + period` if that has passed.
+pub(super) fn next_period(at: Instant, period: Duration, now: Instant) -> Instant {
+    let next = at + period;
+    if next > now { next } else { now + period }
+}
+
 /// Returns how early an instance sends its next advert, so that it does not queue behind the `groups` batches of
 /// adverts that are due at the same time. The result is less than half of the advert interval.
 pub(super) fn lead(groups: usize, interval: Duration) -> Duration {

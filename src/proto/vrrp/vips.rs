@@ -25,11 +25,8 @@ pub struct Vips<'a> {
 impl<'a> Vips<'a> {
     pub(super) fn of(election: &'a Election) -> Self {
         let path = election.conditions().path.as_ref();
-        Self {
-            settings: election.settings(),
-            path,
-            held: path.filter(|_| election.reported_state() == State::Master),
-        }
+        let held = path.filter(|_| election.reported_state() == State::Master);
+        Self { settings: election.settings(), path, held }
     }
 
     pub(super) fn held_path(self) -> Option<&'a Path> {
@@ -128,7 +125,7 @@ impl<'a> Vips<'a> {
         self.announce_again(out);
     }
 
-    /// Removes the VIPs, routes and rules of a master. The caller enters the next state.
+    /// Removes the VIPs, routes and rules of a master, even if they are withheld.
     pub(super) fn withdraw(self, out: &mut Vec<Action>) {
         debug!(instance = %self.settings.name, "removing VIPs.");
         if let Some(path) = self.path {
