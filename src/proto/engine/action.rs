@@ -52,7 +52,7 @@ pub enum Action {
     /// started. Skipped if the kernel does not have the VIP.
     AnnounceReady(Announcement),
     /// Rebuild the socket filter that selects other hosts' ARP packets and neighbour advertisements. The set
-    /// of watched VIPs ([`super::Engine::watched`]) has changed although no address was added or removed.
+    /// of watched VIPs ([`super::EngineView::watched`]) has changed although no address was added or removed.
     RefreshClaimFilter,
     /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),

@@ -139,16 +139,15 @@ fn describe_leader(leader: &Instance, cause: &str) -> String {
 }
 
 fn describe_faults(of: &Circumstances<'_>) -> String {
-    if let ([Fault::SyncGroup(_)], Some((member, host))) =
-        (&of.instance.election().conditions().faults[..], &of.failed_member)
-    {
+    let own = &of.instance.election().conditions().faults[..];
+    if let ([Fault::SyncGroup(_)], Some((member, host))) = (own, &of.failed_member) {
         let faults = assess::assess(member, false, host).faults;
         if !faults.is_empty() {
             let cause = join(faults.iter().map(|fault| describe_failure(fault, host)));
             return format!("sync group member {} entered {}: {cause}", member.name, State::Fault);
         }
     }
-    join(of.instance.election().conditions().faults.iter().map(|fault| describe_failure(fault, &of.host)))
+    join(own.iter().map(|fault| describe_failure(fault, &of.host)))
 }
 
 /// Describes why a master has stopped its services. It does so before it enters FAULT or yields to another node.

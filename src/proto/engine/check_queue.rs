@@ -74,7 +74,7 @@ impl CheckQueue {
 
     /// Returns the index of the next track script that is due at `now`, and whether the concurrency limit delayed it.
     pub(super) fn next(&mut self, now: Instant) -> Option<(usize, bool)> {
-        if let Some((slot, _)) = self.running.first().filter(|(_, at)| *at <= now) {
+        if let Some(slot) = self.running.due(now) {
             return Some((slot, false));
         }
         let (slot, due) = self.schedule.first()?;

@@ -35,6 +35,9 @@ use crate::vrrp::{
     NoticeKind, ResumeState, State, StepDown, SwitchoverRole,
 };
 
+/// A method of [`Election`] that may change its state.
+type Transition = fn(&mut Election, Instant, &mut dyn Effects);
+
 /// The rest of the engine during one event, and the list that receives its actions.
 pub(super) struct Environment<'a> {
     pub(super) now: Instant,
@@ -123,7 +126,7 @@ impl Elections {
             }
         }
         if after.0 == State::Fault {
-            self.causes.record_faults(id, self.instances[slot].election().conditions().faults.as_slice());
+            self.causes.record_faults(id, &self.instances[slot].election().conditions().faults);
         }
         cx.operator.commands_mut().touch(id);
         self.forward_actions(id, cx);
@@ -131,14 +134,26 @@ impl Elections {
     }
 
     /// Like [`Self::run_instance`], for the instance's election.
-    pub(super) fn run_election(
+    fn run_election(
         &mut self,
         slot: usize,
         cx: &mut Environment<'_>,
-        act: impl FnOnce(&mut Election, &mut dyn Effects),
+        act: impl FnOnce(&mut Election, Instant, &mut dyn Effects),
     ) {
         let now = cx.now;
-        self.run_instance(slot, cx, |instance, out| instance.run_election(now, out, act));
+        self.run_instance(slot, cx, |instance, out| {
+            instance.run_election(now, out, |election, out| act(election, now, out))
+        });
+    }
+
+    /// Makes the members of one sync group, or a single instance, perform `transition`, and then notifies the group.
+    fn run_together(&mut self, slots: &[usize], cx: &mut Environment<'_>, transition: Transition) {
+        for slot in slots {
+            self.run_election(*slot, cx, transition);
+        }
+        if let Some(slot) = slots.first() {
+            self.notify_group(*slot, cx.out);
+        }
     }
 
     /// Adds the root cause to the buffered notification of the state change that an instance has just made.
@@ -192,18 +207,16 @@ impl Elections {
         if !self.groups.is_member(slot) {
             return;
         }
-        let instance = &self.instances[slot];
-        let has_left = was_master && instance.state() == State::Backup;
+        let election = self.instances[slot].election();
+        let has_left = was_master && election.state() == State::Backup;
         // A member that a reload added runs its own election, and may find a master while its group is MASTER.
-        if has_left
-            || (instance.election().follows_a_master() && self.groups.has_master(slot, &self.instances))
-        {
+        if has_left || (election.follows_a_master() && self.groups.has_master(slot, &self.instances)) {
             for sibling in self.groups.siblings(slot) {
                 if self.instances[sibling].is_master() {
-                    self.run_election(sibling, cx, |election, out| election.step_down(now, how, out));
+                    self.run_election(sibling, cx, |election, now, out| election.step_down(now, how, out));
                 }
             }
-            self.groups.notify(slot, &self.instances, cx.out);
+            self.notify_group(slot, cx.out);
         } else if cx.out[first..].iter().any(is_lower_priority_notice) {
             for sibling in self.groups.siblings(slot) {
                 self.run_instance(sibling, cx, |instance, out| {
@@ -244,15 +257,15 @@ impl Elections {
         let siblings = self.groups.siblings(slot);
         let is_ready = |sibling: &Instance| sibling.is_master() || sibling.election().is_ready_to_claim();
         if !siblings.iter().all(|sibling| is_ready(&self.instances[*sibling])) {
-            return self.run_election(slot, cx, |election, _| election.wait_for_group(now));
+            return self.run_election(slot, cx, |election, now, _| election.wait_for_group(now));
         }
         if election.lacks_lease() {
-            return self.run_election(slot, cx, |election, _| election.wait_for_lease(now));
+            return self.run_election(slot, cx, |election, now, _| election.wait_for_lease(now));
         }
         for member in std::iter::once(slot).chain(siblings) {
-            self.run_election(member, cx, |election, out| election.claim(now, out));
+            self.run_election(member, cx, Election::claim);
         }
-        self.groups.notify(slot, &self.instances, cx.out);
+        self.notify_group(slot, cx.out);
     }
 
     /// Sends the announcements that the rate limit has postponed until now.
@@ -344,9 +357,8 @@ impl Elections {
         cx: &mut Environment<'_>,
     ) {
         let now = cx.now;
-        let Some(name) = cx.host.interfaces().by_index(interface).map(|link| link.name.clone()) else {
-            return;
-        };
+        let Some(link) = cx.host.interfaces().by_index(interface) else { return };
+        let name = link.name.clone();
         // The index has only one instance for each VIP, but instances on different links may share one.
         let others = cx.index.on_interface(&name).iter().copied();
         let found = cx.index.with_vip(received.claim.address).into_iter().chain(others).find_map(|slot| {
@@ -429,7 +441,7 @@ impl Elections {
             for sibling in self.groups.siblings(slot) {
                 self.apply_conditions(sibling, self.assessor(cx).assess(sibling), cx);
             }
-            self.groups.notify(slot, &self.instances, cx.out);
+            self.notify_group(slot, cx.out);
         }
     }
 
@@ -487,18 +499,16 @@ impl Elections {
 
     /// Ends the hold of an instance and its sync group if the master's priority has fallen since the switchover.
     fn review_hold(&mut self, slot: usize, cx: &mut Environment<'_>) {
-        let instance = &self.instances[slot];
+        let (id, election) = (self.instances.id(slot), self.instances[slot].election());
         // A switchover in progress judges the peer itself.
-        if cx.operator.admin().is_empty() || instance.election().switchover_role() != SwitchoverRole::Idle {
+        if cx.operator.admin().is_empty() || election.switchover_role() != SwitchoverRole::Idle {
             return;
         }
-        let Some((master, priority)) = instance.election().master() else { return };
-        let Some(before) =
-            cx.operator.admin_mut().record_master(self.instances.id(slot), instance.settings(), priority)
-        else {
+        let Some((master, priority)) = election.master() else { return };
+        let Some(before) = cx.operator.admin_mut().record_master(id, election.settings(), priority) else {
             return;
         };
-        let name = &instance.settings().name;
+        let name = &election.settings().name;
         info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
         for member in self.groups.siblings(slot).into_iter().chain([slot]) {
             cx.operator.admin_mut().end_hold(self.instances.id(member));
@@ -518,12 +528,11 @@ impl Elections {
             self.reassess_without_group(*slot, cx);
         }
         for slot in affected {
-            self.groups.notify(slot, &self.instances, cx.out);
+            self.notify_group(slot, cx.out);
         }
     }
 
     pub(super) fn apply_command_effect(&mut self, effect: CommandEffect, cx: &mut Environment<'_>) {
-        let now = cx.now;
         match effect {
             CommandEffect::SetState(slots, state) => {
                 for slot in &slots {
@@ -531,31 +540,17 @@ impl Elections {
                 }
                 self.apply_admin_states(&slots, cx);
             }
-            CommandEffect::HandOver(slots) => {
-                for slot in &slots {
-                    self.run_election(*slot, cx, |election, out| election.hand_over(now, out));
-                }
-                if let Some(slot) = slots.first() {
-                    self.groups.notify(*slot, &self.instances, cx.out);
-                }
-            }
+            CommandEffect::HandOver(slots) => self.run_together(&slots, cx, Election::hand_over),
             CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
                 self.instances[slot].set_switchover_role(switchover_role);
                 self.review_hold(slot, cx);
             }
-            CommandEffect::Reclaim(slots) => {
-                for slot in &slots {
-                    self.run_election(*slot, cx, |election, out| election.reclaim(now, out));
-                }
-                if let Some(slot) = slots.first() {
-                    self.groups.notify(*slot, &self.instances, cx.out);
-                }
-            }
+            CommandEffect::Reclaim(slots) => self.run_together(&slots, cx, Election::reclaim),
             CommandEffect::Announce(slot) => {
                 self.run_instance(slot, cx, |instance, out| instance.vips().announce_again(out));
             }
             CommandEffect::DeferToBackups(slot) => {
-                self.run_election(slot, cx, |election, _| election.defer_to_other_backups());
+                self.run_election(slot, cx, |election, _, _| election.defer_to_other_backups());
             }
             CommandEffect::RefreshClaimFilter => cx.out.push(Action::RefreshClaimFilter),
         }
@@ -568,21 +563,16 @@ impl Elections {
         command: MemberCommand,
         cx: &mut Environment<'_>,
     ) {
-        let now = cx.now;
         match command {
-            MemberCommand::Claim => self.run_election(slot, cx, |one, out| one.claim(now, out)),
+            MemberCommand::Claim => self.run_election(slot, cx, Election::claim),
             MemberCommand::Refresh => self.run_instance(slot, cx, |_, _| {}),
-            MemberCommand::LoseLease => {
-                self.run_election(slot, cx, |one, out| one.leave_without_lease(now, out))
-            }
+            MemberCommand::LoseLease => self.run_election(slot, cx, Election::leave_without_lease),
             MemberCommand::YieldTo(peer, priority) => {
-                self.run_election(slot, cx, |one, out| one.yield_lease_to(now, (peer, priority), out))
+                self.run_election(slot, cx, |one, now, out| one.yield_lease_to(now, (peer, priority), out))
             }
-            MemberCommand::Resign => {
-                self.run_election(slot, cx, |one, out| one.resign_for_services(now, out))
-            }
-            MemberCommand::AllowVips => self.run_election(slot, cx, Election::allow_vips),
-            MemberCommand::WithholdVips => self.run_election(slot, cx, Election::withhold_vips),
+            MemberCommand::Resign => self.run_election(slot, cx, Election::resign_for_services),
+            MemberCommand::AllowVips => self.run_election(slot, cx, |one, _, out| one.allow_vips(out)),
+            MemberCommand::WithholdVips => self.run_election(slot, cx, |one, _, out| one.withhold_vips(out)),
             MemberCommand::ReapplyVips => {
                 self.run_instance(slot, cx, |one, out| one.vips().reapply_vips(out))
             }
@@ -667,7 +657,7 @@ impl Elections {
                 self.instances[slot].mark_from_reload();
                 self.start_instance(slot, None, cx);
             }
-            ReloadStep::NotifyGroups => self.groups.notify_all(&self.instances, cx.out),
+            ReloadStep::NotifyGroups => self.notify_all_groups(cx.out),
             ReloadStep::RemoveInterface(interface) => cx.out.push(Action::RemoveInterface(interface)),
         }
     }

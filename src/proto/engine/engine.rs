@@ -22,7 +22,7 @@ use super::host::HostState;
 use super::index::Index;
 use super::instance_ref::InstanceRef;
 use super::instances::Removed;
-use super::operator::Operator;
+use super::operator::{Operator, TakeoverView};
 use super::own_interfaces::OwnInterfaces;
 use super::reconfiguration::vips_ahead_of;
 use super::reload::{ReloadPlan, ReloadStep};
@@ -167,8 +167,8 @@ impl Engine {
         self.elections.instances_mut().take_changed()
     }
 
-    /// Whether [`Self::take_first_successes`], [`Self::take_replies`], [`Self::take_admin_states`] or [`Self::take_unmanaged`] has
-    /// anything to return.
+    /// Whether [`Self::take_first_successes`], [`Self::take_replies`], [`Self::take_admin_states`] or
+    /// [`Self::take_unmanaged`] has anything to return.
     pub fn has_updates(&self) -> bool {
         self.tracking.has_first_successes() || self.operator.has_updates()
     }
@@ -265,11 +265,8 @@ impl Engine {
             Event::Claimed(interface, received) => {
                 self.with_elections(now, out, |all, cx| all.defend_vip(interface, &received, cx));
                 if received.kind != ClaimKind::Probe {
-                    self.operator.commands_mut().record_announcement(
-                        interface,
-                        &received,
-                        self.elections.instances(),
-                    );
+                    let instances = self.elections.instances();
+                    self.operator.commands_mut().record_announcement(interface, &received, instances);
                 }
             }
             Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, false, out),
@@ -436,13 +433,10 @@ impl Engine {
 
     /// Creates the VMAC and ipvlan interfaces that the next start or reload needs.
     fn prepare_interfaces(&self, wanted: &[OwnInterface], out: &mut Vec<Action>) {
-        match self.stage {
-            // Before the start no interface is in use, so all of them may be changed.
-            Stage::Gathering => OwnInterfaces::default().prepare(wanted, self.host.interfaces(), out),
-            Stage::Running | Stage::Stopped => {
-                self.host.own_interfaces().prepare(wanted, self.host.interfaces(), out)
-            }
-        }
+        // Before the start no interface is in use, so all of them may be changed.
+        let none = OwnInterfaces::default();
+        let in_use = if self.stage == Stage::Gathering { &none } else { self.host.own_interfaces() };
+        in_use.prepare(wanted, self.host.interfaces(), out);
     }
 
     /// Starts every instance, in the state that the previous VRRP process left if there was one.
@@ -459,12 +453,7 @@ impl Engine {
             leases,
             is_stopping,
         } = resume;
-        self.operator.admin_mut().restore(
-            admin_states,
-            &self.model,
-            self.elections.instances(),
-            self.elections.groups(),
-        );
+        self.restore_admin_states(admin_states);
         self.operator.services_mut().restore(unmanaged.clone());
         self.tracking.resume_checks(checks);
         self.elections.groups_mut().resume(groups);
@@ -484,7 +473,6 @@ impl Engine {
             .instances()
             .map(|instance| by_key.get_mut(&instance.settings().key())?.pop_front())
             .collect();
-        let was_master = |slot: usize| previous[slot].is_some_and(|saved| saved.state == State::Master);
 
         let model = self.model.clone();
         self.run_coordinator(now, out, |coordinator, cx| {
@@ -492,8 +480,8 @@ impl Engine {
         });
         self.elections.withhold_vips(now, &self.takeovers);
         self.operator.services_mut().apply_unmanaged(&mut self.takeovers);
-        for slot in 0..self.elections.instances().len() {
-            if was_master(slot) || self.takeovers.is_resuming(slot) {
+        for (slot, saved) in previous.iter().enumerate() {
+            if saved.is_some_and(|saved| saved.state == State::Master) || self.takeovers.is_resuming(slot) {
                 self.tracking.assume_no_faults(slot);
             }
         }
@@ -504,20 +492,20 @@ impl Engine {
     /// Switches to `model`. An instance that both configurations have keeps its state and misses no advert.
     fn begin_reload(&mut self, now: Instant, model: Model, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
-        let admin_states = self.operator.admin_mut().before_reload(&self.model, self.elections.instances());
+        let admin_states = self.operator.admin().before_reload(&self.model, self.elections.instances());
         let (removed, removed_interfaces) = self.configure(now, model, out);
-        self.operator.admin_mut().restore(
-            &admin_states,
-            &self.model,
-            self.elections.instances(),
-            self.elections.groups(),
-        );
+        self.restore_admin_states(&admin_states);
         self.operator.services_mut().apply_unmanaged(&mut self.takeovers);
         self.elections.withhold_vips(now, &self.takeovers);
         self.run_coordinator(now, out, |takeovers, cx| takeovers.reapply_leases(cx));
         self.with_elections(now, out, |all, cx| all.assess_groups(cx));
         self.reload = ReloadPlan::new(&self.model, self.elections.instances(), removed, removed_interfaces);
         self.continue_reload(now, out);
+    }
+
+    fn restore_admin_states(&mut self, saved: &[(InstanceRef, AdminOverride)]) {
+        let Self { model, elections, operator, .. } = self;
+        operator.admin_mut().restore(saved, model, elections.instances(), elections.groups());
     }
 
     fn continue_reload(&mut self, now: Instant, out: &mut Vec<Action>) {
@@ -740,8 +728,7 @@ impl Engine {
         for slot in self.elections.masters() {
             self.with_elections(now, out, |all, cx| {
                 all.run_member(slot, StepDown::Silent, cx, |instance, out| {
-                    instance
-                        .run_election(now, out, |election, out| election.handle_suspend(now, duration, out))
+                    instance.run_election(now, out, |one, out| one.handle_suspend(now, duration, out))
                 })
             });
         }
@@ -825,9 +812,8 @@ impl Engine {
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Coordinator, &mut Context<'_>) -> T,
     ) -> T {
-        let view = self
-            .operator
-            .takeover_view(self.elections.instances(), self.unix_at_zero + now.since(Instant::ZERO));
+        let unix_time = self.unix_at_zero + now.since(Instant::ZERO);
+        let view = TakeoverView::new(self.elections.instances(), &self.operator, unix_time);
         let mut cx = Context { now, view: &view, effects: Vec::new() };
         let result = act(&mut self.takeovers, &mut cx);
         for effect in cx.effects {
@@ -837,6 +823,7 @@ impl Engine {
     }
 
     fn apply_takeover_effect(&mut self, now: Instant, effect: TakeoverEffect, out: &mut Vec<Action>) {
+        let instances = self.elections.instances_mut();
         match effect {
             TakeoverEffect::Service(call) => out.push(Action::Service(call)),
             TakeoverEffect::Fence(call) => out.push(Action::Fence(call)),
@@ -844,19 +831,14 @@ impl Engine {
             TakeoverEffect::Expire(id, at) => out.push(Action::Expire(id, at)),
             TakeoverEffect::AnnounceReady(vip) => out.push(Action::AnnounceReady(vip)),
             TakeoverEffect::SetLease { slot, is_valid, is_without_etcd } => {
-                self.elections.instances_mut()[slot]
-                    .election_mut()
-                    .lease_mut()
-                    .set(is_valid, is_without_etcd);
-                self.elections.instances_mut().reschedule(slot);
+                instances[slot].election_mut().lease_mut().set(is_valid, is_without_etcd);
+                instances.reschedule(slot);
             }
             TakeoverEffect::ClearLease(slot) => {
-                *self.elections.instances_mut()[slot].election_mut().lease_mut() = LeaseStatus::Unneeded;
-                self.elections.instances_mut().reschedule(slot);
+                *instances[slot].election_mut().lease_mut() = LeaseStatus::Unneeded;
+                instances.reschedule(slot);
             }
-            TakeoverEffect::ClearDoubt(slot) => {
-                self.elections.instances_mut()[slot].election_mut().lease_mut().set_doubted(false)
-            }
+            TakeoverEffect::ClearDoubt(slot) => instances[slot].election_mut().lease_mut().set_doubted(false),
             TakeoverEffect::Member(slot, command) => {
                 self.with_elections(now, out, |all, cx| all.run_member_command(slot, command, cx));
             }
@@ -955,12 +937,8 @@ impl Engine {
     }
 
     fn commands_and_view(&mut self) -> (&mut Commands, CommandView<'_>) {
-        self.operator.commands_and_view(
-            &self.model,
-            self.elections.instances(),
-            self.elections.groups(),
-            &self.takeovers,
-        )
+        let Self { model, elections, operator, takeovers, .. } = self;
+        operator.commands_and_view(model, elections.instances(), elections.groups(), takeovers)
     }
 
     /// Calls `act` on the operator commands in progress, with read access to the engine, then applies the

@@ -29,8 +29,8 @@ pub enum Event<'a> {
     Due,
     /// A VRRP packet was received. All queued packets must be passed before any [`Event::Due`].
     Packet(Listen, Datagram<'a>),
-    /// A packet that matches [`super::Engine::taps`] entered the host on the given interface. It may or may not have
-    /// been delivered as an [`Event::Packet`] too.
+    /// A packet that matches [`super::EngineView::taps`] entered the host on the given interface. It may or may not
+    /// have been delivered as an [`Event::Packet`] too.
     Tapped(IfIndex, Datagram<'a>),
     /// An interface was discovered or has changed.
     Link(Link),
@@ -45,7 +45,7 @@ pub enum Event<'a> {
     /// The kernel deleted a secondary address together with the primary address of its subnet.
     SecondaryGone(LinkAddress),
     /// Another host on the given interface sent ARP or a neighbour advertisement for an address in
-    /// [`super::Engine::watched`].
+    /// [`super::EngineView::watched`].
     Claimed(IfIndex, ReceivedClaim),
     /// Another program or the kernel deleted a tracked route or rule that the engine had added.
     RoutingGone(Box<Routing>),
@@ -57,7 +57,7 @@ pub enum Event<'a> {
     ScriptPostponed(ScriptId),
     /// A run of a `vrrp_script` has ended. The last field is the output, as in [`crate::track::RunResult`].
     ScriptEnded(ScriptId, Outcome, Option<Arc<str>>),
-    /// Results of the checks in [`super::Engine::probed_checks`], oldest first.
+    /// Results of the checks in [`super::EngineView::probed_checks`], oldest first.
     Probed(Vec<(ScriptId, RunResult)>),
     /// The checker process should now be running all probes. A check without results fails as "not run".
     ProbesExpected,

@@ -151,9 +151,6 @@ impl HostState {
 
     /// Returns the links whose delay has ended, in their new state.
     pub(super) fn take_delayed_links(&mut self, now: Instant) -> Vec<Link> {
-        if self.link_delays.deadline().is_none_or(|at| at > now) {
-            return Vec::new();
-        }
         let links =
             self.link_delays.take_due(now).into_iter().filter_map(|name| self.interfaces.by_name(&name));
         links.map(|link| Link { up: !link.up, ..link.clone() }).collect()

@@ -90,11 +90,8 @@ pub(super) type Removed = (InstanceId, Instance, Option<Listen>);
 impl Entry {
     #[inline]
     fn deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[
-            self.instance.deadline(),
-            self.instance.conflict_deadline(),
-            self.listen_retry_at,
-        ])
+        let Self { instance, listen_retry_at, .. } = self;
+        Instant::earliest(&[instance.deadline(), instance.conflict_deadline(), *listen_retry_at])
     }
 }
 
@@ -241,16 +238,12 @@ impl Instances {
         for entry in removed {
             self.former.record_state(&entry.instance.settings().name, State::Init);
         }
-        for (entry, _) in &renamed {
-            self.former
-                .record_state(&entry.instance.settings().name, entry.instance.notifier().notified_state());
+        for (Entry { instance, .. }, _) in &renamed {
+            self.former.record_state(&instance.settings().name, instance.notifier().notified_state());
         }
         for (entry, new) in renamed {
-            if self
-                .former
-                .take_state(&new.name)
-                .is_some_and(|state| state != entry.instance.notifier().notified_state())
-            {
+            let notified = entry.instance.notifier().notified_state();
+            if self.former.take_state(&new.name).is_some_and(|state| state != notified) {
                 entry.instance.renotify();
             }
         }
@@ -262,7 +255,7 @@ impl Instances {
         self.timers.first().map(|(_, at)| at)
     }
 
-    /// Returns the [`Instance::pause_check`] of the instance with the earliest timer.
+    /// Returns the [`crate::vrrp::Election::pause_check`] of the instance with the earliest timer.
     pub(super) fn pause_check(&self) -> Option<Instant> {
         self.timers.first().and_then(|(slot, _)| self[slot].election().pause_check())
     }

@@ -79,22 +79,19 @@ impl Operator {
     ) -> (&'a mut Commands, CommandView<'a>) {
         (&mut self.commands, CommandView { model, instances, groups, admin: &self.admin, takeovers })
     }
-
-    pub(super) fn takeover_view<'a>(
-        &'a self,
-        instances: &'a Instances,
-        unix_time: Duration,
-    ) -> TakeoverView<'a> {
-        TakeoverView { instances, admin: &self.admin, commands: &self.commands, unix_time }
-    }
 }
 
 /// The instances and the commands that move them, as the coordinator of the `vrrp_takeover` blocks sees them.
 pub(super) struct TakeoverView<'a> {
     instances: &'a Instances,
-    admin: &'a AdminStates,
-    commands: &'a Commands,
+    operator: &'a Operator,
     unix_time: Duration,
+}
+
+impl<'a> TakeoverView<'a> {
+    pub(super) fn new(instances: &'a Instances, operator: &'a Operator, unix_time: Duration) -> Self {
+        Self { instances, operator, unix_time }
+    }
 }
 
 impl InstanceView for TakeoverView<'_> {
@@ -111,19 +108,19 @@ impl InstanceView for TakeoverView<'_> {
     }
 
     fn is_in_maintenance(&self, slot: usize) -> bool {
-        self.admin.state(self.id(slot)) == AdminState::Maintenance
+        self.operator.admin.state(self.id(slot)) == AdminState::Maintenance
     }
 
     fn is_moving_away(&self, slot: usize) -> bool {
-        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_stopping())
+        self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_stopping())
     }
 
     fn is_forced_away(&self, slot: usize) -> bool {
-        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_forcing_stop())
+        self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_forcing_stop())
     }
 
     fn is_moving_back(&self, slot: usize) -> bool {
-        self.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_returning())
+        self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_returning())
     }
 
     fn unix_time(&self) -> Duration {

@@ -11,7 +11,7 @@ use crate::vrrp::{ResumeState, State};
 
 /// Everything from which an engine resumes the work of a previous one. The default is a first start.
 ///
-/// The daemon and [`Engine::save`](super::Engine::save), which the simulator uses, both list every field, so that
+/// The daemon and [`super::EngineView::save`], which the simulator uses, both list every field, so that
 /// neither compiles without a new one.
 #[derive(Clone, Debug, Default)]
 pub struct Resume {

@@ -111,18 +111,19 @@ impl InstanceStatus {
     /// Returns the status of an instance that entered its state at `since`, without service, lease and
     /// fencing details.
     pub(super) fn of(instance: &Instance, since: Instant, admin: Option<&AdminOverride>) -> Self {
+        let election = instance.election();
         Self {
-            state: instance.election().reported_state(),
-            reason: instance.election().reason(),
+            state: election.reported_state(),
+            reason: election.reason(),
             since,
             deadline: instance.deadline(),
-            priority: instance.election().priority(),
-            source: instance.election().source(),
-            faults: instance.election().conditions().faults.clone(),
-            master: instance.election().master().or_else(|| instance.election().preempted_master()),
-            last_master: instance.election().last_master(),
-            master_interval: instance.election().master_interval(),
-            last_advert: instance.election().last_advert(),
+            priority: election.priority(),
+            source: election.source(),
+            faults: election.conditions().faults.clone(),
+            master: election.master().or_else(|| election.preempted_master()),
+            last_master: election.last_master(),
+            master_interval: election.master_interval(),
+            last_advert: election.last_advert(),
             counters: instance.counters(),
             admin_override: admin.filter(|admin| admin.state != AdminState::Ordinary).cloned(),
             conflicts: instance.conflicts().collect(),

@@ -15,7 +15,7 @@ use super::group::SyncGroups;
 use super::host::HostState;
 use super::index::Index;
 use super::instances::Instances;
-use super::operator::Operator;
+use super::operator::{Operator, TakeoverView};
 use super::problems::{Impairments, ProblemView};
 use super::resume::Resume;
 use super::snapshot::{InstanceSnapshot, InstanceStatus, Snapshot};
@@ -65,10 +65,8 @@ impl<'a> EngineView<'a> {
 
     /// Returns the static addresses, and the VIPs that the instances hold at the moment.
     pub fn held_addresses(self) -> impl Iterator<Item = &'a InterfaceAddress> {
-        self.instances
-            .iter()
-            .flat_map(|instance| instance.vips().held().iter())
-            .chain(&*self.host.statics().held().addresses)
+        let vips = self.instances.iter().flat_map(|instance| instance.vips().held());
+        vips.chain(&*self.host.statics().held().addresses)
     }
 
     /// Whether `routing` is a static route or rule, or a virtual one that an instance holds at the moment.
@@ -84,10 +82,8 @@ impl<'a> EngineView<'a> {
 
     /// Whether the interface `name` exists and has any IPv6 address.
     pub fn has_ipv6_address(self, name: &IfName) -> bool {
-        self.host
-            .interfaces()
-            .by_name(name)
-            .is_some_and(|link| self.host.interfaces().has_ipv6_address(link.index))
+        let interfaces = self.host.interfaces();
+        interfaces.by_name(name).is_some_and(|link| interfaces.has_ipv6_address(link.index))
     }
 
     /// Returns the VIPs that masters currently announce.
@@ -196,19 +192,7 @@ impl<'a> EngineView<'a> {
     /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
     /// The first page starts at 0. Several pages may report the same problem; see [`crate::health::merge`].
     pub fn problems(self, now: Instant, first: usize) -> (Vec<Problem>, Option<usize>) {
-        let view = ProblemView {
-            now,
-            unix_at_zero: self.unix_at_zero,
-            model: self.model,
-            instances: self.instances,
-            groups: self.groups,
-            impairments: self.impairments,
-            tracking: self.tracking,
-            interfaces: self.host.interfaces(),
-            admin: self.operator.admin(),
-            takeovers: self.takeovers,
-            service_commands: self.operator.services(),
-        };
+        let view = ProblemView { now, engine: self };
         if self.stage == Stage::Running { view.page(first) } else { (Vec::new(), None) }
     }
 
@@ -238,7 +222,7 @@ impl<'a> EngineView<'a> {
     /// Returns the state of the `vrrp_takeover` blocks to save for [`Resume::takeovers`]. Returns `None`
     /// before `Event::Start`, while the state that the previous VRRP process saved is still valid.
     pub fn saved_takeovers(self) -> Option<Vec<SavedTakeover>> {
-        let view = self.operator.takeover_view(self.instances, self.unix_at_zero);
+        let view = TakeoverView::new(self.instances, self.operator, self.unix_at_zero);
         (self.stage != Stage::Gathering).then(|| self.takeovers.save(&view))
     }
 

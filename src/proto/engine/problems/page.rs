@@ -2,20 +2,17 @@
 
 use std::time::Duration;
 
-use vrrpd_model::config::{Model, Preemption};
+use vrrpd_model::config::Preemption;
 use vrrpd_model::units::Instant;
 
-use super::impairments::{Impairment, Impairments};
+use super::impairments::Impairment;
 use super::services::ServiceView;
 use super::tracked::TrackedView;
-use crate::engine::commands::{AdminStates, CommandInfo, ServiceCommands};
-use crate::engine::group::SyncGroups;
-use crate::engine::instances::Instances;
+use crate::engine::commands::CommandInfo;
 use crate::engine::takeover_status::TakeoverStatus;
-use crate::engine::tracking::Tracking;
+use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, merge};
-use crate::takeover::coordinator::{Coordinator, TakeoverEntry, lease_problems};
-use crate::track::Interfaces;
+use crate::takeover::coordinator::{TakeoverEntry, lease_problems};
 use crate::vrrp::{AdminState, Instance};
 
 /// A page ends once it has this many problems and names of affected instances.
@@ -26,28 +23,18 @@ const MAX_FAILURES: usize = 32;
 /// A read-only view of the engine, from which health problems are derived.
 pub(in crate::engine) struct ProblemView<'a> {
     pub(in crate::engine) now: Instant,
-    /// The Unix time at [`Instant::ZERO`].
-    pub(in crate::engine) unix_at_zero: Duration,
-    pub(in crate::engine) model: &'a Model,
-    pub(in crate::engine) instances: &'a Instances,
-    pub(in crate::engine) groups: &'a SyncGroups,
-    pub(in crate::engine) impairments: &'a Impairments,
-    pub(in crate::engine) tracking: &'a Tracking,
-    pub(in crate::engine) interfaces: &'a Interfaces,
-    pub(in crate::engine) admin: &'a AdminStates,
-    pub(in crate::engine) takeovers: &'a Coordinator,
-    pub(in crate::engine) service_commands: &'a ServiceCommands,
+    pub(in crate::engine) engine: EngineView<'a>,
 }
 
 impl ProblemView<'_> {
     /// Returns the page that starts at the cursor `first`, and the cursor of the next page. A cursor is an index into
     /// the instances, followed by the `vrrp_takeover` blocks, the track scripts and the omitted track scripts.
     pub(in crate::engine) fn page(&self, first: usize) -> (Vec<Problem>, Option<usize>) {
-        let takeovers = self.instances.len();
-        let checks = takeovers + self.takeovers.entries().len();
-        let omitted = checks + self.model.scripts.len();
+        let takeovers = self.engine.instances.len();
+        let checks = takeovers + self.engine.takeovers.entries().len();
+        let omitted = checks + self.engine.model.scripts.len();
         let (mut problems, mut size) = (Vec::new(), 0);
-        for cursor in first..omitted + self.tracking.omitted_checks().len() {
+        for cursor in first..omitted + self.engine.tracking.omitted_checks().len() {
             if size >= PAGE_SIZE {
                 return (merge(problems), Some(cursor));
             }
@@ -59,13 +46,13 @@ impl ProblemView<'_> {
                 }
                 problems.extend(self.admin_state(cursor));
             } else if cursor < checks {
-                let entry = &self.takeovers.entries()[cursor - takeovers];
+                let entry = &self.engine.takeovers.entries()[cursor - takeovers];
                 let is_in_service = !entry.members().iter().any(|slot| self.is_in_maintenance(*slot));
                 problems.extend(self.takeover(entry).filter(|one| is_in_service || endangers_master(one)));
             } else if cursor < omitted {
                 problems.extend(self.disabled_check(cursor - checks));
             } else {
-                let (since, script) = &self.tracking.omitted_checks()[cursor - omitted];
+                let (since, script) = &self.engine.tracking.omitted_checks()[cursor - omitted];
                 // A leftover script that nothing tracks would have no effect even if it could run.
                 if !script.instances.is_empty() {
                     let problem = check_disabled(&script.name, *since, &script.reason);
@@ -78,7 +65,7 @@ impl ProblemView<'_> {
     }
 
     fn name(&self, slot: usize) -> &str {
-        &self.model.instances[slot].name
+        &self.engine.model.instances[slot].name
     }
 
     fn names(&self, slots: &[usize]) -> impl Iterator<Item = &str> {
@@ -86,10 +73,10 @@ impl ProblemView<'_> {
     }
 
     fn add_impairments(&self, slot: usize, out: &mut Vec<Problem>) {
-        let impairments = self.impairments.of(self.instances.id(slot));
+        let impairments = self.engine.impairments.of(self.engine.instances.id(slot));
         for impairment in impairments {
-            let Self { tracking, interfaces, .. } = *self;
-            let (settings, tracks) = (&*self.model.instances[slot], tracking.tracks(slot));
+            let (tracking, interfaces) = (self.engine.tracking, self.engine.host.interfaces());
+            let (settings, tracks) = (&*self.engine.model.instances[slot], tracking.tracks(slot));
             let view = TrackedView { settings, impairments, tracks, tracking, interfaces };
             let Some(problem) = view.problem(self.now, impairment) else { continue };
             let group = self.group_in_fault(slot, impairment);
@@ -100,10 +87,10 @@ impl ProblemView<'_> {
     /// Returns the members of the sync group that an instance's fault puts into FAULT. Of several members with the same
     /// fault only the first lists the group, which would otherwise take quadratic time.
     fn group_in_fault(&self, slot: usize, impairment: &Impairment) -> &[usize] {
-        let members = self.groups.with_siblings(slot);
+        let EngineView { instances, groups, impairments, .. } = self.engine;
+        let members = groups.with_siblings(slot);
         let is_same_fault = |other: &Impairment| other.penalty.is_none() && other.source == impairment.source;
-        let has_fault =
-            |member: &&usize| self.impairments.of(self.instances.id(**member)).iter().any(is_same_fault);
+        let has_fault = |member: &&usize| impairments.of(instances.id(**member)).iter().any(is_same_fault);
         if impairment.penalty.is_none() && members.iter().find(has_fault) == Some(&slot) {
             members
         } else {
@@ -112,12 +99,13 @@ impl ProblemView<'_> {
     }
 
     fn add_conflicts(&self, slot: usize, out: &mut Vec<Problem>) {
-        let instance = &self.instances[slot];
+        let EngineView { instances, groups, .. } = self.engine;
+        let instance = &instances[slot];
         for (since, conflict) in instance.conflicts() {
             // The members of a sync group that have the same conflict share one problem.
             let has_conflict =
-                |member: &&usize| self.instances[**member].conflicts().any(|(_, other)| other == conflict);
-            let first = *self.groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
+                |member: &&usize| instances[**member].conflicts().any(|(_, other)| other == conflict);
+            let first = *groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
             let problem = |code: &Code| {
                 Problem::new(*code, ObjectKind::Instance, self.name(first), since, conflict.cause(*code))
                     .with_severity(conflict.severity(*code))
@@ -128,18 +116,19 @@ impl ProblemView<'_> {
     }
 
     fn is_in_maintenance(&self, slot: usize) -> bool {
-        self.admin.state(self.instances.id(slot)) == AdminState::Maintenance
+        self.engine.operator.admin().state(self.engine.instances.id(slot)) == AdminState::Maintenance
     }
 
     /// Returns the warning for a maintenance or a switchover hold. The first member of a sync group reports it for all.
     fn admin_state(&self, slot: usize) -> Option<Problem> {
-        let (members, subject) = match self.groups.with_siblings(slot) {
-            _ if self.admin.is_empty() => return None,
+        let EngineView { instances, groups, operator, .. } = self.engine;
+        let (members, subject) = match groups.with_siblings(slot) {
+            _ if operator.admin().is_empty() => return None,
             [] | [_] => (std::slice::from_ref(&slot), self.name(slot).to_owned()),
-            members if members[0] == slot => (members, format!("Sync group {}", self.groups.name(slot)?)),
+            members if members[0] == slot => (members, format!("Sync group {}", groups.name(slot)?)),
             _ => return None,
         };
-        let entries = members.iter().filter_map(|member| self.admin.get(self.instances.id(*member)));
+        let entries = members.iter().filter_map(|member| operator.admin().get(instances.id(*member)));
         let entry = entries.max_by_key(|entry| entry.state)?;
         let author = author(&entry.info);
         let (code, cause) = match entry.state {
@@ -148,7 +137,7 @@ impl ProblemView<'_> {
                 sentences.extend(self.failures(members).iter().map(|failure| failure.cause().to_owned()));
                 (Code::Maintenance, sentences.join(". "))
             }
-            AdminState::Hold if members.iter().all(|member| would_preempt(&self.instances[*member])) => {
+            AdminState::Hold if members.iter().all(|member| would_preempt(&instances[*member])) => {
                 (Code::SwitchoverHold, format!("{subject} does not preempt after a switchover ({author})"))
             }
             AdminState::Hold | AdminState::Ordinary | AdminState::Yielding => return None,
@@ -160,7 +149,7 @@ impl ProblemView<'_> {
 
     /// Returns the problems that an instance or sync group would have if it were not in maintenance.
     fn failures(&self, members: &[usize]) -> Vec<Problem> {
-        let takeover = members.iter().find_map(|slot| self.takeovers.of_member(*slot));
+        let takeover = members.iter().find_map(|slot| self.engine.takeovers.of_member(*slot));
         let mut problems: Vec<Problem> =
             takeover.into_iter().flat_map(|entry| self.takeover(entry)).collect();
         problems.retain(|problem| !endangers_master(problem));
@@ -176,15 +165,15 @@ impl ProblemView<'_> {
 
     /// Returns when an operator gave a command, or the boot time if that was earlier.
     fn time_of(&self, command: &CommandInfo) -> Instant {
-        Instant::ZERO + Duration::from_secs(command.at).saturating_sub(self.unix_at_zero)
+        Instant::ZERO + Duration::from_secs(command.at).saturating_sub(self.engine.unix_at_zero)
     }
 
     fn takeover(&self, entry: &TakeoverEntry) -> impl Iterator<Item = Problem> {
-        let members = || entry.members().iter().map(|slot| &self.instances[*slot]);
+        let members = || entry.members().iter().map(|slot| &self.engine.instances[*slot]);
         let mut problems = lease_problems(self.now, entry, members);
         let takeover = entry.services();
         if let Some(status) =
-            TakeoverStatus::of(takeover, members().any(Instance::is_master), self.service_commands)
+            TakeoverStatus::of(takeover, members().any(Instance::is_master), self.engine.operator.services())
         {
             let view = ServiceView { takeover, status: &status };
             for (service, unmanaged) in &status.services {
@@ -199,19 +188,19 @@ impl ProblemView<'_> {
     }
 
     fn disabled_check(&self, index: usize) -> Option<Problem> {
-        if self.tracking.check_trackers(index).is_empty() {
+        if self.engine.tracking.check_trackers(index).is_empty() {
             return None;
         }
-        let check = self.tracking.check(index);
+        let check = self.engine.tracking.check(index);
         let (since, reason) = match check.disabled_reason() {
             Some(reason) => (check.since(), reason),
             None => (check.starved_since(self.now)?, STARVED.to_owned()),
         };
         let mut problem = check_disabled(&check.settings().name, since, &reason);
-        if self.tracking.is_ignored_until_restart(check) {
+        if self.engine.tracking.is_ignored_until_restart(check) {
             problem = problem.with_remedy(COUNTS_AFTER_RESTART);
         }
-        Some(problem.affecting(self.names(self.tracking.check_trackers(index))))
+        Some(problem.affecting(self.names(self.engine.tracking.check_trackers(index))))
     }
 }
 
@@ -222,11 +211,9 @@ fn endangers_master(problem: &Problem) -> bool {
 
 /// Whether an instance would take over from its master if it were not on hold.
 fn would_preempt(instance: &Instance) -> bool {
+    let election = instance.election();
     instance.settings().preemption != Preemption::Never
-        && instance
-            .election()
-            .active_master()
-            .is_some_and(|(_, priority)| priority < instance.election().priority())
+        && election.active_master().is_some_and(|(_, priority)| priority < election.priority())
 }
 
 const COUNTS_AFTER_RESTART: &str = "Repair or remove this check before the next restart of vrrpd. It is ignored only \
