@@ -59,11 +59,6 @@ impl AddressTable {
         self.entries.range((interface, 0)..=(interface, u64::MAX)).map(|(_, address)| address)
     }
 
-    /// Whether `interface` has `address` with any prefix length.
-    pub(super) fn contains(&self, interface: IfIndex, address: IpAddr) -> bool {
-        self.find(interface, address).is_some()
-    }
-
     /// Returns the first interface that has `address`.
     pub(super) fn interface_of(&self, address: IpAddr) -> Option<IfIndex> {
         let ((_, index, _), _) = self.numbers.range((address, 0, 0)..=(address, u32::MAX, u8::MAX)).next()?;

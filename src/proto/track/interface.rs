@@ -140,7 +140,7 @@ impl Interfaces {
 
     /// Whether the interface has `address`, with any prefix length.
     pub fn has_address(&self, index: IfIndex, address: IpAddr) -> bool {
-        self.addresses.contains(index, address)
+        self.addresses.find(index, address).is_some()
     }
 
     /// Iterates over the addresses of an interface, each with its prefix length.

@@ -106,7 +106,7 @@ impl Coordinator {
     /// services.
     pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut InstanceConditions) {
         if let Some(entry) = self.of_member(slot) {
-            entry.restrict(instance, self.is_resuming(slot), conditions);
+            entry.restrict(instance.election(), self.is_resuming(slot), conditions);
         }
     }
 

@@ -15,7 +15,7 @@ use super::view::{Context, InstanceView};
 use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
 use crate::takeover::services::{Condition, Goal, ServiceCommand, Takeover};
-use crate::vrrp::{AdminState, Instance, InstanceConditions, ResumeState, State, TakeoverAlert};
+use crate::vrrp::{AdminState, Election, InstanceConditions, ResumeState, State, TakeoverAlert};
 
 /// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
 /// priorities become MASTER at the same time, and the loser must receive the winner's advert first.
@@ -64,7 +64,7 @@ pub(crate) struct TakeoverEntry {
     fencing: Option<Fencing>,
     /// Until when the instances have the lowest priority because this node failed to fence a peer.
     fence_penalty_until: Option<Instant>,
-    election: Election,
+    tie_break: TieBreak,
     /// The most recent target state of the `vrrp_takeover` block's services: running or stopped.
     target: Goal,
     restrictions: Restrictions,
@@ -79,7 +79,7 @@ struct AppliedLease {
 
 /// This node's progress in the VRRP election: not MASTER, MASTER but possibly tied with a peer, or the winner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Election {
+enum TieBreak {
     NotMaster,
     ContestedUntil(Instant),
     Won,
@@ -108,7 +108,7 @@ impl TakeoverEntry {
             preemption: LeasePreemption::default(),
             fencing: None,
             fence_penalty_until: None,
-            election: Election::NotMaster,
+            tie_break: TieBreak::NotMaster,
             target: Goal::Stop,
             restrictions: Restrictions::default(),
         };
@@ -216,7 +216,7 @@ impl TakeoverEntry {
 
     /// Whether the `vrrp_takeover` block's instances hold their VIPs and all its services have started.
     pub(super) fn is_fully_up(&self, view: &dyn InstanceView) -> bool {
-        self.instances(view).any(|member| member.election().reported_state() == State::Master)
+        self.elections(view).any(|member| member.reported_state() == State::Master)
             && self.services.is_complete()
     }
 
@@ -237,7 +237,7 @@ impl TakeoverEntry {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let tie_break = if let Election::ContestedUntil(until) = self.election { Some(until) } else { None };
+        let tie_break = if let TieBreak::ContestedUntil(until) = self.tie_break { Some(until) } else { None };
         Instant::earliest(&[
             self.services.deadline(),
             self.session().and_then(EtcdSession::deadline),
@@ -251,7 +251,7 @@ impl TakeoverEntry {
     /// state of its services.
     ///
     /// `is_resuming` is set while the instance continues as MASTER after a restart of the VRRP worker.
-    pub(super) fn restrict(&self, member: &Instance, is_resuming: bool, conditions: &mut InstanceConditions) {
+    pub(super) fn restrict(&self, member: &Election, is_resuming: bool, conditions: &mut InstanceConditions) {
         conditions.waiting |= self.restrictions.awaits_cleanup;
         if self.restrictions.is_penalized {
             conditions.priority = Priority::clamped(1);
@@ -267,7 +267,7 @@ impl TakeoverEntry {
                 conditions.faults.clear();
                 conditions.defers_fault = true;
                 if !is_resuming {
-                    conditions.priority = member.election().priority();
+                    conditions.priority = member.priority();
                 }
             }
         }
@@ -388,9 +388,7 @@ impl TakeoverEntry {
         let (valid_until, is_without_etcd) = (lease.valid_until(), lease.is_held_without_etcd());
         let (current, is_valid) = (AppliedLease { valid_until, is_without_etcd }, valid_until.is_some());
         let before = std::mem::replace(&mut self.applied, current);
-        if before == current
-            && self.instances(cx.view).all(|member| member.election().lacks_lease() != is_valid)
-        {
+        if before == current && self.elections(cx.view).all(|member| member.lacks_lease() != is_valid) {
             return false;
         }
         for slot in &self.members {
@@ -446,13 +444,9 @@ impl TakeoverEntry {
     /// Sends the etcd probe if it is due.
     pub(super) fn advance_probe(&mut self, next_id: &mut u32, cx: &mut Context<'_>) {
         let node = self.node_name(cx.view);
-        let followers = self.instances(cx.view).filter(|member| member.election().follows_a_master());
-        let down_time = |member: &Instance| {
-            master_down(
-                member.election().priority(),
-                member.election().master_interval(),
-                member.settings().down_timer_adverts,
-            )
+        let followers = self.elections(cx.view).filter(|member| member.follows_a_master());
+        let down_time = |member: &Election| {
+            master_down(member.priority(), member.master_interval(), member.settings().down_timer_adverts)
         };
         let master_down = followers.map(down_time).max();
         let Some(session) = &mut self.session else { return };
@@ -483,13 +477,11 @@ impl TakeoverEntry {
         let is_backing_off = self.fencing().is_some_and(Fencing::is_backing_off);
         // A node that is still stopping its services must keep its old lease, which prevents peers from fencing it.
         let is_stopping = self.fencing.is_some() && !self.services.is_stopped();
-        let is_elected = !is_backing_off
-            && !is_stopping
-            && self.instances(view).all(|instance| instance.election().is_ready_to_claim());
+        let is_elected =
+            !is_backing_off && !is_stopping && self.elections(view).all(Election::is_ready_to_claim);
         if is_master || is_elected {
-            let skews = self
-                .instances(view)
-                .map(|member| skew(member.election().priority(), member.settings().advert_interval));
+            let skews =
+                self.elections(view).map(|member| skew(member.priority(), member.settings().advert_interval));
             let skew = skews.max().unwrap_or_default();
             match self.preemption_claim(view).filter(|_| !is_master) {
                 Some(claim) => Intent::Preempt(skew, claim),
@@ -507,8 +499,8 @@ impl TakeoverEntry {
     fn preemption_claim(&self, view: &dyn InstanceView) -> Option<Challenge> {
         // Each of these instances outranks its peer, so their minimum outranks the minimum of the peers.
         // Instances that receive no adverts have no peer to compare with.
-        let preempting = self.instances(view).filter(|member| member.election().preempted_master().is_some());
-        let priority = preempting.map(|instance| instance.election().priority()).min()?;
+        let preempting = self.elections(view).filter(|member| member.preempted_master().is_some());
+        let priority = preempting.map(Election::priority).min()?;
         Some(Challenge { priority, is_manual: self.members.iter().any(|slot| view.is_moving_back(*slot)) })
     }
 
@@ -576,13 +568,13 @@ impl TakeoverEntry {
     /// MASTER too. An etcd lease rules that out, so it needs no delay.
     fn await_tie_break(&mut self, now: Instant, target: Goal) -> Goal {
         let has_lease = self.session().is_some_and(|session| !session.lease().is_held_without_etcd());
-        self.election = match self.election {
-            _ if target == Goal::Stop => Election::NotMaster,
-            Election::NotMaster if !has_lease => Election::ContestedUntil(now + TIE_BREAK_DELAY),
-            Election::ContestedUntil(until) if now < until => self.election,
-            Election::NotMaster | Election::ContestedUntil(_) | Election::Won => Election::Won,
+        self.tie_break = match self.tie_break {
+            _ if target == Goal::Stop => TieBreak::NotMaster,
+            TieBreak::NotMaster if !has_lease => TieBreak::ContestedUntil(now + TIE_BREAK_DELAY),
+            TieBreak::ContestedUntil(until) if now < until => self.tie_break,
+            TieBreak::NotMaster | TieBreak::ContestedUntil(_) | TieBreak::Won => TieBreak::Won,
         };
-        if target == Goal::Run && self.election != Election::Won { Goal::Hold } else { target }
+        if target == Goal::Run && self.tie_break != TieBreak::Won { Goal::Hold } else { target }
     }
 
     /// Updates the priority and eligibility of the instances from the state of their services. Returns
@@ -633,12 +625,12 @@ impl TakeoverEntry {
         cx.effects.extend(self.members.first().copied().map(TakeoverEffect::NotifyGroup));
     }
 
-    fn instances<'a>(&'a self, view: &'a dyn InstanceView) -> impl Iterator<Item = &'a Instance> {
-        self.members.iter().map(|slot| view.instance(*slot))
+    fn elections<'a>(&'a self, view: &'a dyn InstanceView) -> impl Iterator<Item = &'a Election> {
+        self.members.iter().map(|slot| view.instance(*slot).election())
     }
 
     fn is_master(&self, view: &dyn InstanceView) -> bool {
-        self.instances(view).any(|member| member.state() == State::Master)
+        self.elections(view).any(Election::is_master)
     }
 
     /// Whether the services must wait, because another node may still run them.
@@ -648,7 +640,7 @@ impl TakeoverEntry {
 
     /// Returns this node's name in etcd: the source address of the first instance's adverts.
     fn node_name(&self, view: &dyn InstanceView) -> String {
-        let source = self.instances(view).next().and_then(|instance| instance.election().source());
+        let source = self.elections(view).next().and_then(Election::source);
         source.map_or_else(|| "a node without an address".to_owned(), |source| source.to_string())
     }
 }

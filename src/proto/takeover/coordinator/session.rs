@@ -110,21 +110,14 @@ impl EtcdSession {
     /// Unless `is_clean`, a service may still run here, so revoking the lease leaves this node's fencing record in
     /// etcd.
     pub(super) fn query(&self, (id, query): (QueryId, Query), node: &str, is_clean: bool) -> TakeoverEffect {
-        let mark = self.fencing_name.clone().filter(|_| is_clean || !matches!(query, Query::Release(_)));
+        let fencing_name =
+            self.fencing_name.clone().filter(|_| is_clean || !matches!(query, Query::Release(_)));
         let timeouts = match query {
             Query::Acquire(_) | Query::Renew(_) => self.lease.timeouts(),
             _ => self.timeouts(),
         };
-        let (takeover, store, node) = (self.takeover.clone(), self.store.clone(), node.to_owned());
-        TakeoverEffect::Query(EtcdQuery {
-            takeover,
-            etcd: store,
-            node,
-            id,
-            query,
-            fencing_name: mark,
-            timeouts,
-        })
+        let (takeover, etcd, node) = (self.takeover.clone(), self.store.clone(), node.to_owned());
+        TakeoverEffect::Query(EtcdQuery { takeover, etcd, node, id, query, fencing_name, timeouts })
     }
 
     /// Returns the timeouts for etcd queries other than acquiring or renewing the lease.
