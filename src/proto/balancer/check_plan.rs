@@ -92,7 +92,8 @@ impl Subject {
         }
     }
 
-    fn program(&self) -> Option<(&Command, bool)> {
+    /// Returns the command of a `MISC_CHECK`, and whether it has `misc_dynamic`.
+    pub(super) fn program(&self) -> Option<(&Command, bool)> {
         let Self::Probes { probes, .. } = self else { return None };
         match &probes.first.kind {
             ProbeKind::Misc { command, dynamic, .. } => Some((command, *dynamic)),

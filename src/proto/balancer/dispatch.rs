@@ -219,8 +219,8 @@ impl Balancer {
     pub fn describe_real_server(&self, server: &str, real: &str) -> Option<String> {
         // The IPv4 and the IPv6 service of a fwmark have the same display name.
         self.pools.iter().filter(|pool| pool.plan.title() == server).find_map(|pool| {
-            let index = (0..pool.reals.len()).find(|index| pool.name_of(*index) == real)?;
-            Some(describe_real(pool, index))
+            let real = pool.reals.iter().find(|one| one.title() == real)?;
+            Some(describe_real(pool, real))
         })
     }
 
@@ -230,7 +230,7 @@ impl Balancer {
         self.pools.iter().flat_map(|pool| {
             pool.members().filter_map(move |member| {
                 let service = pool.plan.services.first()?;
-                Some((pool.index, *service, member.destination_in(service), pool.plan.title_of(member)))
+                Some((pool.index, *service, member.destination_in(service), member.title()))
             })
         })
     }
@@ -243,7 +243,7 @@ impl Balancer {
     /// Returns the address of the real server that the health check `id` tests.
     pub fn real_server_of(&self, id: CheckId) -> Option<SocketAddr> {
         let [pool, real, _] = self.scheduler.locate(id)?;
-        self.pools.get(pool)?.name_of(real).parse().ok()
+        self.pools.get(pool)?.reals[real].title().parse().ok()
     }
 
     /// Handles one event, and appends the resulting actions to `out` in execution order.

@@ -42,15 +42,6 @@ pub(super) fn title_of_virtual_server(key: &Key) -> String {
     }
 }
 
-/// The display name of a real or sorry server, such as `10.0.0.2:80`.
-pub(super) fn title_of_member(key: &Key, address: IpAddr, port: u16) -> String {
-    let port = match key {
-        Key::Address(_, own, _) if port == 0 => *own,
-        Key::Address(..) | Key::Fwmark(_) | Key::Group(..) => port,
-    };
-    SocketAddr::new(address, port).to_string()
-}
-
 /// The display name of one virtual server, without its position among those that share a group.
 pub(crate) fn title(server: &VirtualServer) -> String {
     title_of_virtual_server(&Groups::default().key(server))
@@ -60,21 +51,19 @@ pub(crate) fn title(server: &VirtualServer) -> String {
 pub fn titles(model: &Model) -> impl Iterator<Item = (String, Vec<String>)> {
     let mut groups = Groups::default();
     model.virtual_servers.iter().map(move |server| {
-        let key = groups.key(server);
         let reals = server.real_servers.iter();
-        let reals = reals.map(|real| title_of_member(&key, real.address, real.port)).collect();
-        (title_of_virtual_server(&key), reals)
+        let reals =
+            reals.map(|real| SocketAddr::new(real.address, shown_port(server, real.port)).to_string());
+        (title_of_virtual_server(&groups.key(server)), reals.collect())
     })
 }
 
-/// Returns the protocol and port that the log shows for a real server. Port 0 is replaced by the virtual
-/// server's port.
-pub(super) fn protocol_and_port(server: &VirtualServer, port: u16) -> (Option<Protocol>, u16) {
-    let port = match server.service {
+/// Returns the port in the names of a real or sorry server. Port 0 is replaced by the virtual server's port.
+pub(super) fn shown_port(server: &VirtualServer, port: u16) -> u16 {
+    match server.service {
         Service::Address { port: own, .. } if port == 0 => own,
         Service::Address { .. } | Service::Fwmark(_) | Service::Group(_) => port,
-    };
-    (server.protocol, port)
+    }
 }
 
 /// Formats an endpoint as keepalived does: `[10.0.0.2]:tcp:80`.

@@ -88,7 +88,7 @@ impl NotifiedServer {
     ) -> Self {
         let mut server = Self { fingerprint, quorum, reals: BTreeMap::new() };
         for (member, state) in reals {
-            server.set_real((member.address, member.port).into(), state);
+            server.set_real(member.key().into(), state);
         }
         server
     }
@@ -98,7 +98,7 @@ impl NotifiedServer {
     }
 
     pub(super) fn real(&self, member: &Member) -> Option<bool> {
-        self.reals.get(&(member.address, member.port).into()).copied().unwrap_or(Some(true))
+        self.reals.get(&member.key().into()).copied().unwrap_or(Some(true))
     }
 
     fn set_real(&mut self, real: SocketAddr, state: Option<bool>) {

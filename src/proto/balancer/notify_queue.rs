@@ -162,7 +162,7 @@ impl NotifyQueue {
     /// Returns when to call [`Self::next`] again even if no notify script has exited.
     pub fn deadline(&self) -> Option<Instant> {
         let oldest = self.awaited.front().filter(|_| !self.is_empty())?;
-        [Some(oldest.until), self.down_first_until, self.drain_at].into_iter().flatten().min()
+        Instant::earliest(&[Some(oldest.until), self.down_first_until, self.drain_at])
     }
 
     /// Whether no notify script is queued. Some may still be running.

@@ -46,7 +46,7 @@ impl Overrides {
     pub(super) fn assign(&self, plans: &mut [FullPlan]) {
         for (plan, reals) in plans {
             for (real, _) in reals {
-                let key = || (plan.title(), plan.title_of(&real.member));
+                let key = || (plan.title(), real.member.title());
                 // Formatting the names is skipped in the common case: there may be tens of thousands.
                 real.active_override = if self.0.is_empty() { None } else { self.0.get(&key()).cloned() };
             }
@@ -58,11 +58,10 @@ impl Overrides {
         for pool in pools {
             let title = pool.plan.title();
             let mut changed = Vec::new();
-            for index in 0..pool.reals.len() {
-                let wanted = self.0.get(&(title.clone(), pool.name_of(index)));
-                let current = &mut pool.reals[index].plan.active_override;
-                if current.as_ref() != wanted {
-                    *current = wanted.cloned();
+            for (index, real) in pool.reals.iter_mut().enumerate() {
+                let wanted = self.0.get(&(title.clone(), real.title()));
+                if real.plan.active_override.as_ref() != wanted {
+                    real.plan.active_override = wanted.cloned();
                     changed.push(index);
                 }
             }

@@ -3,7 +3,7 @@
 
 use std::borrow::Borrow;
 use std::collections::HashSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 
 use tracing::warn;
@@ -100,11 +100,6 @@ impl Plan {
     pub(super) fn title(&self) -> String {
         names::title_of_virtual_server(&self.key)
     }
-
-    /// The display name of one of the virtual server's real servers, or of its sorry server.
-    pub(super) fn title_of(&self, member: &Member) -> String {
-        names::title_of_member(&self.key, member.address, member.port)
-    }
 }
 
 impl RealPlan {
@@ -127,6 +122,17 @@ impl Member {
     pub(super) fn name(&self) -> String {
         let (protocol, port) = self.protocol_and_port;
         names::endpoint(self.address, protocol, port)
+    }
+
+    /// The real or sorry server's display name, such as `10.0.0.2:80`.
+    pub(super) fn title(&self) -> String {
+        let (_, port) = self.protocol_and_port;
+        SocketAddr::new(self.address, port).to_string()
+    }
+
+    /// Identifies the real server within its virtual server.
+    pub(super) fn key(&self) -> (IpAddr, u16) {
+        (self.address, self.port)
     }
 
     /// The IPVS destination of this server in `service`. Only NAT can change the port of a packet.
@@ -285,7 +291,7 @@ fn addresses_between(first: IpAddr, last: IpAddr) -> Box<dyn Iterator<Item = IpA
 
 fn sorry_member(server: &VirtualServer, sorry: &SorryServer) -> Member {
     Member {
-        protocol_and_port: names::protocol_and_port(server, sorry.port),
+        protocol_and_port: (server.protocol, names::shown_port(server, sorry.port)),
         address: sorry.address,
         port: sorry.port,
         forwarding: sorry.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat),
@@ -298,7 +304,7 @@ fn sorry_member(server: &VirtualServer, sorry: &SorryServer) -> Member {
 
 fn real_plan(model: &Model, server: &VirtualServer, real: &RealServer) -> (RealPlan, Vec<CheckPlan>) {
     let member = Member {
-        protocol_and_port: names::protocol_and_port(server, real.port),
+        protocol_and_port: (server.protocol, names::shown_port(server, real.port)),
         address: real.address,
         port: real.port,
         forwarding: real.forwarding.or(server.forwarding).unwrap_or(Forwarding::Nat),

@@ -145,14 +145,14 @@ impl<'b> Reload<'b> {
                 self.notifications.record_old_names(previous);
             }
             for (index, real) in previous.reals.drain(..).enumerate() {
-                old_indices.insert((real.plan.member.address, real.plan.member.port), index);
+                old_indices.insert(real.plan.member.key(), index);
                 old_reals.push(Some(real));
             }
         }
         let mut reals = Vec::with_capacity(real_plans.len());
         let mut added = Vec::with_capacity(real_plans.len());
         for (index, (plan, checks)) in real_plans.into_iter().enumerate() {
-            let old_index = old_indices.get(&(plan.member.address, plan.member.port));
+            let old_index = old_indices.get(&plan.member.key());
             let kept = old_index.and_then(|old_index| old_reals[*old_index].take());
             added.push(kept.is_none());
             reals.push(match kept {

@@ -18,8 +18,8 @@ pub(in crate::balancer) struct Names<'n> {
 /// Logs the result of a health check if its state changed, and every failure with `log_all_failures`.
 pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckResult) {
     let logs_all = check.plan.timing.log_all_failures;
-    let probe = match &check.plan.subject {
-        Subject::Probes { probes, .. } => &probes.first,
+    let probes = match &check.plan.subject {
+        Subject::Probes { probes, .. } => probes,
         Subject::File { .. } => return,
         Subject::Session(session) => {
             let state = match result {
@@ -30,10 +30,11 @@ pub(in crate::balancer) fn log(names: Names<'_>, check: &Check, result: &CheckRe
             return info!("BFD check of [{session}] RS({}) is {state}", names.real);
         }
     };
+    let probe = &probes.first;
     match result {
         CheckResult::Partial(passed) if !check.is_up => log_url_success(names, passed),
         CheckResult::Passed { was_up, is_first } if *is_first || !was_up => {
-            if let (false, Subject::Probes { probes, .. }) = (was_up, &check.plan.subject) {
+            if !was_up {
                 log_url_success(names, probes.last());
             }
             log_success(names, probe);

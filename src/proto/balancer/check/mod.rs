@@ -148,14 +148,11 @@ impl Check {
 
     /// Whether this is a `MISC_CHECK` with `misc_dynamic`, whose exit status sets the weight.
     pub(super) fn is_dynamic(&self) -> bool {
-        matches!(
-            self.plan.first_probe(),
-            Some(ServerProbe { kind: ProbeKind::Misc { dynamic: true, .. }, .. })
-        )
+        self.plan.subject.program().is_some_and(|(_, is_dynamic)| is_dynamic)
     }
 
     fn is_misc_check(&self) -> bool {
-        matches!(self.plan.first_probe(), Some(ServerProbe { kind: ProbeKind::Misc { .. }, .. }))
+        self.plan.subject.program().is_some()
     }
 
     /// Returns when the last probe of the health check ended.

@@ -204,6 +204,10 @@ impl Real {
         self.plan.member.name()
     }
 
+    pub(super) fn title(&self) -> String {
+        self.plan.member.title()
+    }
+
     /// Returns the initial state of health checks that a reload adds to the real server.
     pub(super) fn state_for_new_checks(&self) -> InitialState {
         if self.is_alive { InitialState::Up } else { InitialState::Down }
@@ -213,18 +217,16 @@ impl Real {
 impl Pool {
     /// Creates a virtual server whose quorum has not been evaluated yet.
     pub(super) fn new(id: u32, index: usize, plan: Plan, reals: Vec<Real>) -> Self {
-        let (has_quorum, history) = (false, History::default());
-        let weights = Weights::of(&reals);
         Self {
             id,
             index,
             plan,
+            weights: Weights::of(&reals),
             reals,
-            has_quorum,
-            weights,
+            has_quorum: false,
             is_unconfirmed: false,
             is_suspended: false,
-            history,
+            history: History::default(),
         }
     }
 
@@ -244,11 +246,6 @@ impl Pool {
     /// Whether the sorry server is active in place of the real servers.
     fn is_sorry_active(&self) -> bool {
         !self.has_quorum && self.plan.sorry.is_some()
-    }
-
-    /// The display name of the real server with this index.
-    pub(super) fn name_of(&self, index: usize) -> String {
-        self.plan.title_of(&self.reals[index].plan.member)
     }
 
     pub(super) fn checks(&self) -> impl Iterator<Item = &Check> {
@@ -344,8 +341,7 @@ impl Pool {
         self.weights.update(before, Weights::of(&self.reals[index..=index]));
         #[cfg(test)]
         assert_eq!(self.weights, Weights::of(&self.reals));
-        let change = self.assess_counted();
-        self.apply_quorum_change(change, table, out);
+        self.apply_counted_quorum(table, out);
         self.record_transitions(now, [index], Cause::Check, out);
         if let Some(body) = alert.filter(|_| has_changed || self.reals[index].plan.alerts_on_checks) {
             self.mail(index, body, out);
@@ -392,7 +388,7 @@ impl Pool {
             if let Some(from) = real.last_state.update(now, to) {
                 let by_operator = real.plan.active_override.as_ref().filter(|_| cause == Cause::Override);
                 let detail = by_operator.map_or_else(|| real.reason(), ToString::to_string);
-                let name = self.name_of(index);
+                let name = real.title();
                 record(self, Some(name), from, to, cause, detail);
             }
         }
@@ -468,7 +464,7 @@ impl Pool {
         self.reals[index].is_reported = true;
         let Real { plan, is_alive, .. } = &self.reals[index];
         let script = if *is_alive { &plan.notify_up } else { &plan.notify_down };
-        let subject = NotifySubject { pool: self.id, real: Some((plan.member.address, plan.member.port)) };
+        let subject = NotifySubject { pool: self.id, real: Some(plan.member.key()) };
         record_and_run(subject, *is_alive, script.as_deref(), out);
         out.push(fifo_line(&self.fifo_name_of(&self.reals[index]), *is_alive));
     }
@@ -484,12 +480,7 @@ impl Pool {
     pub(super) fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
         let quorum = (None, self.has_quorum, self.plan.quorum_up.as_ref(), self.plan.quorum_down.as_ref());
         let reals = self.reals.iter().map(|Real { plan, is_alive, .. }| {
-            (
-                Some((plan.member.address, plan.member.port)),
-                *is_alive,
-                plan.notify_up.as_deref(),
-                plan.notify_down.as_deref(),
-            )
+            (Some(plan.member.key()), *is_alive, plan.notify_up.as_deref(), plan.notify_down.as_deref())
         });
         reals.chain([quorum]).map(|(real, state, up, down)| {
             [state, !state].map(|is_up| {
@@ -557,8 +548,7 @@ impl Pool {
     /// the result is `had_quorum`: whether its IPVS services had the quorum before.
     pub(super) fn begin_quorum(&mut self, had_quorum: bool) -> Option<QuorumChange> {
         self.weights = Weights::of(&self.reals);
-        self.has_quorum = had_quorum;
-        self.has_quorum = self.test_quorum(false).is_enough;
+        self.has_quorum = self.weights.meet_quorum(&self.plan, had_quorum);
         // Scripts assume that a virtual server starts down, but keepalived reports an active sorry server.
         (self.has_quorum || had_quorum || self.plan.sorry.is_some()).then(|| self.initial_change())
     }
@@ -693,23 +683,18 @@ impl Pool {
 
     /// Evaluates the quorum. On a change, adds or removes the sorry server and sends notifications.
     pub(super) fn apply_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
-        let change = self.assess();
-        self.apply_quorum_change(change, table, out);
+        self.weights = Weights::of(&self.reals);
+        self.apply_counted_quorum(table, out);
     }
 
-    fn apply_quorum_change(
-        &mut self,
-        change: Option<QuorumChange>,
-        table: &mut Table,
-        out: &mut Vec<Action>,
-    ) {
-        if let Some(change) = change {
-            if self.plan.sorry.is_some() {
-                self.claim_members(table);
-                table.emit_changes(out);
-            }
-            self.notify_quorum(change, out);
+    /// Like [`Self::apply_quorum`], when `weights` is up to date.
+    fn apply_counted_quorum(&mut self, table: &mut Table, out: &mut Vec<Action>) {
+        let Some(change) = self.assess_counted() else { return };
+        if self.plan.sorry.is_some() {
+            self.claim_members(table);
+            table.emit_changes(out);
         }
+        self.notify_quorum(change, out);
     }
 
     /// Marks all real servers and the quorum of a virtual server as down. `notifies` enables notifications,

@@ -32,9 +32,8 @@ impl Pool {
         let (is_up, problem) = match script.subject.real {
             None => (self.has_quorum, failure.problem(ObjectKind::VirtualServer, self.plan.title())),
             Some(address) => {
-                let is_subject = |real: &Real| (real.plan.member.address, real.plan.member.port) == address;
-                let index = self.reals.iter().position(is_subject)?;
-                (self.reals[index].is_alive, failure.problem(ObjectKind::RealServer, self.name_of(index)))
+                let real = self.reals.iter().find(|real| real.plan.member.key() == address)?;
+                (real.is_alive, failure.problem(ObjectKind::RealServer, real.title()))
             }
         };
         (is_up == script.is_up).then(|| problem.affecting([self.plan.title()]))
@@ -63,7 +62,7 @@ impl ProblemView<'_> {
         };
         let Some(real) = self.pool.reals.get(index) else { return false };
         let disabled = real.checks.iter().filter_map(|check| self.disabled_check(check));
-        out.extend(self.real_server(index, real).into_iter().chain(disabled).map(affecting));
+        out.extend(self.real_server(real).into_iter().chain(disabled).map(affecting));
         true
     }
 
@@ -78,7 +77,7 @@ impl ProblemView<'_> {
         let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
         let mut cause = format!("Virtual server {name} has no quorum (weight {weight} of {quorum})");
         if let Some(sorry) = &pool.plan.sorry {
-            cause += &format!(", so its sorry server {} gets all new connections", pool.plan.title_of(sorry));
+            cause += &format!(", so its sorry server {} gets all new connections", sorry.title());
         }
         Some(Problem::new(Code::QuorumLost, ObjectKind::VirtualServer, name, since, cause))
     }
@@ -123,7 +122,7 @@ impl ProblemView<'_> {
         services.any(|service| self.table.destination(service, member.destination_in(service)).is_none())
     }
 
-    fn real_server(&self, index: usize, real: &Real) -> Option<Problem> {
+    fn real_server(&self, real: &Real) -> Option<Problem> {
         let (code, since, condition) = match (real.state(), &real.plan.active_override) {
             (ServerState::Down, _) if self.is_starting(real) => return None,
             (ServerState::Down, _) => {
@@ -143,7 +142,7 @@ impl ProblemView<'_> {
                 )
             }
         };
-        let name = self.pool.name_of(index);
+        let name = real.title();
         let cause = format!("Real server {name} is {condition}");
         Some(Problem::new(code, ObjectKind::RealServer, name, since, cause))
     }

@@ -162,7 +162,7 @@ impl StatusView<'_> {
         let Some(index) = position.checked_sub(1) else { return Some(StatusItem::Server(self.server(pool))) };
         let transitions = &pool.history.transitions;
         match pool.reals.get(index) {
-            Some(real) => Some(StatusItem::Real(self.real(pool, index, real))),
+            Some(real) => Some(StatusItem::Real(self.real(pool, real))),
             None => Some(StatusItem::Transition(transitions.get(index - pool.reals.len())?.clone())),
         }
     }
@@ -190,7 +190,7 @@ impl StatusView<'_> {
             hysteresis: plan.hysteresis,
             is_suspended: pool.is_suspended,
             traffic: self.traffic(pool, None),
-            sorry: sorry.map(|sorry| (plan.title_of(sorry), pool.is_sorry_active())),
+            sorry: sorry.map(|sorry| (sorry.title(), pool.is_sorry_active())),
             sorry_traffic: sorry.and_then(|sorry| self.traffic(pool, Some(sorry))),
             is_missing: !plan.services.is_empty() && !services().any(|service| self.table.has(service)),
             ipvs_error: services().find_map(|service| self.ipvs_error(pool, service)).map(str::to_owned),
@@ -210,7 +210,7 @@ impl StatusView<'_> {
             .or_else(|| sorry.filter(is_missing).map(|_| SORRY_SERVER_MISSING))
     }
 
-    fn real(&self, pool: &Pool, index: usize, real: &Real) -> RealStatus {
+    fn real(&self, pool: &Pool, real: &Real) -> RealStatus {
         let member = &real.plan.member;
         let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
         let destinations =
@@ -218,7 +218,7 @@ impl StatusView<'_> {
         let in_kernel = destinations().flatten().next();
         let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
         RealStatus {
-            name: pool.name_of(index),
+            name: real.title(),
             state: real.state(),
             since: real.last_state.since(),
             is_checked: real.checks.iter().all(|check| check.has_result),
@@ -234,10 +234,9 @@ impl StatusView<'_> {
     }
 }
 
-/// Describes the state of real server `index` and of the quorum, in reply to an operator's drain or weight
-/// override.
-pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
-    let (server, name, real) = (pool.plan.title(), pool.name_of(index), &pool.reals[index]);
+/// Describes the state of a real server and of the quorum, in reply to an operator's drain or weight override.
+pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
+    let (server, name) = (pool.plan.title(), real.title());
     let state = if real.plan.is_drained() {
         format!("{name} is drained in {server}: it gets no new connections, and existing ones continue")
     } else if real.is_alive {
@@ -250,7 +249,7 @@ pub(in crate::balancer) fn describe_real(pool: &Pool, index: usize) -> String {
     }
     let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
     let consequence = match &pool.plan.sorry {
-        Some(sorry) => format!("its sorry server {} gets all new connections", pool.plan.title_of(sorry)),
+        Some(sorry) => format!("its sorry server {} gets all new connections", sorry.title()),
         None if weight == 0 => "no server gets new connections".to_owned(),
         None => "the remaining real servers get all new connections".to_owned(),
     };
