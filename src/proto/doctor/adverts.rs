@@ -36,11 +36,10 @@ pub struct FlowKey {
     pub uses_ah: bool,
 }
 
-/// The number and times of the adverts of one flow, and the contents of the last.
+/// The number of adverts in one flow, and the time and contents of the last.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Flow {
     pub count: u32,
-    pub first: Duration,
     pub last: Duration,
     pub version: u8,
     pub priority: WirePriority,
@@ -70,9 +69,9 @@ impl AdvertLog {
         }
         self.address_count = address_count;
         self.len += usize::from(old.is_none());
-        let (count, first) = old.map_or((1, at), |flow| (flow.count.saturating_add(1), flow.first));
+        let count = old.map_or(1, |flow| flow.count.saturating_add(1));
         let (interval, addresses) = (stated_interval(datagram), listing.iter().collect());
-        flows.insert(key, Flow { count, first, last: at, version, priority, interval, addresses });
+        flows.insert(key, Flow { count, last: at, version, priority, interval, addresses });
     }
 
     /// Iterates over all flows, ordered by VRID.

@@ -92,9 +92,8 @@ impl Delivery<'_> {
         let adverts = format!("adverts from {source} ({dropped} of {arrived})");
         let interface = self.target.receiving_interface().unwrap_or(key.interface);
         if let Some(path) = self.failed_path(interface, source) {
-            let mut finding = Finding::new(Code::ReversePath, format!("rp_filter drops {adverts}"));
-            self.add_filter_hint(&mut finding, path);
-            return Some(finding);
+            let message = format!("rp_filter drops {adverts}");
+            return Some(self.rp_filter_finding(Code::ReversePath, message, path));
         }
         let mut finding = Finding::new(Code::AdvertsDropped, format!("this host drops {adverts}"));
         if source.is_ipv6() && self.target.endpoint.source.is_none() {
@@ -136,9 +135,7 @@ impl Delivery<'_> {
         let path = peers.iter().find_map(|peer| self.failed_path(interface, *peer))?;
         let message =
             format!("no peer is advertising, but rp_filter would drop adverts from {}", path.source);
-        let mut finding = Finding::new(Code::AdvertsWouldBeDropped, message);
-        self.add_filter_hint(&mut finding, path);
-        Some(finding)
+        Some(self.rp_filter_finding(Code::AdvertsWouldBeDropped, message, path))
     }
 
     /// Reports a dropped test packet. It stands in for the adverts of peers that are silent.
@@ -195,20 +192,19 @@ impl Delivery<'_> {
         paths.find(|path| path.interface == interface && path.source == source)
     }
 
-    fn add_filter_hint(&self, finding: &mut Finding, path: ReversePath) {
+    fn rp_filter_finding(&self, code: Code, message: String, path: ReversePath) -> Finding {
         let (interface, level) =
             (self.name_of(path.interface), path.filter_of_all.max(path.filter_of_interface));
         let note = format!(
             "rp_filter is {level} on {interface}, and no route to {} uses that interface",
             path.source
         );
-        finding.notes.push(note);
         // The loose mode would still reject a source to which there is no route at all.
         let levels = [("all", path.filter_of_all), (&*interface, path.filter_of_interface)];
         let enabled = levels.into_iter().filter(|(_, level)| *level != 0);
         let settings: Vec<String> = enabled.map(|(name, _)| interface_setting(name, "rp_filter=0")).collect();
-        finding.commands.extend(self.shell.sysctl(&settings));
-        finding.notes.push(SAVE_SYSCTL.to_owned());
+        let commands = Vec::from_iter(self.shell.sysctl(&settings));
+        Finding { notes: vec![note, SAVE_SYSCTL.to_owned()], commands, ..Finding::new(code, message) }
     }
 
     fn name_of(&self, index: IfIndex) -> String {

@@ -89,7 +89,7 @@ impl FirewallHint<'_> {
     /// Whether an output chain has policy drop and no rules, so that it blocks adverts to any destination.
     pub(super) fn blocks_all_output(&self) -> bool {
         let (firewall, family) = (&self.observation.firewall, self.endpoint.family);
-        let chains = firewall.chains.iter().filter(|chain| covers(chain.family, family));
+        let chains = firewall.chains.iter().filter(|chain| filters_family(chain.family, family));
         let legacy = firewall.legacy_chains.iter().filter(|chain| chain.family == family);
         (chains.map(|chain| (chain.hook, chain.drops, chain.has_rules)))
             .chain(legacy.map(|chain| (chain.hook, chain.drops, chain.has_rules)))
@@ -103,7 +103,7 @@ impl FirewallHint<'_> {
         let chains = firewall.chains.iter().filter(|chain| {
             let is_own = [self.own_table, FirewallTable::NAME].contains(&&*chain.table) && !chain.drops;
             is_passed(chain.hook)
-                && covers(chain.family, family)
+                && filters_family(chain.family, family)
                 && (chain.drops || chain.has_rules)
                 && !is_own
         });
@@ -131,19 +131,11 @@ impl FirewallHint<'_> {
         let is_managed = is_of_iptables && self.is_of_ufw(&chain.table, chain.drops);
         let commands = if is_managed {
             self.ufw_commands(direction)
-        } else {
+        } else if let Some(program) = self.iptables("-nft").filter(|_| is_of_iptables) {
             // nft can change a table of iptables-nft too, but the operator of such a host may not have it.
-            let program = self.iptables("-nft").filter(|_| is_of_iptables);
-            match program {
-                Some(program) => {
-                    self.iptables_command(&program, &chain.table, chain.hook).into_iter().collect()
-                }
-                None => self
-                    .nft_command(chain)
-                    .into_iter()
-                    .chain(self.neighbor_discovery_command(chain))
-                    .collect(),
-            }
+            self.iptables_command(&program, &chain.table, chain.hook).into_iter().collect()
+        } else {
+            self.nft_command(chain).into_iter().chain(self.neighbor_discovery_command(chain)).collect()
         };
         suspect(&what, chain.hook, chain.drops, is_managed, commands)
     }
@@ -157,13 +149,8 @@ impl FirewallHint<'_> {
             let program = self.iptables("-legacy").unwrap_or_else(|| plain.to_owned());
             self.iptables_command(&program, "filter", chain.hook).into_iter().collect()
         };
-        suspect(
-            &format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook)),
-            chain.hook,
-            chain.drops,
-            is_managed,
-            commands,
-        )
+        let what = format!("chain `{}` of {plain}-legacy", iptables_chain(chain.hook));
+        suspect(&what, chain.hook, chain.drops, is_managed, commands)
     }
 
     /// Whether ufw has set the policy of an iptables chain. Its chains also remain after `ufw disable`.
@@ -179,7 +166,7 @@ impl FirewallHint<'_> {
 
     fn iptables_command(&self, program: &str, table: &str, hook: Hook) -> Option<String> {
         let table: &[&str] = if table == "filter" { &[] } else { &["-t", table] };
-        let rule = ["-I", iptables_chain(hook), "-p", self.protocol(), "-j", "ACCEPT"];
+        let rule = ["-I", iptables_chain(hook), "-p", self.endpoint.protocol(), "-j", "ACCEPT"];
         self.shell.command(&[&[program], table, &rule].concat())
     }
 
@@ -187,13 +174,14 @@ impl FirewallHint<'_> {
         let Chain { table, name, .. } = chain;
         let family = family_name(chain.family);
         if is_identifier(table) && is_identifier(name) {
-            let rule = ["meta", "l4proto", self.protocol(), "accept"];
+            let rule = ["meta", "l4proto", self.endpoint.protocol(), "accept"];
             return self
                 .shell
                 .command(&[&["nft", "insert", "rule", family, table, name][..], &rule].concat());
         }
         // nft has no quoting for names, and would run a name with a semicolon as a second command.
-        let test = json!({"op": "==", "left": {"meta": {"key": "l4proto"}}, "right": self.protocol()});
+        let test =
+            json!({"op": "==", "left": {"meta": {"key": "l4proto"}}, "right": self.endpoint.protocol()});
         let expr = json!([{"match": test}, {"accept": null}]);
         let rule = json!({"family": family, "table": table, "chain": name, "expr": expr});
         self.shell.command(&["nft", "-j", &json!({"nftables": [{"insert": {"rule": rule}}]}).to_string()])
@@ -215,7 +203,7 @@ impl FirewallHint<'_> {
     }
 
     fn firewalld_command(&self) -> Option<String> {
-        let command = format!("firewall-cmd --add-protocol={}", self.protocol());
+        let command = format!("firewall-cmd --add-protocol={}", self.endpoint.protocol());
         let Some(interface) = self.interface else { return Some(command) };
         // An interface without a zone yields an empty name, which selects the default zone.
         let query = format!("firewall-cmd --get-zone-of-interface={}", quote(interface.as_str())?);
@@ -234,15 +222,6 @@ impl FirewallHint<'_> {
         };
         addresses.iter().map(ToString::to_string).filter_map(rule).collect()
     }
-
-    fn protocol(&self) -> &'static str {
-        protocol_name(self.endpoint)
-    }
-}
-
-/// Returns the name that firewalls use for the IP protocol of the adverts.
-pub(super) fn protocol_name(endpoint: &Endpoint) -> &'static str {
-    if endpoint.uses_ah { "ah" } else { "vrrp" }
 }
 
 fn suspect(what: &str, hook: Hook, drops: bool, is_managed: bool, commands: Vec<String>) -> Suspect {
@@ -264,7 +243,8 @@ fn is_identifier(name: &str) -> bool {
         && name.chars().all(|c| c.is_ascii_alphanumeric() || "_-./".contains(c))
 }
 
-fn covers(table: TableFamily, family: Family) -> bool {
+/// Whether packets of `family` pass the chains of a `table`.
+fn filters_family(table: TableFamily, family: Family) -> bool {
     !matches!((table, family), (TableFamily::Ip, Family::V6) | (TableFamily::Ip6, Family::V4))
 }
 

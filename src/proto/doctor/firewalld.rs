@@ -6,7 +6,6 @@ use vrrpd_model::config::OwnInterface;
 use vrrpd_model::units::{Family, IfName, is_link_local};
 
 use super::code::Code;
-use super::firewall::protocol_name;
 use super::report::{Finding, MAX_LISTED};
 use super::shell::Shell;
 use super::target::{self, Target};
@@ -121,7 +120,7 @@ impl Firewalld {
         interfaces: &Interfaces,
         shell: Shell<'_>,
     ) -> Vec<Finding> {
-        let protocol = protocol_name(&target.endpoint);
+        let protocol = target.endpoint.protocol();
         let mut findings = Vec::new();
         for own in vmacs_with_vips(target) {
             let Some(parent) = interfaces.by_name(&own.parent) else { continue };

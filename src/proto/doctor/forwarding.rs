@@ -35,8 +35,7 @@ pub(super) fn finding(servers: &[&VirtualServer], family: Family, shell: Shell<'
     let (first, others) = servers.split_first()?;
     let name = match &first.service {
         Service::Address { address, port } => SocketAddr::new(*address, *port).to_string(),
-        Service::Fwmark(mark) => format!("fwmark {mark}"),
-        Service::Group(name) => format!("group {name}"),
+        Service::Fwmark(_) | Service::Group(_) => first.service.block_name(),
     };
     let users = match others.len() {
         0 => format!("virtual server {name} uses"),

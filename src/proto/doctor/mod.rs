@@ -37,5 +37,4 @@ pub use observation::{
 };
 pub use plan::{Destination, Endpoint, Plan, VipProbe};
 pub use report::{FileFinding, Finding, InstanceReport, Report, Router, ServerFinding, Unchecked};
-pub use shell::Shell;
-pub use shell::quote;
+pub use shell::{Shell, quote};

@@ -31,6 +31,13 @@ pub struct Endpoint {
     pub destination: Destination,
 }
 
+impl Endpoint {
+    /// Returns the name that firewalls use for the IP protocol of the adverts.
+    pub(super) fn protocol(&self) -> &'static str {
+        if self.uses_ah { "ah" } else { "vrrp" }
+    }
+}
+
 /// Where adverts are sent.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Destination {

@@ -1,7 +1,7 @@
 //! Finds the services of this host that clients cannot reach through the VIPs of an instance.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use vrrpd_model::config::Model;
 use vrrpd_model::config::virtual_server::Service;
@@ -112,10 +112,8 @@ impl<'a> Services<'a> {
 
     /// Returns the ports that are open on a VIP. By default, a socket on `::` accepts IPv4 too.
     fn on_vips(&self, target: &Target<'_>) -> Ports {
-        self.on(vips(target).flat_map(|vip| {
-            let ipv4 = vip.is_ipv4().then_some(IpAddr::V4(Ipv4Addr::UNSPECIFIED));
-            [vip, IpAddr::V6(Ipv6Addr::UNSPECIFIED)].into_iter().chain(ipv4)
-        }))
+        let wildcards = |vip| [Family::of(vip), Family::V6].map(Family::unspecified);
+        self.on(vips(target).chain(vips(target).flat_map(wildcards)))
     }
 }
 

@@ -37,22 +37,14 @@ impl<'a> Target<'a> {
         let (mut vips, mut unusable_vips) = (Vec::new(), Vec::new());
         for vip in settings.all_addresses() {
             let address = vip.prefix.address();
-            match vip
-                .dev
-                .as_ref()
-                .or(settings.interface.as_ref())
-                .map(|name| base(name, settings, interfaces))
-            {
+            let device = vip.dev.as_ref().or(settings.interface.as_ref());
+            match device.map(|name| base(name, settings, interfaces)) {
                 Some(Ok(link)) => vips.push(VipProbe { interface: link.index, address }),
                 Some(Err(reason)) => unusable_vips.push((address, reason)),
                 None => {}
             }
         }
         Ok(Self { settings, endpoint: endpoint(settings, interfaces)?, vips, unusable_vips })
-    }
-
-    pub(super) fn has_vip(&self, address: IpAddr) -> bool {
-        has_vip(self.settings, address)
     }
 
     pub(super) fn is_multicast(&self) -> bool {
@@ -125,6 +117,6 @@ pub(super) fn existing(own: &OwnInterface, parent: IfIndex, interfaces: &Interfa
     by_name.or_else(by_mac).map(|link| link.index)
 }
 
-fn has_vip(settings: &VrrpInstance, address: IpAddr) -> bool {
+pub(super) fn has_vip(settings: &VrrpInstance, address: IpAddr) -> bool {
     settings.all_addresses().any(|vip| vip.prefix.address() == address)
 }

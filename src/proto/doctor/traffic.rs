@@ -8,7 +8,7 @@ use vrrpd_model::units::{Family, WirePriority};
 use super::adverts::{Flow, FlowKey};
 use super::observation::{Observation, TestResult};
 use super::plan::Destination;
-use super::target::Target;
+use super::target::{Target, has_vip};
 use crate::track::Interfaces;
 
 pub(super) type FlowRef<'a> = (&'a FlowKey, &'a Flow);
@@ -93,5 +93,5 @@ fn latest<'a>(flows: &[FlowRef<'a>]) -> Option<FlowRef<'a>> {
 /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
 fn is_same_router(target: &Target<'_>, flow: &Flow) -> bool {
     (flow.addresses.is_empty() && target.settings.addresses.is_empty())
-        || flow.addresses.iter().any(|address| target.has_vip(*address))
+        || flow.addresses.iter().any(|address| has_vip(target.settings, *address))
 }
