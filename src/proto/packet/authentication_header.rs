@@ -9,14 +9,13 @@ use std::fmt;
 use hmac::{Hmac, KeyInit, Mac};
 use md5::Md5;
 
+use super::checksum::VRRP;
 use super::password::{AUTH_DATA_LEN, Password, constant_time_eq};
 
 /// IP protocol number of the authentication header.
 pub const PROTOCOL: u8 = 51;
 /// Length of an authentication header with a 96-bit integrity check value.
 pub const LEN: usize = 24;
-/// VRRP's IP protocol number, which is the Next Header value in the authentication header.
-const VRRP: u8 = super::checksum::VRRP;
 /// The authentication header's Payload Len: its length in 32-bit words, minus 2 (RFC 2402 §2.2).
 const PAYLOAD_LEN: u8 = 4;
 /// Offset of the integrity check value in the authentication header.

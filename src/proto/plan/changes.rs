@@ -1,5 +1,7 @@
 //! Lists the objects that a reload adds, removes or changes, except virtual servers.
 
+use std::hash::Hash;
+
 use vrrpd_model::config::{Model, Route, Rule, VirtualAddress, VrrpInstance};
 
 use super::edit::Edit;
@@ -14,18 +16,15 @@ pub(super) fn list(edit: &Edit<'_>) -> Vec<Change> {
         changes.extend(pair.change("instance", &pair.latest().name, None, keywords::instance));
         changes.extend(of_resources(pair));
     }
-    changes.extend(of_statics(models));
-    changes.extend(named(
-        models,
-        "sync_group",
-        |all| &all.sync_groups,
-        |one| &one.name,
-        keywords::sync_group,
-    ));
-    changes.extend(named(models, "check", |all| &all.scripts, |one| &one.name, keywords::check));
-    changes.extend(named(models, "tracked_file", |all| &all.track_files, |one| &one.name, whole));
-    changes.extend(named(models, "tracked_process", |all| &all.track_processes, |one| &one.name, whole));
-    changes.extend(named(models, "bfd_session", |all| &all.bfd_instances, |one| &one.name, whole));
+    let top_level = [
+        of_statics(models),
+        entries(models, "sync_group", None, |all| &all.sync_groups, |one| &one.name, keywords::sync_group),
+        entries(models, "check", None, |all| &all.scripts, |one| &one.name, keywords::check),
+        entries(models, "tracked_file", None, |all| &all.track_files, |one| &one.name, whole),
+        entries(models, "tracked_process", None, |all| &all.track_processes, |one| &one.name, whole),
+        entries(models, "bfd_session", None, |all| &all.bfd_instances, |one| &one.name, whole),
+    ];
+    changes.extend(top_level.into_iter().flatten());
     let takeovers = models.children(|all| &all.takeovers, |one| &one.name);
     for pair in match_remaining(takeovers, |one| Some(&one.services().next()?.name)) {
         let name = &pair.latest().name;
@@ -37,26 +36,13 @@ pub(super) fn list(edit: &Edit<'_>) -> Vec<Change> {
     changes
 }
 
-fn named<'a, T>(
-    models: Pair<&'a Model>,
-    kind: &'static str,
-    list: fn(&'a Model) -> &'a Vec<T>,
-    name: fn(&'a T) -> &'a String,
-    settings: fn(&'a T, &'a T) -> Vec<String>,
-) -> impl Iterator<Item = Change> {
-    models
-        .children(list, name)
-        .into_iter()
-        .filter_map(move |pair| pair.change(kind, name(pair.latest()), None, settings))
-}
-
 /// Lists the changes to the VIPs, routes and rules of an instance.
 pub(super) fn of_resources(instance: Pair<&VrrpInstance>) -> Vec<Change> {
     let parent = Some(&*instance.latest().name);
     [
-        entries(instance, "vip", parent, VrrpInstance::all_addresses, address),
-        entries(instance, "route", parent, |one| &one.routes, route),
-        entries(instance, "rule", parent, |one| &one.rules, rule),
+        entries(instance, "vip", parent, VrrpInstance::all_addresses, address, whole),
+        entries(instance, "route", parent, |one| &one.routes, route, whole),
+        entries(instance, "rule", parent, |one| &one.rules, rule, whole),
     ]
     .concat()
 }
@@ -64,22 +50,24 @@ pub(super) fn of_resources(instance: Pair<&VrrpInstance>) -> Vec<Change> {
 /// Lists the changes to static addresses, routes and rules.
 pub(super) fn of_statics(models: Pair<&Model>) -> Vec<Change> {
     [
-        entries(models, "static_address", None, |one| &one.statics.addresses, address),
-        entries(models, "static_route", None, |one| &one.statics.routes, route),
-        entries(models, "static_rule", None, |one| &one.statics.rules, rule),
+        entries(models, "static_address", None, |one| &one.statics.addresses, address, whole),
+        entries(models, "static_route", None, |one| &one.statics.routes, route, whole),
+        entries(models, "static_rule", None, |one| &one.statics.rules, rule, whole),
     ]
     .concat()
 }
 
-fn entries<P: Copy, T: Copy + PartialEq, I: IntoIterator<Item = T>>(
+/// Lists the changes to the objects in one `list` of `owner`, which are matched by name.
+fn entries<P: Copy, T: Copy, N: Hash + Eq + ToString, I: IntoIterator<Item = T>>(
     owner: Pair<P>,
     kind: &'static str,
     parent: Option<&str>,
     list: impl Fn(P) -> I,
-    name: fn(T) -> String,
+    name: fn(T) -> N,
+    settings: fn(T, T) -> Vec<String>,
 ) -> Vec<Change> {
     let pairs = owner.children(list, name).into_iter();
-    pairs.filter_map(|pair| pair.change(kind, name(pair.latest()), parent, whole)).collect()
+    pairs.filter_map(|pair| pair.change(kind, name(pair.latest()), parent, settings)).collect()
 }
 
 fn address(address: &VirtualAddress) -> String {
