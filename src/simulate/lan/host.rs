@@ -315,10 +315,9 @@ impl Host {
             ListenTo::Group(group) => group == packet.destination,
             ListenTo::Unicast => !packet.destination.is_multicast(),
         };
-        let family = if packet.destination.is_ipv4() { Family::V4 } else { Family::V6 };
         is_on_interface
             && is_addressed
-            && listen.family == family
+            && listen.family == Family::of(packet.destination)
             && listen.uses_ah == packet.headers.is_some()
     }
 

@@ -49,6 +49,7 @@ pub use observer::{Cause, Observer, Step};
 pub use packet::Packet;
 pub use random::Random;
 pub use services::AgentBehavior;
+pub(crate) use simulator::START_TIME;
 pub use simulator::{AddressHolder, Lan};
 pub use store::Etcd;
 pub use wiring::wire;

@@ -25,7 +25,7 @@ use super::{
 };
 
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
-const START_TIME: Duration = Duration::from_secs(1_000);
+pub(crate) const START_TIME: Instant = Instant::from_nanos(1_000 * 1_000_000_000);
 /// Number of packets that a socket queues before the kernel drops more.
 const SOCKET_QUEUE: usize = 256;
 /// TTL of a BFD packet that has crossed no router.
@@ -88,7 +88,6 @@ impl<W: Observer> Lan<W> {
         }
         let hosts = machines.into_iter().enumerate().map(|(number, machine)| Host::new(number, machine));
         let hosts: Vec<Host> = hosts.collect::<Result<_, _>>()?;
-        let now = Instant::ZERO + START_TIME;
         Ok(Self {
             network: Network::new(hosts.len()),
             random: Random::new(seed),
@@ -99,8 +98,8 @@ impl<W: Observer> Lan<W> {
             fence_agents: AgentBehavior::default(),
             fence_count: 0,
             hosts,
-            now,
-            changed: now,
+            now: START_TIME,
+            changed: START_TIME,
             added: Vec::new(),
             removed: Vec::new(),
             queue: Queue::default(),
@@ -281,10 +280,8 @@ impl<W: Observer> Lan<W> {
                     Event::ScriptEnded(id, Outcome::Exited(i32::from(!passed)), None)
                 } else {
                     let failure = (!passed).then(|| "a probe failed".into());
-                    Event::Probed(vec![(
-                        id,
-                        RunResult::of_probes(self.now - self.hosts[host].clock_lag, failure),
-                    )])
+                    let result = RunResult::of_probes(self.now - self.hosts[host].clock_lag, failure);
+                    Event::Probed(vec![(id, result)])
                 };
                 self.dispatch(host, cause, event);
             }

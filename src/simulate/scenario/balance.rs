@@ -21,19 +21,17 @@ use super::record::Record;
 use super::report::{Traffic, VirtualServer};
 use super::time::{Time, periods};
 use super::traffic::{Timeline, merge};
+use crate::lan::START_TIME;
 
 /// Duration of a health check that succeeds.
 const CHECK_DURATION: Duration = Duration::from_millis(10);
-/// Initial value of a simulated load balancer's clock. It is not zero, so that times in the past can be
-/// represented.
-const START_TIME: Duration = Duration::from_secs(1_000);
 
 /// A virtual server that one or more nodes configure.
-struct SharedServer {
+struct SharedServer<'t> {
     /// The virtual server's IP address, unless it is a group or a firewall mark.
     address: Option<IpAddr>,
-    /// Each node that has the virtual server, with its index in that node's configuration.
-    indices: Vec<(usize, usize)>,
+    /// The virtual server's timeline on each node that has it.
+    tables: BTreeMap<usize, &'t Timeline>,
 }
 
 /// An event that affects the simulated load balancer of a node.
@@ -76,7 +74,7 @@ struct Director<'m> {
 
 /// Returns the addresses of all real servers in these configurations, as `--server` and `--expect` name them.
 pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTreeSet<SocketAddr> {
-    let titles = models.flat_map(|model| balancer::titles(model).collect::<Vec<_>>());
+    let titles = models.flat_map(balancer::titles);
     titles.flat_map(|(_, reals)| reals).filter_map(|real| real.parse().ok()).collect()
 }
 
@@ -105,21 +103,21 @@ pub(super) fn balance(models: &[Model], events: &[Event], record: &Record, end: 
         director.run_until(end);
         timelines.push(director.timelines);
     }
-    let mut servers: BTreeMap<String, SharedServer> = BTreeMap::new();
+    let mut servers: BTreeMap<String, SharedServer<'_>> = BTreeMap::new();
     for (node, model) in models.iter().enumerate() {
         for (index, (name, _)) in balancer::titles(model).enumerate() {
             let address = match model.virtual_servers.get(index).map(|server| &server.service) {
                 Some(Service::Address { address, .. }) => Some(*address),
                 _ => None,
             };
-            let one = servers.entry(name).or_insert_with(|| SharedServer { address, indices: Vec::new() });
-            one.indices.push((node, index));
+            let one =
+                servers.entry(name).or_insert_with(|| SharedServer { address, tables: BTreeMap::new() });
+            one.tables.insert(node, &timelines[node][index]);
         }
     }
-    let virtual_server = |(name, server): (String, SharedServer)| {
+    let virtual_server = |(name, server): (String, SharedServer<'_>)| {
         let owners = server.address.and_then(|address| owners.get(&address));
-        let tables = server.indices.iter().map(|(node, index)| (*node, &timelines[*node][*index])).collect();
-        let timeline = merge(owners, &tables);
+        let timeline = merge(owners, &server.tables);
         let spans = periods(&timeline, end).map(|(from, to, (nodes, changes))| Traffic {
             from,
             to,
@@ -149,7 +147,7 @@ impl<'m> Director<'m> {
     fn new(model: &'m Model) -> Self {
         Self {
             model,
-            now: Instant::ZERO + START_TIME,
+            now: START_TIME,
             balancer: None,
             is_frozen: false,
             table: Vec::new(),
@@ -209,20 +207,18 @@ impl<'m> Director<'m> {
     }
 
     fn run_until(&mut self, end: Time) {
-        let end = Instant::ZERO + START_TIME + end.0;
+        let end = START_TIME + end.0;
         while let Some(balancer) = self.balancer.as_ref().filter(|_| !self.is_frozen) {
             let check = self.checks.first_key_value().map(|((at, _), _)| *at);
-            let Some(next) = balancer.deadline().into_iter().chain(check).min().filter(|next| *next <= end)
-            else {
-                break;
-            };
+            let next = Instant::earliest(&[balancer.deadline(), check]);
+            let Some(next) = next.filter(|next| *next <= end) else { break };
             self.now = self.now.max(next);
-            let ended = self.checks.first_key_value().filter(|((at, _), _)| *at <= next);
-            if let Some((check, passes)) = ended.map(|(check, passes)| (*check, *passes)) {
-                self.checks.remove(&check);
+            if check == Some(next)
+                && let Some(((_, id), passes)) = self.checks.pop_first()
+            {
                 let failed = || Outcome::Failed("no response".to_owned());
                 let found = if passes { Outcome::Passed { weight: None } } else { failed() };
-                self.dispatch(balancer::Event::Checked(check.1, found));
+                self.dispatch(balancer::Event::Checked(id, found));
             } else {
                 self.dispatch(balancer::Event::Due);
                 if self.servers.is_empty() {
@@ -283,7 +279,7 @@ impl<'m> Director<'m> {
 
     /// Records the weight of an IPVS destination; 0 if it has been removed.
     fn record(&mut self, service: ServiceId, destination: DestinationId, weight: u32) {
-        let at = Time(self.now.since(Instant::ZERO + START_TIME));
+        let at = Time(self.now.since(START_TIME));
         for (index, name) in self.servers.get(&(service, destination)).into_iter().flatten() {
             self.timelines[*index].push((at, (name.clone(), weight > 0)));
         }

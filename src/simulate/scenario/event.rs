@@ -158,18 +158,13 @@ pub(super) fn number_of(name: &str, nodes: &[String]) -> Result<usize, ArgumentE
 
 /// Parses `NODE-NODE`, where the node names may contain hyphens themselves.
 fn parse_pair(argument: &str, nodes: &[String]) -> Result<(usize, usize), ArgumentError> {
-    let find = |name: &str| nodes.iter().position(|node| node == name);
-    let splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
-    match splits.clone().find_map(|(one, other)| Some((find(one)?, find(other)?))) {
-        Some((one, other)) if one == other => Err(ArgumentError::SameNode),
-        Some(pair) => Ok(pair),
-        None => match splits.clone().next() {
-            Some((one, other)) => {
-                number_of(one, nodes).and_then(|_| number_of(other, nodes)).map(|one| (one, one))
-            }
-            None => Err(ArgumentError::syntax("two nodes with a hyphen between them")),
-        },
-    }
+    let is_node = |name: &str| nodes.iter().any(|node| node == name);
+    let mut splits = argument.match_indices('-').map(|(at, _)| (&argument[..at], &argument[at + 1..]));
+    // If no split yields two nodes, the error is about the first split.
+    let split = splits.clone().find(|(one, other)| is_node(one) && is_node(other)).or_else(|| splits.next());
+    let (one, other) = split.ok_or_else(|| ArgumentError::syntax("two nodes with a hyphen between them"))?;
+    let (one, other) = (number_of(one, nodes)?, number_of(other, nodes)?);
+    if one == other { Err(ArgumentError::SameNode) } else { Ok((one, other)) }
 }
 
 #[cfg(test)]

@@ -2,9 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
-use std::time::Duration;
 
-use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::Action;
 use vrrpd_proto::notify::command_lines;
 use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
@@ -12,7 +10,7 @@ use vrrpd_proto::vrrp::{self, NoticeKind, State, Subject};
 use super::report::{Change, NotifyCall, Span};
 use super::time::{Time, periods};
 use super::traffic::Owners;
-use crate::lan::{Cause, Host, HostState, Observer, Step};
+use crate::lan::{Cause, Host, HostState, Observer, START_TIME, Step};
 
 /// Maximum number of state changes and of notify scripts that are recorded. Further ones are only counted.
 const MAX_ENTRIES: usize = 100_000;
@@ -39,8 +37,6 @@ pub(super) struct SessionState {
 /// Everything that has been observed in a scenario so far.
 #[derive(Debug, Default)]
 pub(super) struct Record {
-    /// Start of the scenario on the simulation clock.
-    start: Duration,
     /// The name of each node.
     nodes: Vec<String>,
     /// The last recorded state of each instance, by node number and instance name.
@@ -54,14 +50,10 @@ pub(super) struct Record {
 }
 
 impl Record {
-    /// Creates a record that tracks `addresses`, for a scenario that starts at `start`.
-    pub(super) fn new(start: Instant, nodes: Vec<String>, addresses: impl Iterator<Item = IpAddr>) -> Self {
+    /// Creates a record that tracks `addresses`.
+    pub(super) fn new(nodes: Vec<String>, addresses: impl Iterator<Item = IpAddr>) -> Self {
         let owners = addresses.map(|address| (address, Owners::new())).collect();
-        Self { start: start.since(Instant::ZERO), nodes, owners, ..Self::default() }
-    }
-
-    pub(super) fn time(&self, at: Instant) -> Time {
-        Time(at.since(Instant::ZERO).saturating_sub(self.start))
+        Self { nodes, owners, ..Self::default() }
     }
 
     /// Returns the names of the nodes with these numbers.
@@ -75,7 +67,7 @@ impl Record {
         periods.map(|(from, to, owners)| Span { from, to, owners: self.names(owners) }).collect()
     }
 
-    fn record_change(&mut self, at: Instant, number: usize, name: &str, state: &'static str, reason: String) {
+    fn record_change(&mut self, at: Time, number: usize, name: &str, state: &'static str, reason: String) {
         if self.last.insert((number, name.to_owned()), state) == Some(state) {
             return;
         }
@@ -83,12 +75,11 @@ impl Record {
             self.omitted += 1;
             return;
         }
-        let (at, node, instance) = (self.time(at), self.nodes[number].clone(), name.to_owned());
+        let (node, instance) = (self.nodes[number].clone(), name.to_owned());
         self.changes.push(Change { at, node, node_number: number, instance, state, reason });
     }
 
-    fn record_owners(&mut self, at: Instant, address: IpAddr, hosts: &[Host]) {
-        let at = self.time(at);
+    fn record_owners(&mut self, at: Time, address: IpAddr, hosts: &[Host]) {
         let Some(owners) = self.owners.get_mut(&address) else { return };
         let holds = |(_, host): &(usize, &Host)| {
             // A suspended node does not answer for its addresses.
@@ -103,7 +94,7 @@ impl Record {
     }
 
     /// Records which nodes hold each VIP now.
-    pub(super) fn sample_addresses(&mut self, at: Instant, hosts: &[Host]) {
+    pub(super) fn sample_addresses(&mut self, at: Time, hosts: &[Host]) {
         for address in self.owners.keys().copied().collect::<Vec<_>>() {
             self.record_owners(at, address, hosts);
         }
@@ -111,7 +102,7 @@ impl Record {
 
     /// Records the state of all VIPs and instances after an injected fault, which may change them without an
     /// engine event.
-    pub(super) fn sample(&mut self, at: Instant, hosts: &[Host]) {
+    pub(super) fn sample(&mut self, at: Time, hosts: &[Host]) {
         self.sample_addresses(at, hosts);
         for (node, host) in hosts.iter().enumerate() {
             let state = match (host.state(), host.engine()) {
@@ -136,30 +127,29 @@ impl Record {
 
 impl Observer for Record {
     fn observe(&mut self, step: &Step<'_>) {
+        let at = Time(step.at.since(START_TIME));
         if let Cause::Session { name, up } = step.cause
             && self.sessions.len() < MAX_ENTRIES
         {
-            let (at, name) = (self.time(step.at), name.to_owned());
-            self.sessions.push(SessionState { at, node: step.host, name, up });
+            self.sessions.push(SessionState { at, node: step.host, name: name.to_owned(), up });
         }
         for action in step.actions {
             let Action::Vrrp(_, vrrp::Action::Notify(notice)) = action else { continue };
             if let (NoticeKind::Entered(state), Subject::Instance(_)) = (notice.kind, notice.subject) {
                 let detail = notice.reason.to_string();
                 let why = if detail.is_empty() { notice.reason.code().replace('_', " ") } else { detail };
-                self.record_change(step.at, step.host, &notice.name, state_name(state), why);
+                self.record_change(at, step.host, &notice.name, state_name(state), why);
             }
             for command in command_lines(notice) {
                 if self.notify_calls.len() >= MAX_ENTRIES {
                     self.omitted += 1;
                     continue;
                 }
-                let (at, node) = (self.time(step.at), self.nodes[step.host].clone());
-                self.notify_calls.push(NotifyCall { at, node, command });
+                self.notify_calls.push(NotifyCall { at, node: self.nodes[step.host].clone(), command });
             }
         }
         for address in step.added.iter().chain(step.removed) {
-            self.record_owners(step.at, *address, step.hosts);
+            self.record_owners(at, *address, step.hosts);
         }
     }
 }

@@ -179,14 +179,8 @@ impl Address {
     /// Returns the longest outage after the VIP was first held, or `None` if no node ever held it.
     pub(super) fn longest_gap(&self) -> Option<Time> {
         let first_held = self.spans.iter().position(|span| !span.owners.is_empty())?;
-        Some(
-            self.spans[first_held..]
-                .iter()
-                .filter(|span| span.owners.is_empty())
-                .map(Span::length)
-                .max()
-                .unwrap_or_default(),
-        )
+        let gaps = self.spans[first_held..].iter().filter(|span| span.owners.is_empty());
+        Some(gaps.map(Span::length).max().unwrap_or_default())
     }
 }
 

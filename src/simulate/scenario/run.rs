@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
-use vrrpd_model::units::Instant;
 
 use super::balance::{balance, real_servers};
 use super::error::{ArgumentError, Error};
@@ -13,7 +12,7 @@ use super::expectation::Expectation;
 use super::record::Record;
 use super::report::{self, Address, Report};
 use super::time::Time;
-use crate::lan::{self, Host, HostState, Interface, Lan, wire};
+use crate::lan::{self, Host, HostState, Interface, Lan, START_TIME, wire};
 
 /// How long a scenario continues after its last event, unless `--for` sets its length.
 const DEFAULT_TAIL: Duration = Duration::from_secs(60);
@@ -100,21 +99,20 @@ pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
 
     let machines = wire(nodes.into_iter().map(|node| node.model))?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
-    let mut lan = Lan::new(machines, SEED, Record::default())?;
-    let start = lan.now();
-    lan.observer = Record::new(start, names.clone(), addresses.iter().map(|(address, _)| *address));
+    let record = Record::new(names.clone(), addresses.iter().map(|(address, _)| *address));
+    let mut lan = Lan::new(machines, SEED, record)?;
     sample(&mut lan, Record::sample_addresses);
     for node in 0..names.len() {
         lan.start(node)?;
     }
     let mut applied = Vec::new();
     for change in &transitions {
-        lan.run_until(start + change.at.0);
+        lan.run_until(START_TIME + change.at.0);
         let effect = apply(&mut lan, change, &interfaces).map_err(|reason| change.error(reason))?;
         applied.push(report::Event { at: change.at, what: describe(change, &names) + &effect });
         sample(&mut lan, Record::sample);
     }
-    lan.run_until(start + length.0);
+    lan.run_until(START_TIME + length.0);
     let record = lan.observer;
     let address = |(address, instance)| Address { address, instance, spans: record.spans(address, length) };
     let mut report = Report {
@@ -146,8 +144,8 @@ fn schedule<'e>(events: &'e [Event], argument: &'e [(Kind, String)]) -> Vec<Tran
     transitions
 }
 
-fn sample(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Instant, &[Host])) {
-    let now = lan.now();
+fn sample(lan: &mut Lan<Record>, how: impl FnOnce(&mut Record, Time, &[Host])) {
+    let now = Time(lan.now().since(START_TIME));
     let mut record = std::mem::take(&mut lan.observer);
     how(&mut record, now, lan.hosts());
     lan.observer = record;

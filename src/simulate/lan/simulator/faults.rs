@@ -29,7 +29,7 @@ type Done = Result<(), Error>;
 impl<W: Observer> Lan<W> {
     /// Starts a new daemon on a host where none runs. It does not resume the state of an earlier daemon.
     pub fn start(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Off, HostState::Stopped, HostState::WorkerDead])?;
+        self.begin_operation(host, &[HostState::Off, HostState::Stopped, HostState::WorkerDead])?;
         self.hosts[host].resume = Resume::default();
         self.hosts[host].saved.forget_conditions();
         self.hosts[host].is_stopping = false;
@@ -39,8 +39,7 @@ impl<W: Observer> Lan<W> {
 
     /// Stops the daemon in an orderly way, as SIGTERM does.
     pub fn stop(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Running])?;
-        self.changed = self.now;
+        self.begin_operation(host, &[HostState::Running])?;
         // The daemon exits as soon as its services have stopped.
         self.hosts[host].is_stopping = true;
         self.dispatch(host, Cause::Stop, Event::Stop);
@@ -63,7 +62,7 @@ impl<W: Observer> Lan<W> {
     /// Kills the supervisor. The VRRP process shuts down cleanly, and then the service manager's new daemon
     /// starts.
     pub fn kill_supervisor(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Running])?;
+        self.begin_operation(host, &[HostState::Running])?;
         self.hosts[host].restart_pending = true;
         self.stop(host)
     }
@@ -77,7 +76,7 @@ impl<W: Observer> Lan<W> {
     /// Simulates `vrrpd upgrade` with an edited configuration. As in the daemon, the old process reloads first only if
     /// it has instances to stop.
     pub fn upgrade_to(&mut self, host: usize, model: Model) -> Done {
-        self.require_state(host, &[HostState::Running])?;
+        self.begin_operation(host, &[HostState::Running])?;
         let running = &mut self.hosts[host].model;
         if running.instances.iter().all(|old| model.instances.iter().any(|new| new.key() == old.key())) {
             *running = model;
@@ -115,7 +114,7 @@ impl<W: Observer> Lan<W> {
 
     /// Kills the VRRP process. Its addresses and routes stay in the kernel.
     pub fn kill_worker(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Running, HostState::Paused])?;
+        self.begin_operation(host, &[HostState::Running, HostState::Paused])?;
         let host = &mut self.hosts[host];
         host.resume = host.engine.take().map(|engine| engine.view().save()).unwrap_or_default();
         host.state = HostState::WorkerDead;
@@ -123,7 +122,6 @@ impl<W: Observer> Lan<W> {
         host.listens.clear();
         host.packets.clear();
         host.queued_inputs.clear();
-        self.changed = self.now;
         Ok(())
     }
 
@@ -136,7 +134,7 @@ impl<W: Observer> Lan<W> {
 
     /// Starts a new VRRP process, which resumes the state of the dead one, including a shutdown in progress.
     pub fn respawn_worker(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::WorkerDead])?;
+        self.begin_operation(host, &[HostState::WorkerDead])?;
         self.boot(host, Cause::Resume);
         if self.hosts[host].is_stopping {
             self.dispatch(host, Cause::Stop, Event::Stop);
@@ -146,39 +144,35 @@ impl<W: Observer> Lan<W> {
 
     /// Pauses the daemon, as SIGSTOP does.
     pub fn pause(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Running])?;
+        self.begin_operation(host, &[HostState::Running])?;
         self.hosts[host].state = HostState::Paused;
-        self.changed = self.now;
         Ok(())
     }
 
     /// Suspends the machine. It receives nothing, and its monotonic clock stops.
     pub fn suspend(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Running])?;
+        self.begin_operation(host, &[HostState::Running])?;
         self.hosts[host].state = HostState::Suspended;
         self.hosts[host].suspended_at = Some(self.now);
-        self.changed = self.now;
         Ok(())
     }
 
     /// Resumes a suspended host without notifying its daemon. This simulates a frozen virtual machine, in
     /// which no clock reveals the pause.
     pub fn thaw(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Suspended])?;
+        self.begin_operation(host, &[HostState::Suspended])?;
         let thawed = &mut self.hosts[host];
         thawed.state = HostState::Running;
         thawed.end_suspend(self.now);
         thawed.wake = None;
-        self.changed = self.now;
         self.schedule_wake(host);
         Ok(())
     }
 
     /// Resumes a host after [`Self::pause`] or [`Self::suspend`].
     pub fn wake(&mut self, host: usize) -> Done {
-        self.require_state(host, &[HostState::Paused, HostState::Suspended])?;
+        self.begin_operation(host, &[HostState::Paused, HostState::Suspended])?;
         let before = std::mem::replace(&mut self.hosts[host].state, HostState::Running);
-        self.changed = self.now;
         if before == HostState::Suspended {
             let slept = self.hosts[host].end_suspend(self.now);
             self.dispatch(host, Cause::Suspend, Event::Suspended(slept));
@@ -191,8 +185,7 @@ impl<W: Observer> Lan<W> {
 
     /// Reloads the daemon with a new configuration.
     pub fn reload(&mut self, host: usize, model: Model) -> Done {
-        self.require_state(host, &[HostState::Running])?;
-        self.changed = self.now;
+        self.begin_operation(host, &[HostState::Running])?;
         self.prepare(host, &model);
         self.hosts[host].model = model.clone();
         self.dispatch(host, Cause::Reload, Event::Reload(Box::new(model)));
@@ -204,8 +197,7 @@ impl<W: Observer> Lan<W> {
 
     /// Sends an operator command. [`Self::take_replies`] returns its result.
     pub fn send_command(&mut self, host: usize, command: OperatorCommand) -> Done {
-        self.require_state(host, &[HostState::Running])?;
-        self.changed = self.now;
+        self.begin_operation(host, &[HostState::Running])?;
         self.dispatch(host, Cause::Command, Event::Command(command));
         Ok(())
     }
@@ -347,9 +339,14 @@ impl<W: Observer> Lan<W> {
         self.hosts.get_mut(host).ok_or(Error::NoHost(host))
     }
 
-    fn require_state(&mut self, host: usize, allowed: &[HostState]) -> Done {
+    /// Checks that the host is in one of the `allowed` states, and counts the operation as a change.
+    fn begin_operation(&mut self, host: usize, allowed: &[HostState]) -> Done {
         let state = self.host_mut(host)?.state;
-        if allowed.contains(&state) { Ok(()) } else { Err(Error::WrongState(host, state)) }
+        if !allowed.contains(&state) {
+            return Err(Error::WrongState(host, state));
+        }
+        self.changed = self.now;
+        Ok(())
     }
 
     /// Applies `change` to an interface. Its VMACs and ipvlans follow its link state.
@@ -376,7 +373,6 @@ impl<W: Observer> Lan<W> {
 
     /// Starts a VRRP process: it reads the kernel state and the saved state, and then starts its instances.
     fn boot(&mut self, host: usize, cause: Cause<'_>) {
-        self.changed = self.now;
         let booted = &mut self.hosts[host];
         let links = booted.links().cloned().map(Event::Link);
         let kernel_state: Vec<_> =
