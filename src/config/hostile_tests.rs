@@ -30,6 +30,13 @@ fn a_file_of_1_gb_without_a_newline_is_refused_by_its_size_unread() {
 }
 
 #[test]
+fn the_lowest_16_bit_weight_is_reported() {
+    let text = VALID.replace("@@", "track_interface {\nlo weight -32768\n}\n");
+    let (_, problems) = reading_bytes(text.as_bytes());
+    assert!(problems.contains("a weight of -253 to 253"), "{problems}");
+}
+
+#[test]
 fn a_loop_over_a_definition_that_uses_itself_ends() {
     let text = "$A=${B}\n$B=$A x\n~SEQ(i,1,1000000) ${A}\n";
     let (reading, _) = reading(&[("k.conf", text)]);

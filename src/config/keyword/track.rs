@@ -166,8 +166,9 @@ fn options(
 fn weight(word: &Word, max: i16, line: &mut Line<'_, '_>) -> Option<Weight> {
     let tolerates_254 = line.keyword != "track_bfd";
     let highest = if tolerates_254 { MAX_WEIGHT + 1 } else { MAX_WEIGHT };
-    let value =
-        integer(word).and_then(|value| i16::try_from(value).ok()).filter(|value| value.abs() <= highest);
+    let value = integer(word)
+        .and_then(|value| i16::try_from(value).ok())
+        .filter(|value| (-highest..=highest).contains(value));
     let Some(value) = value else {
         line.reject(expected(word, "a weight of -253 to 253"));
         return None;
