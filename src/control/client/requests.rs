@@ -37,6 +37,7 @@ fn merge(node: &mut Node, other: Node) {
         list.extend(more.into_iter().filter(|one| !known.contains(&key(one))));
     }
     add(&mut node.instances, other.instances, |one| one.name.clone());
+    add(&mut node.vips, other.vips, |one| one.name.clone());
     add(&mut node.virtual_servers, other.virtual_servers, |one| one.name.clone());
     let (monitors, more) = (&mut node.monitors, other.monitors);
     add(&mut monitors.checks, more.checks, |one| (one.name.clone(), one.state == "disabled"));
@@ -45,7 +46,7 @@ fn merge(node: &mut Node, other: Node) {
     add(&mut monitors.bfd_sessions, more.bfd_sessions, |one| one.name.clone());
     node.health = node.health.take().zip(other.health).map(|(mut health, more)| {
         add(&mut health.problems, more.problems, Problem::key);
-        Health::new(health.problems)
+        Health::new(health.problems).with_outages(&node.vips)
     });
 }
 

@@ -54,6 +54,7 @@ fn only_a_reload_that_recreates_an_instance_in_maintenance_explains_absent_adver
     site.wait_for_verdict(2, "no_master");
     site.command(2, &["reload"]);
     site.wait_for_verdict(2, "no_master");
+    assert_eq!(run_command(site.node(2), &["status", "--check", "web", "10.0.0.100"]).0, Some(2));
 
     site.reload_with(2, "interface eth0", "interface eth0\nunicast_peer {\n10.0.0.1\n}");
     site.wait_for_verdict(2, "unknown");
