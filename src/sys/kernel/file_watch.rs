@@ -251,14 +251,19 @@ impl FileWatch {
         }
     }
 
-    fn handle_event(&mut self, InotifyEvent { wd: watch, mask, name, .. }: InotifyEvent) {
-        if mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
+    fn handle_event(&mut self, event: InotifyEvent) {
+        if event.mask.contains(AddWatchFlags::IN_Q_OVERFLOW) {
             return self.read_where(|_| true);
         }
-        let Some(directory) = self.directories.iter().position(|directory| directory.watch == Some(watch))
-        else {
-            return;
-        };
+        // Several paths to one directory, such as /run and /var/run, share a watch descriptor.
+        for directory in 0..self.directories.len() {
+            if self.directories[directory].watch == Some(event.wd) {
+                self.handle_event_in(directory, &event);
+            }
+        }
+    }
+
+    fn handle_event_in(&mut self, directory: usize, InotifyEvent { wd, mask, name, .. }: &InotifyEvent) {
         let gone = AddWatchFlags::IN_IGNORED | AddWatchFlags::IN_DELETE_SELF | AddWatchFlags::IN_MOVE_SELF;
         if mask.intersects(gone) {
             warn!(
@@ -268,7 +273,7 @@ impl FileWatch {
             self.directories[directory].watch = None;
             if let Some(inotify) = &self.inotify {
                 // A directory that was only renamed would keep producing events.
-                let _gone_already = inotify.get().rm_watch(watch);
+                let _gone_already = inotify.get().rm_watch(*wd);
             }
             return self.read_where(|tracked| tracked.directory == directory);
         }

@@ -48,6 +48,18 @@ async fn creation_rename_removal_and_symlinks_are_reported() {
 }
 
 #[tokio::test]
+async fn a_directory_is_watched_under_each_of_its_paths() {
+    let (directory, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
+    symlink(directory.path(), other.path().join("run")).unwrap();
+    let paths = [directory.path().join("a"), other.path().join("run/b")];
+    let (mut watch, _) = start(&paths.each_ref().map(|path| block(path, None)));
+    for (number, path) in (1..).zip(&paths) {
+        fs::write(path, format!("{number}")).unwrap();
+        assert_eq!(value(&mut watch).await, number);
+    }
+}
+
+#[tokio::test]
 async fn file_without_inotify_events_is_polled() {
     let (directory, other) = (TempDir::new().unwrap(), TempDir::new().unwrap());
     let target = other.path().join("target");
