@@ -27,7 +27,7 @@ fn on_a_small_disk(directory: &Path) {
     let dump = |instances| {
         let mut model = with_instances(instances);
         model.global.dumps.state = Some(path.to_str().unwrap().to_owned());
-        writer.write(DumpFile::Data, Engine::new(model, Instant::ZERO).snapshot());
+        writer.write(DumpFile::Data, Engine::new(model, Instant::ZERO).view().snapshot());
         writer.finish(Duration::from_secs(60));
         let names: Vec<_> =
             fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().file_name()).collect();
