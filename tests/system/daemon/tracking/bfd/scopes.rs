@@ -199,7 +199,10 @@ fn overlapping_addresses_mean_the_default_vrf_or_need_the_name_of_a_vrf() {
             ],
         );
         wait_until_up(&lab, &[&ours, &theirs], &["subnet", "onlink", "named"]);
-        ours.assert_logged("(unclear) the session with 10.1.0.2 is ambiguous", 1);
+        // A BFD process is replaced if the guest stalls, and its successor logs the message again.
+        let processes = 1 + ours.count_log("the BFD process hangs");
+        let logged = ours.count_log("(unclear) the session with 10.1.0.2 is ambiguous");
+        assert!((1..=processes).contains(&logged), "{logged} messages from {processes} processes");
         assert!(!is_up(&ours, "unclear"));
     });
 }
