@@ -113,7 +113,9 @@ fn terminating_the_foreground_process_aborts_the_start() {
                 node.host().ip(&format!("address del {VIP} dev eth0"));
                 continue;
             }
-            lab.wait(LIMIT, "no process is left", || node.host().namespace().processes().is_empty());
+            // A single scan of /proc can miss a process that forks and exits meanwhile.
+            let is_empty = |_| node.host().namespace().processes().is_empty();
+            lab.wait(LIMIT, "no process is left", || (0..3).all(is_empty));
             assert!(!node.has_address(VIP), "{delay:?}");
             ended += 1;
         }
