@@ -21,6 +21,21 @@ fn global_scripts_are_validated_like_the_others() {
 }
 
 #[test]
+fn a_global_alert_script_is_removed_if_it_is_reported_as_disabled() {
+    for (lines, runs) in [
+        ("enable_script_security\nnotify_alert /bin/check", false),
+        ("script_user who\nnotify_alert /bin/check", false),
+        ("enable_script_security\nnotify_alert /bin/check root", true),
+        ("enable_script_security\nnotify_alert /bin/check\nscript_user root", true),
+    ] {
+        let (reading, problems) =
+            on_fake_host(&format!("global_defs {{\n{lines}\n}}\n{}", VALID.replace("@@", "")));
+        assert_eq!(problems.contains("is disabled"), !runs, "{lines}: {problems}");
+        assert_eq!(reading.for_start().unwrap().instances[0].notify.alert.is_some(), runs, "{lines}");
+    }
+}
+
+#[test]
 fn the_scripts_of_a_virtual_server_never_fall_back_to_root() {
     let server = "virtual_server 192.0.2.1 80 {\nlb_algo rr\nlb_kind NAT\nprotocol TCP\nalpha\n\
                   quorum_up /bin/check\nquorum_down /bin/check root\nreal_server 192.0.2.2 80 {\n\

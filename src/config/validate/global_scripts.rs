@@ -8,7 +8,7 @@ use vrrpd_model::config::TimedCommand;
 use super::script_content;
 use super::scripts::{check_program, keepalived_tries};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, Located};
+use crate::draft::{GlobalDraft, GlobalScript, Located};
 use crate::problem_kind::ProblemKind;
 
 /// Whether the configuration has instances and virtual servers. keepalived checks a notify FIFO's script only
@@ -30,7 +30,7 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     for script in &global.scripts {
         let position = script.command.position;
         let unknown = global.unknown_script_user.is_some() && script.command.value.account.is_none();
-        if unknown || script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None) {
+        if unknown || has_no_user(script, global, context) {
             removed.push(script.keyword);
             // keepalived reports this problem only once for all FIFO scripts.
             if !script.keyword.ends_with("fifo_script") || !std::mem::replace(&mut reported_no_user, true) {
@@ -68,9 +68,22 @@ pub(super) fn validate(global: &mut GlobalDraft, blocks: ConfiguredBlocks, conte
     };
     global.model.process.startup = timed("startup_script", global.startup_timeout);
     global.model.process.shutdown = timed("shutdown_script", global.shutdown_timeout);
-    global.notify.fifo.reader.take_if(|_| !keeps("notify_fifo_script"));
-    global.notify.vrrp_fifo.reader.take_if(|_| !keeps("vrrp_notify_fifo_script"));
-    global.notify.lvs_fifo.reader.take_if(|_| !keeps("lvs_notify_fifo_script"));
+    disable(global, &removed);
+}
+
+/// Whether `enable_script_security` forbids a global script, because no user is configured for it.
+pub(super) fn has_no_user(script: &GlobalScript, global: &GlobalDraft, context: &Context<'_>) -> bool {
+    // Only keepalived's own keywords ignore a `script_user` that follows them.
+    let has_later_user = script.keyword == "notify_alert" && global.model.script_user.is_some();
+    script.lacks_user && !has_later_user && !context.host.account(Identity::DEFAULT_USER, None)
+}
+
+/// Removes the notify scripts that `keywords` configure.
+pub(super) fn disable(global: &mut GlobalDraft, keywords: &[&str]) {
+    global.notify.alert.take_if(|_| keywords.contains(&"notify_alert"));
+    global.notify.fifo.reader.take_if(|_| keywords.contains(&"notify_fifo_script"));
+    global.notify.vrrp_fifo.reader.take_if(|_| keywords.contains(&"vrrp_notify_fifo_script"));
+    global.notify.lvs_fifo.reader.take_if(|_| keywords.contains(&"lvs_notify_fifo_script"));
 }
 
 /// Whether keepalived would check the permissions of the script that `keyword` configures. It checks a notify FIFO

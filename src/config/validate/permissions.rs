@@ -2,10 +2,11 @@
 //!
 //! Scripts that no user could run, and scripts without a user, are reported later during validation.
 
-use super::scripts::lacks_user;
-use vrrpd_host::{BadProgram, Identity};
+use vrrpd_host::BadProgram;
 use vrrpd_model::config::{Command, Test};
 
+use super::global_scripts::{disable, has_no_user};
+use super::scripts::lacks_user;
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, Located, NotifyDraft};
 use crate::problem_kind::ProblemKind;
@@ -35,15 +36,13 @@ pub(crate) fn check_script_permissions(draft: &mut Draft, context: &mut Context<
     let (mut global_scripts, mut removed) = (std::mem::take(&mut global.scripts), Vec::new());
     global_scripts.retain(|script| {
         let Located { value: command, position } = &script.command;
-        let has_no_user = script.lacks_user && !context.host.account(Identity::DEFAULT_USER, None);
-        let stays = has_no_user || is_kept(command, *position, true, global, context);
+        let stays =
+            has_no_user(script, global, context) || is_kept(command, *position, true, global, context);
         removed.extend((!stays).then_some(script.keyword));
         stays
     });
     global.scripts = global_scripts;
-    global.notify.fifo.reader.take_if(|_| removed.contains(&"notify_fifo_script"));
-    global.notify.vrrp_fifo.reader.take_if(|_| removed.contains(&"vrrp_notify_fifo_script"));
-    global.notify.lvs_fifo.reader.take_if(|_| removed.contains(&"lvs_notify_fifo_script"));
+    disable(global, &removed);
 }
 
 /// Checks a script's permissions, and returns whether to keep the script in the configuration. `noted` means that
