@@ -265,6 +265,18 @@ fn a_file_that_includes_itself_is_one_problem() {
 }
 
 #[test]
+fn the_files_that_a_pattern_matches_are_not_nested_in_each_other() {
+    let names: Vec<String> = (0..300).map(|number| format!("{number:03}.part")).collect();
+    let mut files = vec![("k.conf", "include *.part\n"), ("y.part", "$X=1\n")];
+    files.extend(names.iter().map(|name| (name.as_str(), "include y.part\n~SEQ(i,2) $Y=1\n")));
+    let instance = VALID.replace("@@", "");
+    files.push(("z.part", &instance));
+    let (reading, problems) = reading(&files);
+    assert_eq!(problems, "");
+    assert_eq!(reading.for_start().unwrap().instances.len(), 1);
+}
+
+#[test]
 fn nested_loops_and_floods_of_errors_are_bounded() {
     let (looping, _) = reading(&[("k.conf", "~SEQ(i,1000000) ~SEQ(j,1000000) $X=1\n")]);
     assert_eq!(looping.problems[0].code, "too-many-lines");

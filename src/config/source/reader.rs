@@ -90,6 +90,8 @@ struct Reader<'r> {
 /// A source of input lines.
 enum Frame {
     File(OpenFile),
+    /// The files that an `include` has matched and that are still to be read.
+    Queued(VecDeque<Frame>),
     /// The remaining lines of a multi-line definition, with the position of the `$NAME` reference that
     /// inserted them.
     Value {
@@ -180,6 +182,13 @@ impl Reader<'_> {
         loop {
             let next = match self.frames.last_mut()? {
                 Frame::File(file) => file.next_line(),
+                Frame::Queued(files) => match files.pop_front() {
+                    Some(file) => {
+                        self.frames.push(file);
+                        continue;
+                    }
+                    None => None,
+                },
                 Frame::Value { lines, origin, from } => lines.pop_front().map(|line| Input {
                     text: String::from(&*line).into(),
                     origin: *origin,
@@ -380,9 +389,14 @@ impl Reader<'_> {
 
     /// Returns the file that is currently being read.
     fn file(&self) -> Option<&OpenFile> {
-        self.frames.iter().rev().find_map(|frame| match frame {
+        self.include_chain().next()
+    }
+
+    /// Iterates over the current file and those that include it.
+    fn include_chain(&self) -> impl Iterator<Item = &OpenFile> {
+        self.frames.iter().rev().filter_map(|frame| match frame {
             Frame::File(file) => Some(file),
-            Frame::Value { .. } | Frame::Loop { .. } => None,
+            Frame::Queued(_) | Frame::Value { .. } | Frame::Loop { .. } => None,
         })
     }
 
@@ -422,8 +436,7 @@ impl Reader<'_> {
 
     /// Queues the files that an include names, so that they are read before the next line.
     fn include(&mut self, position: Position, strictness: Strictness, pattern: &str) {
-        let depth = self.frames.iter().filter(|frame| matches!(frame, Frame::File(_))).count();
-        if depth >= MAX_INCLUDE_DEPTH {
+        if self.include_chain().count() >= MAX_INCLUDE_DEPTH {
             return self.abort_include(position, ProblemKind::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
         }
         let directory = self.file().and_then(|file| file.path.parent()).unwrap_or(Path::new(""));
@@ -432,7 +445,7 @@ impl Reader<'_> {
             return self.abort_include(position, problem);
         };
         let several = alternatives.len() > 1;
-        let mut opened = Vec::new();
+        let mut opened = VecDeque::new();
         for found in &alternatives {
             let paths = match &found.paths {
                 Ok(paths) => paths,
@@ -466,8 +479,9 @@ impl Reader<'_> {
                 }
             }
         }
-        // The line sources form a stack, so push the first file last.
-        self.frames.extend(opened.into_iter().rev());
+        if let Some(first) = opened.pop_front() {
+            self.frames.extend([Frame::Queued(opened), first]);
+        }
     }
 
     /// Reports why an `include` cannot be processed, and stops reading the configuration.
@@ -533,6 +547,6 @@ impl Reader<'_> {
 
     /// Whether the file is already being read, so that including it would recurse.
     fn is_open(&self, path: &Path) -> bool {
-        self.frames.iter().any(|frame| matches!(frame, Frame::File(file) if *file.path == *path))
+        self.include_chain().any(|file| *file.path == *path)
     }
 }
