@@ -129,7 +129,10 @@ impl Expectation {
                 }
             }
             Expected::Unserved(limit) => {
-                match selected().map(|one| (one.longest_gap(), one)).max_by_key(|(gap, _)| *gap) {
+                match selected()
+                    .map(|one| (one.longest_gap(), one))
+                    .max_by_key(|(gap, _)| (gap.is_none(), *gap))
+                {
                     Some((None, address)) => (false, format!("no node ever held {}", address.address)),
                     Some((Some(gap), address)) => {
                         (gap < *limit, format!("the longest outage was {gap} ({})", address.address))

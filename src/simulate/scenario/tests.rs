@@ -52,6 +52,17 @@ fn a_pair_fails_over_and_back_and_expectations_are_evaluated() {
 }
 
 #[test]
+fn a_vip_that_no_node_ever_holds_is_unserved_beside_a_healthy_one() {
+    let second = "}\nvrrp_script dead {\nscript /bin/true\n}\n\
+                vrrp_instance db {\ninterface eth0\nvirtual_router_id 52\ntrack_script {\ndead\n}\n\
+                virtual_ipaddress {\n10.0.0.101/24\n}";
+    let events = [(Kind::Script, "dead=fail@a@0s"), (Kind::Script, "dead=fail@b@0s")];
+    let report = run_scenario(pair(second), &plan(&events, &["unserved<5s", "web.unserved<5s"])).unwrap();
+    assert_eq!(report.expectations[0].found, "no node ever held 10.0.0.101");
+    assert!(!report.expectations[0].met && report.expectations[1].met);
+}
+
+#[test]
 fn a_cut_causes_a_split_brain() {
     assert_eq!(
         met(&[(Kind::Cut, "a-b@10s+5s")], &["one-owner", "master=a@14s", "master=b@14s", "backup=b@20s"]),
