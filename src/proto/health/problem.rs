@@ -168,6 +168,7 @@ impl Problem {
     fn absorb(&mut self, other: Self) {
         if (!other.is_cause_provisional, other.severity) > (!self.is_cause_provisional, self.severity) {
             self.cause = other.cause;
+            self.remedy = other.remedy;
             self.is_cause_provisional = other.is_cause_provisional;
         }
         self.severity = self.severity.max(other.severity);
@@ -227,6 +228,14 @@ mod tests {
             let merged = &merge(reports)[0];
             assert_eq!((merged.severity(), merged.cause()), (Severity::Critical, "Check a fails for db"));
         }
+    }
+
+    #[test]
+    fn a_remedy_stays_with_its_cause() {
+        let critical =
+            failed_check("a", 1, "web").with_severity(Severity::Critical).with_remedy("Repair it.");
+        let warning = failed_check("a", 2, "db").with_severity(Severity::Warning).with_remedy("Wait.");
+        assert_eq!(merge([warning, critical])[0].remedy.as_deref(), Some("Repair it."));
     }
 
     #[test]
