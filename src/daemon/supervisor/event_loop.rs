@@ -690,7 +690,6 @@ impl<'a> Supervisor<'a> {
         self.write_inventory();
         let mut config = self.config.unpack();
         self.configure(&mut config);
-        self.children.control_mut().record_reload(true);
         info!("Reload complete");
         self.commands.reply_all(self.reload.confirm());
         systemd::ready();
@@ -699,13 +698,14 @@ impl<'a> Supervisor<'a> {
         os::trim_heap();
     }
 
-    /// Applies a new running configuration to everything except the VRRP process.
+    /// Applies a reloaded configuration to everything except the VRRP process, and counts the reload.
     fn configure(&mut self, config: &mut WorkerConfig) {
         self.reload.configure(config.model.without_servers());
         self.fifos.commit(&mut config.permissions);
         self.recovery.retain_instances(config.model.without_servers());
         self.children.configure(config, &self.options.config.config_id);
         self.commands.configure(config.model.global());
+        self.children.control_mut().record_reload(true);
     }
 
     // Upgrade.
