@@ -105,12 +105,14 @@ impl HandoverQuery {
         let single = own.filter(|router| ungrouped.contains_key(router.name));
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
-        let handover = HandoverReview { cluster: Cluster::new(views), views, local, latent_splits };
+        let handover = HandoverReview { cluster: Cluster::new(views), views, local };
         let (Self::Before { to, .. } | Self::After { to, .. }) = self;
         let target = to.as_deref().and_then(|name| find_node(views, name));
         match self {
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
-            Self::Before { names, release, .. } => handover.check(&units, names, target, *release),
+            Self::Before { names, release, .. } => {
+                handover.check(&units, names, target, &Succession::new(views, local, *release, latent_splits))
+            }
             Self::After { moved, peers, .. } => {
                 let units: HashMap<&str, &Unit<'_>> = units.iter().map(|unit| (unit.name, unit)).collect();
                 let progress = |name: &String| {
@@ -143,7 +145,6 @@ struct HandoverReview<'a> {
     cluster: Cluster<'a>,
     views: &'a [NodeView],
     local: usize,
-    latent_splits: HashMap<&'a str, String>,
 }
 
 impl HandoverReview<'_> {
@@ -152,7 +153,7 @@ impl HandoverReview<'_> {
         units: &[Unit<'_>],
         names: &[String],
         target: Option<usize>,
-        release: bool,
+        succession: &Succession<'_>,
     ) -> HandoverAnswer {
         let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
         let is_named = |unit: &&Unit<'_>| {
@@ -162,19 +163,11 @@ impl HandoverReview<'_> {
         };
         let is_held = |unit: &&Unit<'_>| unit.routers.iter().any(|router| self.is_held_here(router));
         let moved: Vec<&Unit<'_>> = units.iter().filter(is_named).filter(is_held).collect();
-        let succession = Succession::new(self.views, self.local, release);
         // `--to` runs only if it is verified, and the VRRP process has the best reply if there is nothing to move.
         let mut is_verified = !moved.is_empty() || target.is_some();
         let (mut lines, mut first_remedy) = (Vec::new(), None);
         for unit in moved {
-            let forecast = match unit.routers.iter().find_map(|router| self.latent_splits.get(router.name)) {
-                Some(difference) => Forecast::Refused {
-                    reason: format!("two nodes could take over, because {difference}"),
-                    remedy: "Correct their configurations, or put one of them into maintenance",
-                },
-                None => succession.forecast(&unit.routers, target),
-            };
-            match forecast {
+            match succession.forecast(&unit.routers, target) {
                 Forecast::Standby => {}
                 Forecast::Unknown => is_verified = false,
                 Forecast::Refused { reason, remedy } => {

@@ -1,6 +1,6 @@
 //! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use vrrpd_proto::vrrp::State;
 
@@ -37,20 +37,33 @@ pub(super) struct Succession<'a> {
     release: bool,
     /// The instances with `nopreempt`, each as the index of its node and its name.
     nopreempt: HashSet<(usize, &'a str)>,
+    /// By the name of a virtual router, a difference that would let two other nodes both become its master.
+    latent_splits: HashMap<&'a str, String>,
 }
 
 impl<'a> Succession<'a> {
-    pub(super) fn new(views: &'a [NodeView], local: usize, release: bool) -> Self {
+    pub(super) fn new(
+        views: &'a [NodeView],
+        local: usize,
+        release: bool,
+        latent_splits: HashMap<&'a str, String>,
+    ) -> Self {
         let mut nopreempt = HashSet::new();
         for (node, view) in views.iter().enumerate() {
             let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
             nopreempt.extend(instances.filter(|one| !one.preempts()).map(|one| (node, one.name.as_str())));
         }
-        Self { cluster: Cluster::new(views), views, local, release, nopreempt }
+        Self { cluster: Cluster::new(views), views, local, release, nopreempt, latent_splits }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
     pub(super) fn forecast(&self, routers: &Routers<'_>, target: Option<usize>) -> Forecast {
+        if let Some(difference) = routers.iter().find_map(|router| self.latent_splits.get(router.name)) {
+            return Forecast::Refused {
+                reason: format!("two nodes could take over, because {difference}"),
+                remedy: "Correct their configurations, or put one of them into maintenance",
+            };
+        }
         let mut masters = routers.iter().flat_map(|router| router.masters());
         if let Some((node, _)) = masters.find(|(node, _)| *node != self.local) {
             let reason = format!("split brain: {} is also MASTER", self.cluster.label(node));
