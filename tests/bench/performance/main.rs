@@ -39,21 +39,21 @@ const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [
     latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | \
     reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
 
-/// The benchmarks, each with its arguments, that are run when none is named.
+/// The benchmarks of `docs/performance.md`, each with its arguments. They are run when none is named, with fewer rounds
+/// than on their own, so that they take little more than an hour.
 const ALL: &[&str] = &[
-    "steady",
-    "steady here",
-    "reloads",
-    "latency",
-    "busy",
-    "reaction",
-    "scripts",
-    "daemons",
-    "footprint",
-    "check_speed",
     "balancing",
+    "daemons 1",
+    "steady here 3",
+    "reloads 3",
+    "scripts 3",
+    "latency",
+    "reaction",
+    "footprint quick",
+    "check_speed",
     "sessions 10",
-    "probes",
+    "probes 15",
+    "busy 1",
 ];
 /// The benchmarks, each with its arguments, that are run when `quick` is given.
 const QUICK: &[&str] = &["steady quick", "latency 5", "reaction 5", "footprint quick", "check_speed"];
