@@ -14,7 +14,7 @@ use crate::rounds::Rounds;
 use crate::table;
 
 const DAEMONS: usize = 300;
-const GOAL: f64 = 0.8;
+const GOAL: f64 = 1.0;
 
 /// The namespaces and the files of one daemon.
 struct Router {

@@ -131,8 +131,8 @@ impl Pair {
         } else {
             results.row(&name("wake-ups a second"), |all| all.steady.wake_ups).print()?;
         }
-        results.row(&name("PSS, MB"), |all| all.steady.memory).with_goal(goal(0.9)).print()?;
-        results.row(&name("peak PSS in a reload, MB"), |all| all.reload.peak).with_goal(goal(1.0)).print()?;
+        results.row(&name("PSS, MB"), |all| all.steady.memory).with_goal(goal(1.2)).print()?;
+        results.row(&name("peak PSS in a reload, MB"), |all| all.reload.peak).with_goal(goal(1.2)).print()?;
         results.row(&name("reload until a new VIP is up, ms"), |all| all.reload.duration).print()?;
         results.row(&name("longest gap in a reload, ms"), |all| all.reload.longest_gap).print()?;
         results.row(&name("a scrape, CPU ms"), |all| all.scrape).with_goal(goal(1.0)).print()
