@@ -20,8 +20,7 @@ use super::host::{Input, MAX_HOSTS};
 use super::queue::{Queue, Scheduled};
 use super::settle_time::longest_wait;
 use super::{
-    AgentBehavior, Cause, Error, Etcd, History, Host, HostState, Machine, Network, Observer, Packet, Random,
-    Step,
+    AgentBehavior, Cause, Error, Etcd, Host, HostState, Machine, Network, Observer, Packet, Random, Step,
 };
 
 /// Initial value of the simulation clock. It is not zero, so that times in the past can be represented.
@@ -32,7 +31,7 @@ const SOCKET_QUEUE: usize = 256;
 const SINGLE_HOP_TTL: u8 = 255;
 
 /// A simulation of several hosts, the network between them, and an etcd cluster.
-pub struct Lan<W = History> {
+pub struct Lan<W> {
     /// Delay, loss and partitions of the network.
     pub network: Network,
     /// The only source of randomness in the simulation.

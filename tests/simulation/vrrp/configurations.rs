@@ -5,15 +5,16 @@ use std::time::Duration;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::vrrp::{NoticeKind, State};
-use vrrpd_simulate::lan::{AddressHolder, Error, History, HistoryEntry, HostEvent, HostState, Lan, wire};
+use vrrpd_simulate::lan::{AddressHolder, Error, HostState, Lan, wire};
 
 use super::harness::conf::{ms, secs};
 use super::harness::models::{address, instance, model};
+use super::history::{History, HistoryEntry, HostEvent};
 
 const HOUR: Duration = secs(3_600);
 
 /// Starts one host per configuration, and runs until nothing changes any more.
-fn settled(texts: &[String]) -> Lan {
+fn settled(texts: &[String]) -> Lan<History> {
     let machines = wire(texts.iter().map(|text| model(text))).unwrap();
     let mut lan = Lan::new(machines, 7, History::default()).unwrap();
     (0..texts.len()).for_each(|host| lan.start(host).unwrap());
@@ -21,7 +22,7 @@ fn settled(texts: &[String]) -> Lan {
     lan
 }
 
-fn holders(lan: &Lan, vrid: u8) -> Vec<usize> {
+fn holders(lan: &Lan<History>, vrid: u8) -> Vec<usize> {
     lan.holders(address(vrid)).into_iter().map(|holder| holder.host).collect()
 }
 

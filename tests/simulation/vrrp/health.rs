@@ -9,11 +9,12 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::{CommandInfo, Engine, OperatorAction, OperatorCommand, ServiceAction};
 use vrrpd_proto::health::{Problem, merge};
 use vrrpd_proto::takeover::services::Task;
-use vrrpd_simulate::lan::{AgentBehavior, History, HostState, Lan, Random, wire};
+use vrrpd_simulate::lan::{AgentBehavior, HostState, Lan, Random, wire};
 
 use super::harness::conf::{ms, secs};
 use super::harness::models::{SERVICES, address, fenced, instance, leased, leased_with, model, preempting};
 use super::harness::seeds::seeds;
+use super::history::History;
 
 /// The promised time from a fault until its problem appears.
 const DETECTION: Duration = secs(10);
@@ -29,7 +30,7 @@ fn pages(engine: &Engine, now: Instant) -> Vec<Vec<Problem>> {
     pages
 }
 
-fn problems(lan: &Lan, host: usize) -> Vec<Problem> {
+fn problems(lan: &Lan<History>, host: usize) -> Vec<Problem> {
     let engine = lan.hosts()[host].engine();
     merge(engine.into_iter().flat_map(|engine| pages(engine, lan.now())).flatten())
 }
@@ -42,7 +43,7 @@ fn names(problems: &[Problem]) -> Vec<String> {
 
 /// Runs the simulation for `time`, and asserts throughout that no host has a problem.
 #[track_caller]
-fn assert_stays_healthy(lan: &mut Lan, time: Duration, context: &str) {
+fn assert_stays_healthy(lan: &mut Lan<History>, time: Duration, context: &str) {
     let end = lan.now() + time;
     while lan.now() < end {
         for host in 0..lan.hosts().len() {
@@ -52,7 +53,7 @@ fn assert_stays_healthy(lan: &mut Lan, time: Duration, context: &str) {
     }
 }
 
-fn started(models: impl IntoIterator<Item = Model>, seed: u64) -> Lan {
+fn started(models: impl IntoIterator<Item = Model>, seed: u64) -> Lan<History> {
     let mut lan = Lan::new(wire(models).unwrap(), seed, History::default()).unwrap();
     (0..lan.hosts().len()).for_each(|host| lan.start(host).unwrap());
     assert_stays_healthy(&mut lan, secs(20), "start");
@@ -63,15 +64,15 @@ fn plain(priority: u8, blocks: &str, lines: &str) -> Model {
     model(&(blocks.to_owned() + &instance("VI", 51, "eth0", priority, lines)))
 }
 
-fn pair(blocks: &str, lines: &str) -> Lan {
+fn pair(blocks: &str, lines: &str) -> Lan<History> {
     started([200, 100].map(|priority| plain(priority, blocks, lines)), 1)
 }
 
-fn set_link(lan: &mut Lan, name: &str, up: bool) {
+fn set_link(lan: &mut Lan<History>, name: &str, up: bool) {
     lan.set_link(0, &IfName::new(name).unwrap(), up).unwrap();
 }
 
-fn command(lan: &mut Lan, name: &str, action: OperatorAction) {
+fn command(lan: &mut Lan<History>, name: &str, action: OperatorAction) {
     let info = Arc::new(CommandInfo {
         by: "alice".to_owned(),
         reason: "new disk".to_owned(),
@@ -83,7 +84,7 @@ fn command(lan: &mut Lan, name: &str, action: OperatorAction) {
 /// Asserts that a fault that has just been injected gives `host` exactly the `expected` problem, whose start time is
 /// that of the fault and stays the same. Returns the problem.
 #[track_caller]
-fn assert_reports(lan: &mut Lan, host: usize, expected: &str) -> Problem {
+fn assert_reports(lan: &mut Lan<History>, host: usize, expected: &str) -> Problem {
     let injected = lan.now();
     lan.run_for(DETECTION);
     let first = problems(lan, host);
@@ -98,7 +99,7 @@ fn assert_reports(lan: &mut Lan, host: usize, expected: &str) -> Problem {
 
 /// Asserts that all problems are gone `delay` after a repair, and do not return.
 #[track_caller]
-fn assert_clears(lan: &mut Lan, delay: Duration) {
+fn assert_clears(lan: &mut Lan<History>, delay: Duration) {
     lan.run_for(delay);
     assert_stays_healthy(lan, secs(20), "after the repair");
 }
@@ -255,7 +256,7 @@ fn a_failure_in_maintenance_is_part_of_its_warning_until_the_maintenance_ends() 
     let mut lan = pair(&(CHECK.to_owned() + SERVICES), lines);
     command(&mut lan, "VI", MAINTENANCE);
     lan.run_for(DETECTION);
-    let assert_mentions = |lan: &mut Lan, text: &str| {
+    let assert_mentions = |lan: &mut Lan<History>, text: &str| {
         lan.run_for(DETECTION);
         let found = problems(lan, 0);
         assert_eq!(names(&found), ["warning maintenance VI"]);

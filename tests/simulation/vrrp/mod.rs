@@ -16,6 +16,7 @@ mod faults;
 mod fences;
 mod groups;
 mod health;
+mod history;
 mod identity;
 mod leases;
 mod preemption;

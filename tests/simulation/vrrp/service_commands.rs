@@ -11,10 +11,11 @@ use vrrpd_proto::engine::{
     TakeoverStatus, TargetOutcome,
 };
 use vrrpd_proto::takeover::services::{self as takeover, ServiceState, ServiceStatus};
-use vrrpd_simulate::lan::{AgentBehavior, History, Lan, wire};
+use vrrpd_simulate::lan::{AgentBehavior, Lan, wire};
 
 use super::harness::conf::{ms, secs};
 use super::harness::models::{SERVICES, address, instance, model};
+use super::history::History;
 
 /// Simulated time that is enough for a service's monitor to detect a failure and for the service to recover.
 const MONITOR_ROUND: Duration = secs(12);
@@ -25,7 +26,7 @@ fn configuration(priority: u8, services: &str) -> Model {
 
 /// A simulated cluster in which host 0 is MASTER, holds the VIP and runs the services `fs` and `app`.
 struct Cluster {
-    lan: Lan,
+    lan: Lan<History>,
 }
 
 impl Cluster {
@@ -220,7 +221,7 @@ fn a_service_that_is_retried_in_place_does_not_hold_up_the_restart_of_another() 
 
 #[test]
 fn an_unmanaged_service_is_left_alone_across_reloads_crashes_and_upgrades() {
-    type Event = fn(&mut Lan);
+    type Event = fn(&mut Lan<History>);
     let events: [(&str, Event); 4] = [
         ("reload", |lan| {
             let changed = SERVICES.replace("interval 5", "interval 4");

@@ -7,29 +7,28 @@ use std::sync::Arc;
 use vrrpd_model::units::{Instant, WirePriority};
 use vrrpd_proto::engine::Action;
 use vrrpd_proto::vrrp::{self, InterfaceAddress, NoticeKind};
-
-use super::{Cause, Observer, Step};
+use vrrpd_simulate::lan::{Cause, Observer, Step};
 
 /// Maximum number of events in the simulation history, about one day of a master's adverts. Older ones are dropped.
 const MAX_ENTRIES: usize = 100_000;
 
 /// A bounded log of what the hosts have done.
 #[derive(Clone, Debug, Default)]
-pub struct History {
+pub(super) struct History {
     entries: VecDeque<HistoryEntry>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HistoryEntry {
+pub(super) struct HistoryEntry {
     /// Simulation time of the event.
-    pub at: Instant,
-    pub host: usize,
-    pub what: HostEvent,
+    pub(super) at: Instant,
+    pub(super) host: usize,
+    pub(super) what: HostEvent,
 }
 
 /// An externally visible action of a host.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HostEvent {
+pub(super) enum HostEvent {
     /// The daemon started, or its VRRP process was restarted.
     Started,
     /// The daemon stopped in an orderly way.
@@ -54,11 +53,11 @@ pub enum HostEvent {
 
 impl History {
     /// Returns the recorded events, oldest first.
-    pub fn entries(&self) -> impl Iterator<Item = &HistoryEntry> {
+    pub(super) fn entries(&self) -> impl Iterator<Item = &HistoryEntry> {
         self.entries.iter()
     }
 
-    pub fn clear(&mut self) {
+    pub(super) fn clear(&mut self) {
         self.entries.clear();
     }
 
