@@ -42,6 +42,11 @@ test-all:
 test-hosts *BINARY:
     tests/hosts/run.sh "$@"
 
+# Measure which lines of src/ the tests execute, and write the reports to target/coverage
+[group('as root')]
+coverage *COMMAND:
+    tests/coverage.sh "$@"
+
 # Rewrite the generated reference pages, manual pages and shell completions
 [group('develop')]
 docs:
@@ -98,7 +103,7 @@ deny *CHECK:
 [group('check')]
 lint-scripts:
     actionlint
-    shellcheck --external-sources .ci/run tests/run.sh tests/setup/*.sh examples/failover.sh \
+    shellcheck --external-sources .ci/run tests/*.sh tests/setup/*.sh examples/failover.sh \
         packaging/*.sh packaging/*/build.sh
 
 # Build the Debian and RPM packages for this machine into target/packages

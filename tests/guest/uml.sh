@@ -41,8 +41,11 @@ busybox mount -t hostfs -o $work/results none $work/results
 echo $work/modprobe > /proc/sys/kernel/modprobe
 $work/modprobe -a ipv6 dummy veth ip_vs ip_vs_rr ip_vs_wrr ip_vs_wlc
 ip link set lo up
+# For tests/coverage.sh. A guest cannot share the host's counters.
+${LLVM_PROFILE_FILE:+export LLVM_PROFILE_FILE=/dev/shm/${work##*/}-%m%c.profraw}
 $(printf '%q ' "$@") > $work/results/output 2>&1
 echo \$? > $work/results/status
+${LLVM_PROFILE_FILE:+cp /dev/shm/*.profraw $work/results}
 sync
 busybox poweroff -f
 INIT
@@ -52,6 +55,7 @@ timeout --kill-after 5 "${GUEST_LIMIT:-600}" unshare -n linux.uml mem=1024M uml_
     rootfstype=hostfs rootflags=/ ro init="$work/init" con=null con0=null,fd:1 quiet \
     < /dev/null > "$work/console" 2>&1 || true
 
+[ -z "${LLVM_PROFILE_FILE:-}" ] || mv "$work"/results/*.profraw "${LLVM_PROFILE_FILE%/*}" || true
 [ ! -e "$work/results/output" ] || cat "$work/results/output"
 if [ ! -s "$work/results/status" ]; then
     tail -n 30 "$work/console" >&2
