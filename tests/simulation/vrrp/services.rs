@@ -7,6 +7,7 @@ use std::time::Duration;
 use vrrpd_model::units::IfName;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand};
 use vrrpd_proto::takeover::services as takeover;
+use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{AgentBehavior, Cause, HostState, Lan, Observer, Random, Step, wire};
 
 use super::harness::conf::{ms, secs};
@@ -295,4 +296,21 @@ fn a_service_that_starts_nowhere_is_retried_ever_less_often() {
     };
     assert!((8..=14).contains(&starts_in(secs(120))));
     assert!((8..=10).contains(&starts_in(secs(300))), "each node tries once a minute");
+}
+
+#[test]
+fn a_master_that_is_preempted_while_it_stops_its_services_for_a_fault_enters_fault() {
+    let mut lan = pair("track_interface {\n eth1\n}");
+    let eth1 = IfName::new("eth1").unwrap();
+    lan.set_link(0, &eth1, false).unwrap();
+    lan.settle(HOUR).unwrap();
+    lan.observer.is_forced = true;
+    lan.set_agent(1, "app", takeover::Task::Stop, AgentBehavior::Sluggish).unwrap();
+    // Node 0 preempts 3.2 s after its recovery.
+    lan.set_link(0, &eth1, true).unwrap();
+    lan.run_for(secs(2));
+    lan.set_link(1, &eth1, false).unwrap();
+    lan.run_for(secs(20));
+    let state = lan.hosts()[1].engine().unwrap().instances().next().unwrap().state();
+    assert_eq!((holders(&lan), state), (vec![0], State::Fault));
 }

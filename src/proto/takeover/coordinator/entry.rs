@@ -593,17 +593,28 @@ impl TakeoverEntry {
         let has_changed = std::mem::replace(&mut self.restrictions, restrictions) != restrictions;
         // Instances in maintenance or with a deferred fault leave MASTER once the services have stopped.
         let may_leave = is_stopped && matches!(self.target, Goal::Leave | Goal::Move);
-        if has_changed || may_leave {
+        let must_reassess = has_changed || may_leave || self.has_left_early(cx.view);
+        if must_reassess {
             cx.effects.extend(self.members.iter().copied().map(TakeoverEffect::Reassess));
         }
         if has_given_up {
             self.command_members(MemberCommand::Resign, cx);
         }
         let has_yielded = may_leave && self.yield_to_challenger(cx);
-        if has_changed || may_leave || has_given_up {
+        if must_reassess || has_given_up {
             self.notify_group(cx);
         }
         has_changed || has_given_up || has_yielded
+    }
+
+    /// Whether the instances have left MASTER while [`Self::restrict`] was still deferring a fault or maintenance.
+    fn has_left_early(&self, view: &dyn InstanceView) -> bool {
+        let is_deferring = |slot: &usize| {
+            let conditions = view.instance(*slot).election().conditions();
+            conditions.defers_fault
+                || (view.is_in_maintenance(*slot) && conditions.admin_state != AdminState::Maintenance)
+        };
+        self.target == Goal::Stop && self.members.iter().any(is_deferring)
     }
 
     /// Steps down for a higher-priority node if it still requests the etcd lease. Returns whether the
