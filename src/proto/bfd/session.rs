@@ -71,6 +71,7 @@ enum Grace {
 pub struct Session {
     config: BfdInstance,
     discriminator: u32,
+    /// The local session state. It is never AdminDown, because vrrpd cannot disable a session.
     state: State,
     diagnostic: Diagnostic,
     peer: Peer,
@@ -216,7 +217,7 @@ impl Session {
         let peer = &self.peer;
         let is_passive = self.config.passive && peer.discriminator == 0;
         let is_in_demand_mode = peer.demand && self.is_up_at_both_ends() && !self.is_polling;
-        if is_passive || is_in_demand_mode || peer.required_rx.is_zero() || self.state == State::AdminDown {
+        if is_passive || is_in_demand_mode || peer.required_rx.is_zero() {
             return Instant::MAX;
         }
         match (self.last_sent, self.tx_delay) {
@@ -273,9 +274,6 @@ impl Session {
 
     /// Processes a valid packet from the neighbor (RFC 5880 §6.8.6).
     pub fn handle_packet(&mut self, now: Instant, packet: &Packet, out: &mut Vec<Action>) {
-        if self.state == State::AdminDown {
-            return;
-        }
         self.peer = Peer {
             discriminator: packet.my_discriminator,
             state: packet.state,

@@ -277,15 +277,12 @@ impl Takeover {
     }
 
     /// Waits for a resource agent that a previous VRRP worker started. Its result must be passed to
-    /// [`Self::handle_exit`] under `call.id`.
+    /// [`Self::handle_exit`] under `call.id`. A removed service must first be restored with [`Self::add_former`].
     pub fn adopt(&mut self, call: RunningCall) {
         let RunningCall { id, service: settings, task, since } = call;
         if let Some(service) = self.all_mut().find(|other| other.settings().is_same(&settings)) {
-            return service.adopt(id, task, since);
+            service.adopt(id, task, since);
         }
-        let mut service = Service::new(settings, Condition::Unknown);
-        service.adopt(id, task, since);
-        self.former.push(Former { service, is_above: false });
     }
 
     /// Returns the services that a reload removed or changed and that may still run, to save for the next
