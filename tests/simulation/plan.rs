@@ -4,7 +4,7 @@ use vrrpd_proto::plan::{Facts, Plan, changed_probes, plan};
 use vrrpd_proto::vrrp::State;
 
 use crate::balance::harness;
-use crate::vrrp::harness::models::fenced;
+use crate::vrrp::harness::models::{fenced, grouped};
 
 const PLAIN: &str = "vrrp_script check {;probe tcp 127.0.0.1:80;interval 1;};\
     vrrp_instance web {;interface eth0;virtual_router_id 51;priority 150;track_script {;check;};\
@@ -99,6 +99,15 @@ fn an_identity_changes_only_in_maintenance_with_stopped_services() {
             assert!(!format!("{plan:?}").contains("hunter"), "{plan:?}");
         }
     }
+}
+
+#[test]
+fn an_instance_joins_a_running_takeover_only_in_maintenance() {
+    let (mut old, new) = (grouped(150), grouped(150));
+    old.sync_groups[0].members.pop();
+    old.takeovers[0].members.pop();
+    let rejection = plan(&old, &new, &Facts::default()).rejection.unwrap();
+    assert!(rejection.message.contains("adds instance VJ to G"), "{rejection:?}");
 }
 
 #[test]

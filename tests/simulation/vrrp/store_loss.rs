@@ -143,6 +143,19 @@ fn a_handover_is_not_reported_as_done_while_etcd_is_down() {
 }
 
 #[test]
+fn a_reload_to_release_removes_a_vip_that_is_held_without_etcd() {
+    for on_loss in BOTH {
+        let mut lan = nodes_with(on_loss, 1);
+        lan.etcd.is_down = true;
+        lan.run_for(secs(20));
+        assert_eq!(holders(&lan), [0], "{on_loss:?}");
+        lan.reload(0, leased_with(StoreLoss::Release, 200, "")).unwrap();
+        lan.run_for(ms(10));
+        assert!(!holders(&lan).contains(&0), "{on_loss:?}");
+    }
+}
+
+#[test]
 fn a_reload_with_a_longer_ttl_does_not_extend_the_current_lease() {
     for on_loss in BOTH {
         let mut lan = nodes_with(on_loss, 1);

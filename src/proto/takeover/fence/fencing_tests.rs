@@ -202,6 +202,37 @@ fn power_off_is_verified_by_status() {
 }
 
 #[test]
+fn a_node_that_stays_powered_on_is_not_fenced() {
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("c", 60)]);
+    for _ in 0..2 {
+        fixture.end("off c", 0);
+        fixture.wait(19_000);
+        fixture.end("status c", 0);
+    }
+    assert_eq!(fixture.take_trace(), "status c\n\noff c\nstatus c\n\ngives up\n");
+}
+
+#[test]
+fn fencing_moves_on_to_the_next_node_when_the_first_deletes_its_record() {
+    let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("c", 60), record("b", 50)]);
+    fixture.records.remove(1);
+    fixture.wait(1_000);
+    fixture.end("off c", 1);
+    assert_eq!(fixture.take_trace(), "end off c\nreboot b\n");
+}
+
+#[test]
+fn reloaded_fence_blocks_are_checked_at_once_and_used_for_the_next_fencing() {
+    let mut fixture = Fixture::new(NO_LEASE, &[record("b", 60)]);
+    let mut settings = fixture.fencing.settings.clone();
+    Arc::make_mut(&mut Arc::make_mut(&mut settings).nodes[1]).action = FenceAction::Off;
+    fixture.fencing.reconfigure(&settings);
+    fixture.node_state = HAS_LEASE;
+    fixture.wait(1);
+    assert_eq!(fixture.take_trace(), "status a, WriteRecord(LeaseId(70)), off b\n");
+}
+
+#[test]
 fn a_postponed_call_is_repeated_and_is_no_failed_attempt() {
     let mut fixture = Fixture::new(HAS_LEASE, &[record("a", 70), record("c", 60)]);
     // Each call is postponed for longer than its timeout, and the periodic status call of this node falls into that time.

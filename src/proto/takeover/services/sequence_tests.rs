@@ -103,6 +103,7 @@ impl Node {
                 let result = match status {
                     "postponed" => CallResult::Postponed,
                     "unknown" => CallResult::Unknown,
+                    "missing" => Outcome::NotStarted.into(),
                     "killed" => Outcome::Killed(9).into(),
                     status => Outcome::Exited(status.parse().unwrap()).into(),
                 };
@@ -321,6 +322,50 @@ fn a_call_that_the_host_cannot_launch_is_no_failure_of_the_service() {
     (0..5).for_each(|_| node.expect("1000: monitor fs\nmonitor fs postponed:"));
     node.expect("leave: addresses go, stop fs\nstop fs postponed:\n1000: stop fs\nstop fs 0:");
     assert_eq!(node.states(), [(ServiceState::Stopped, 0)]);
+}
+
+#[test]
+fn a_stop_that_the_host_cannot_launch_fails_after_its_timeout() {
+    let mut node = Node::serving(settings(&["fs", "db"], &[]));
+    node.expect("leave: addresses go, stop db\nstop db postponed:");
+    (0..4).for_each(|_| node.expect("1000: stop db\nstop db postponed:"));
+    node.expect("1000: stop fs\nstop fs 0:");
+    assert_eq!(node.states(), [(ServiceState::Stopped, 0), (ServiceState::StopFailed, 1)]);
+    assert!(node.takeover.is_stopped());
+}
+
+#[test]
+fn the_node_gives_up_if_the_agent_is_killed_or_missing_at_a_start() {
+    for result in ["killed", "missing"] {
+        let mut node = Node::new(settings(&["fs"], &[]));
+        node.expect(&format!("serve: start fs\nstart fs {result}: stop fs\nstop fs 0:"));
+        assert!(node.takeover.is_giving_up(), "{result}");
+    }
+}
+
+#[test]
+fn with_interval_0_an_inconclusive_probe_leads_to_a_start_on_a_master_and_a_stop_elsewhere() {
+    let mut settings = settings(&["fs", "db"], &[]);
+    Arc::make_mut(&mut settings.above[0]).interval = Duration::ZERO;
+    let takeover = Takeover::new(settings.clone(), false, |_| Condition::Unknown);
+    for status in [0, 3] {
+        for (first, then, action) in
+            [("serve", "serve", "start"), ("serve", "rest", "stop"), ("rest", "rest", "stop")]
+        {
+            let mut node = Node { takeover: takeover.clone(), ..Node::new(settings.clone()) };
+            node.expect(&format!("{first}: probe fs\nprobe fs {status}: probe db"));
+            assert!(node.takeover.conditions().all(|(_, saved)| saved != Condition::Stopped));
+            node.expect(&format!("{then}:\nprobe db 7: {action} fs"));
+        }
+    }
+}
+
+#[test]
+fn an_unmanaged_service_that_the_operator_has_started_is_stopped_when_the_node_leaves() {
+    let mut node = Node::new(settings(&["fs"], &["db"]));
+    node.expect("serve: start fs\nunmanage db:\nstart fs 0: addresses come");
+    assert_eq!(node.takeover.restart(at(0), "db"), Err(ServiceError::NotActive));
+    node.expect("leave: probe db\nprobe db 0: stop db\nstop db 0: addresses go, stop fs");
 }
 
 #[test]
