@@ -4,6 +4,7 @@ use vrrpd_model::config::{NameWish, Prefix, VrrpInstance};
 use vrrpd_model::units::{IfIndex, MacAddr, Vrid};
 
 use super::*;
+use crate::engine::{Engine, Event, Resume};
 use crate::track::LinkAddress;
 
 const PARENT: u32 = 2;
@@ -110,6 +111,19 @@ fn request_without_effect_is_repeated_after_a_second() {
         [0, 1, 999, 1000, 1001].map(|now| requests(&mut own, now, &interfaces).len()).into();
     assert_eq!(given, [1, 0, 0, 1, 0]);
     assert_eq!(own.deadline(), Some(at(2000)));
+}
+
+#[test]
+fn engine_wakes_up_every_second_to_request_a_missing_interface() {
+    let (mut engine, mut out) = (Engine::new(model(Family::V4), at(0)), Vec::new());
+    engine.handle(at(0), Event::Link(parent()), &mut out);
+    engine.handle(at(0), Event::Start(&Resume::default()), &mut out);
+    for now in [at(1000), at(2000)] {
+        assert_eq!(engine.deadline(), Some(now));
+        out.clear();
+        engine.handle(now, Event::Due, &mut out);
+        assert!(matches!(out[..], [Action::CreateInterface(_)]), "{out:?}");
+    }
 }
 
 #[test]

@@ -2,8 +2,8 @@
 
 use std::net::IpAddr;
 
-use vrrpd_model::config::VirtualServer;
-use vrrpd_model::config::virtual_server::Service;
+use vrrpd_model::config::virtual_server::{GroupEntry, Service};
+use vrrpd_model::config::{TrackInterface, VirtualServer, VirtualServerGroup};
 
 use super::*;
 use crate::bfd::SessionUpdate;
@@ -74,6 +74,33 @@ fn one_working_virtual_server_keeps_an_instance_and_its_sync_group_out_of_fault(
 }
 
 #[test]
+fn without_ipvs_a_group_affects_the_vips_in_its_ranges_and_a_firewall_mark_affects_all() {
+    let range = |first, last| GroupEntry::Range { first: ip(first), last: ip(last), port: 80 };
+    let group = |name: &str, entry| VirtualServerGroup { name: name.into(), entries: vec![entry] };
+    let groups = vec![
+        group("low", range("10.0.1.90", "10.0.1.100")),
+        group("high", range("10.0.2.100", "10.0.2.110")),
+        group("marked", GroupEntry::Fwmark { mark: 1, family: None }),
+    ];
+    for (service, expected) in [
+        (Service::Group("low".into()), [State::Fault, State::Backup]),
+        (Service::Group("high".into()), [State::Backup, State::Fault]),
+        (Service::Group("marked".into()), [State::Fault; 2]),
+        (Service::Fwmark(1), [State::Fault; 2]),
+    ] {
+        let mut host = Host::started(Model {
+            instances: members(&[100, 100]),
+            virtual_servers: vec![VirtualServer::of(service.clone())],
+            virtual_server_groups: groups.clone(),
+            ..Model::default()
+        });
+        let failed = FailedVirtualServers { reason: "no IPVS".into(), addresses: None };
+        host.handle(1, Event::Ipvs(IpvsStatus::Except(failed)));
+        assert_eq!(host.states(), expected, "{service:?}");
+    }
+}
+
+#[test]
 fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
     let started = |saved: &[ResumeState]| {
         let service = Service::Address { address: ip("10.0.2.100"), port: 80 };
@@ -100,9 +127,9 @@ fn owner_of_a_balanced_vip_waits_for_the_ipvs_table() {
     assert_eq!(started(&[saved]).1, ["V2 sends 255", "V1 sends 255"]);
 }
 
-#[test]
-fn process_quorum_applies_at_once_and_later_changes_after_their_delays() {
-    let block = TrackProcess {
+/// Returns the `vrrp_track_process` block `p`, with a quorum of 2 and a `terminate_delay` of 2 s.
+fn process_block() -> TrackProcess {
+    TrackProcess {
         name: "p".into(),
         weight: Weight::FAULT,
         reverse: false,
@@ -114,12 +141,20 @@ fn process_quorum_applies_at_once_and_later_changes_after_their_delays() {
         quorum_max: None,
         terminate_delay: Duration::from_secs(2),
         fork_delay: Duration::ZERO,
-    };
+    }
+}
+
+fn counted(count: u32) -> Event<'static> {
+    Event::Processes { of: Arc::new(process_block()), count }
+}
+
+#[test]
+fn process_quorum_applies_at_once_and_later_changes_after_their_delays() {
+    let block = process_block();
     let mut model = Model { instances: members(&[100, 100]), ..Model::default() };
     model.track_processes.push(block.clone());
     Arc::make_mut(&mut model.instances[0]).track_processes.push(tracked("p", 0, false));
     Arc::make_mut(&mut model.instances[1]).track_processes.push(tracked("p", -20, false));
-    let counted = |count| Event::Processes { of: Arc::new(block.clone()), count };
     let mut host = Host::started(model.clone());
     assert_eq!(host.states(), [State::Fault, State::Backup], "uncounted is unmet");
     assert_eq!(host.handle(1, counted(2)), ["V1 BACKUP"]);
@@ -137,6 +172,50 @@ fn process_quorum_applies_at_once_and_later_changes_after_their_delays() {
     model.track_processes = vec![fewer];
     assert_eq!(host.handle(3_100, Event::Reload(Box::new(model))), ["V1 BACKUP"]);
     assert_eq!(priorities(&host), [100, 100]);
+}
+
+#[test]
+fn a_reload_keeps_the_quorum_and_the_running_delay_of_an_unchanged_process() {
+    let mut model =
+        Model { instances: members(&[100]), track_processes: vec![process_block()], ..Model::default() };
+    Arc::make_mut(&mut model.instances[0]).track_processes.push(tracked("p", 0, false));
+    let mut host = Host::started(model.clone());
+    host.handle(0, counted(2));
+    host.run_until(5_000);
+    host.handle(5_000, counted(1));
+    model.track_processes.insert(0, TrackProcess { name: "other".into(), ..process_block() });
+    host.handle(5_500, Event::Reload(Box::new(model)));
+    host.run_until(6_999);
+    assert_eq!(host.states(), [State::Master]);
+    host.run_until(7_000);
+    assert_eq!(host.states(), [State::Fault]);
+}
+
+#[test]
+fn the_weights_of_an_interface_and_a_process_add_up_and_are_named_as_the_cause() {
+    let (name, weight) = (IfName::new("eth2").unwrap(), Weight::new(-30).unwrap());
+    let instance = VrrpInstance {
+        track_interfaces: vec![TrackInterface { name, weight, reverse: false }],
+        track_processes: vec![tracked("p", -20, false)],
+        ..member(1, 150)
+    };
+    let (instances, track_processes) = (vec![instance.into()], vec![process_block()]);
+    let mut host = Host::started(Model { instances, track_processes, ..Model::default() });
+    host.handle(0, counted(1));
+    host.run_until(5_000);
+    host.receive(5_000, 1, 110);
+    assert_eq!(host.states(), [State::Master]);
+    host.handle(5_000, Event::Link(link(2, false)));
+    assert!(host.receive(5_000, 1, 110).contains(&"V1 removes".to_owned()));
+    host.handle(5_000, Event::Link(link(2, true)));
+    for now in (6_000..12_000).step_by(1_000) {
+        host.run_until(now);
+        host.receive(now, 1, 110);
+    }
+    let lost = "V1: priority lowered to 100: interface eth2 is down (weight -30); \
+        tracked process p: 1 running (weight -20)";
+    assert_eq!(host.causes, [lost, "V1: interface eth2 is up again"]);
+    assert_eq!(host.states(), [State::Master]);
 }
 
 #[test]

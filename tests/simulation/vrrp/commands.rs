@@ -317,6 +317,40 @@ fn a_sync_group_goes_as_a_whole() {
 }
 
 #[test]
+fn switchover_back_without_names_affects_only_the_instances_on_hold() {
+    let text = |priority| {
+        [("VI", 51), ("B", 52), ("C", 53)]
+            .map(|(name, vrid)| instance(name, vrid, "eth0", priority, ""))
+            .concat()
+    };
+    let mut lan = Lan::settled(5, &[200, 100].map(text));
+    let mut run = |names: &[&str], action| {
+        lan.sim.send_command(0, command(1, names, action)).unwrap();
+        lan.run_for(secs(20));
+        let holds = [51, 52, 53].map(|vrid| lan.host(0).holds_since(address(vrid)).is_some());
+        (holds, lan.sim.take_replies(0))
+    };
+    run(&["VI"], SWITCH);
+    assert_eq!(run(&["B"], LEAVE).0, [false, false, true]);
+    let returned = OperatorReply::Ended(vec![("VI".into(), TargetOutcome::IsMaster)]);
+    assert_eq!(run(&[], OperatorAction::Return), ([true, false, true], vec![(1, returned)]));
+}
+
+#[test]
+fn a_reload_that_removes_the_instance_ends_its_switchover() {
+    let texts = pair("");
+    let mut lan = Lan::settled(5, &texts);
+    lan.sim.send_command(0, command(1, &["VI"], SWITCH)).unwrap();
+    lan.sim.reload(0, model(&instance("B", 52, "eth0", 200, ""))).unwrap();
+    lan.run_for(secs(10));
+    let removed = OperatorReply::Ended(vec![("VI".into(), TargetOutcome::Removed)]);
+    assert_eq!((lan.owners(), lan.sim.take_replies(0)), (vec![1], vec![(1, removed)]));
+    lan.sim.reload(0, model(&texts[0])).unwrap();
+    lan.run_for(secs(10));
+    assert_eq!(lan.owners(), [0], "the instance returns with its configured priority");
+}
+
+#[test]
 fn a_command_with_a_duration_expires() {
     for task in [SWITCH, LEAVE] {
         let mut lan = Lan::settled(5, &pair(""));

@@ -168,6 +168,18 @@ fn a_suspended_master_listens_before_it_advertises() {
 }
 
 #[test]
+fn a_suspend_restarts_the_listening_period_of_a_stalled_master() {
+    let mut lan = settled([prio(200), prio(100)]);
+    paused(&mut lan, 0, secs(60));
+    lan.run_for(ms(900));
+    suspended(&mut lan, 0, secs(10));
+    let woke = lan.now();
+    lan.run_for(ms(1_500));
+    assert_eq!(lan.sent_since(0, woke)[0], (secs(1), 200));
+    assert_eq!(lan.masters(), [0]);
+}
+
+#[test]
 fn a_suspended_backup_does_not_take_over_from_a_live_master() {
     for time in [ms(100), secs(5), secs(3_600)] {
         let mut lan = settled([prio(200), prio(100)]);

@@ -132,6 +132,16 @@ impl Cluster {
         self.reply(node)
     }
 
+    /// Runs a command on node 0 whose stop of `fs` outlasts it, because a reload raises `stop_timeout` meanwhile.
+    fn run_with_overdue_stop(&mut self, task: OperatorAction) -> Reply {
+        self.lan.set_agent(0, "fs", Stop, AgentBehavior::Slow(secs(150))).unwrap();
+        self.send(0, task);
+        let mut model = plain(0, 200);
+        Arc::make_mut(&mut model.takeovers[0].above[0]).stop_timeout = secs(300);
+        self.lan.reload(0, model).unwrap();
+        self.reply(0)
+    }
+
     /// Asserts that the command failed with `words` in its output, and that node 0 is still active and stays
     /// active.
     #[track_caller]
@@ -194,6 +204,22 @@ fn a_failed_stop_keeps_the_node_master_and_restarts_the_other_services() {
             }
         }
     }
+}
+
+#[test]
+fn a_switchover_is_undone_if_the_services_do_not_stop_in_time() {
+    let mut cluster = Cluster::new(2, plain);
+    let reply = cluster.run_with_overdue_stop(SWITCHOVER);
+    cluster.assert_undone(&reply, "did not stop within their timeouts", "overdue stop");
+}
+
+#[test]
+fn forced_maintenance_takes_effect_even_if_the_services_do_not_stop_in_time() {
+    let mut cluster = Cluster::new(1, plain);
+    let reply =
+        cluster.run_with_overdue_stop(OperatorAction::EnterMaintenance { release: false, force: true });
+    assert!(reply.succeeded && reply.text.contains("is in maintenance because of --force"), "{reply:?}");
+    assert!(cluster.lan.hosts()[0].engine().unwrap().instances().all(|instance| !instance.is_master()));
 }
 
 #[test]

@@ -417,7 +417,9 @@ impl Record {
         let starts_listening = step.deadline == Some(step.now + self.interval);
         let notices = matches!(step.cause, Cause::Due | Cause::Received(_) | Cause::Reload | Cause::Slept)
             || starts_listening;
-        if notices && self.listening_until.is_none() && step.now.since(self.last_sent) > self.stall_limit {
+        // A suspend restarts the listening period.
+        let may_begin = self.listening_until.is_none() || step.cause == Cause::Slept;
+        if notices && may_begin && step.now.since(self.last_sent) > self.stall_limit {
             self.listening_until = Some(step.now + self.interval);
         }
         self.listening_until.is_some()
