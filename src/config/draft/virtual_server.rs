@@ -4,7 +4,7 @@ use vrrpd_model::config::VirtualServer;
 use vrrpd_model::config::virtual_server::{Forwarding, RealServer, Service, SorryServer};
 use vrrpd_model::units::Family;
 
-use super::located::Located;
+use super::located::{Located, values};
 use crate::text::Position;
 
 /// A `virtual_server` block before validation.
@@ -56,6 +56,13 @@ impl ServerDraft {
     /// server that has no family yet adopts that of its first real server that is not tunneled.
     pub(crate) fn accepts(&mut self, method: Option<Forwarding>, family: Family) -> bool {
         matches!(method, Some(Forwarding::Tunnel(_))) || *self.server.family.get_or_insert(family) == family
+    }
+
+    /// Builds the virtual server after validation.
+    pub(crate) fn finish(self) -> VirtualServer {
+        let Self { server, sorry, real_servers, unchanged: _, position: _, commands: _, positions: _ } = self;
+        let real_servers = values(real_servers);
+        VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server }
     }
 }
 

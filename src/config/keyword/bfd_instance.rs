@@ -135,49 +135,64 @@ impl BfdDraft {
 
     fn finish(self, name: String, position: Position, context: &mut Context<'_>) -> Option<BfdInstance> {
         let properties = self.properties();
-        let Some(neighbor) = self.neighbor else {
-            if !self.neighbor_given {
+        let Self {
+            neighbor,
+            neighbor_given,
+            source,
+            min_rx,
+            min_tx,
+            idle_tx,
+            multiplier,
+            passive,
+            ttl,
+            max_hops,
+            multihop,
+            weight,
+            reverse,
+            // `open` and `properties` have already applied these fields.
+            interface: _,
+            for_vrrp: _,
+            for_checkers: _,
+        } = self;
+        let Some(neighbor) = neighbor else {
+            if !neighbor_given {
                 let what = format!("`{name}` has no `neighbor_ip` and is ignored");
                 context.adjusted(position, "bfd_instance", what);
             }
             return None;
         };
-        if let Some(source) =
-            self.source.as_ref().filter(|source| source.value.is_ipv4() != neighbor.is_ipv4())
-        {
+        if let Some(source) = source.as_ref().filter(|source| source.value.is_ipv4() != neighbor.is_ipv4()) {
             let what = "has a different address family than `neighbor_ip`; the bfd_instance is ignored";
             context.adjusted(source.position, "source_ip", what);
             return None;
         }
-        let ttl = self.ttl.unwrap_or(NonZeroU8::MAX);
         // A keepalived peer sends this hop limit by default, and keepalived counts hops down from it.
-        let expected =
-            if self.ttl.is_none() && neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { ttl.get() };
-        let mut max_hops = self.max_hops.as_ref().map_or(0, |hops| hops.value);
-        if let Some(hops) = self.max_hops.filter(|hops| hops.value > expected) {
+        let default_ttl = if neighbor.is_ipv6() { KEEPALIVED_HOP_LIMIT } else { u8::MAX };
+        let expected = ttl.map_or(default_ttl, NonZeroU8::get);
+        if let Some(hops) = max_hops.as_ref().filter(|hops| hops.value > expected) {
             context.adjusted(
                 hops.position,
                 "max_hops",
                 format!("is greater than the TTL; {expected} is used"),
             );
-            max_hops = expected;
         }
+        let max_hops = max_hops.map_or(0, |hops| hops.value.min(expected));
         let ms = Duration::from_millis;
         Some(BfdInstance {
             name,
             neighbor,
-            source: self.source.map(|source| source.value),
-            min_rx: self.min_rx.unwrap_or(ms(10)),
-            min_tx: self.min_tx.unwrap_or(ms(10)),
-            idle_tx: self.idle_tx.unwrap_or(ms(1000)),
-            multiplier: self.multiplier.or(NonZeroU8::new(5))?,
-            passive: self.passive,
-            ttl,
+            source: source.map(|source| source.value),
+            min_rx: min_rx.unwrap_or(ms(10)),
+            min_tx: min_tx.unwrap_or(ms(10)),
+            idle_tx: idle_tx.unwrap_or(ms(1000)),
+            multiplier: multiplier.or(NonZeroU8::new(5))?,
+            passive,
+            ttl: ttl.unwrap_or(NonZeroU8::MAX),
             max_hops,
             least_ttl: expected.saturating_sub(max_hops),
-            multihop: self.multihop,
-            weight: self.weight,
-            reverse: self.reverse,
+            multihop,
+            weight,
+            reverse,
             for_vrrp: properties.for_vrrp,
             for_checkers: properties.for_checkers,
         })

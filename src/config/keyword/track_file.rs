@@ -47,9 +47,10 @@ pub(super) struct WeightDraft {
 }
 
 impl WeightDraft {
-    pub(super) fn finish(&self, default: i16) -> TrackDefaults {
-        let weight = Weight::new(self.value.unwrap_or(default)).unwrap_or_default();
-        TrackDefaults { weight, reverse: self.reverse }
+    pub(super) fn finish(self, default: i16) -> TrackDefaults {
+        let Self { value, reverse } = self;
+        let weight = Weight::new(value.unwrap_or(default)).unwrap_or_default();
+        TrackDefaults { weight, reverse }
     }
 }
 
@@ -61,7 +62,8 @@ impl FileDraft {
         name: &str,
         context: &Context<'_>,
     ) -> Result<(TrackFile, TrackDefaults), (Option<Position>, String)> {
-        let Some((path, position)) = self.path else {
+        let Self { path, weight, initial } = self;
+        let Some((path, position)) = path else {
             return Err((None, "has no `file` and is ignored".to_owned()));
         };
         let named = path_of(&path);
@@ -79,9 +81,9 @@ impl FileDraft {
         let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
         let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
         let path = whole.unwrap_or_else(|| path.clone());
-        let known = self.weight.finish(DEFAULT_WEIGHT);
+        let known = weight.finish(DEFAULT_WEIGHT);
         let TrackDefaults { weight, reverse } = known;
-        let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial: self.initial };
+        let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial };
         Ok((file, known))
     }
 }

@@ -56,13 +56,23 @@ impl ProcessDraft {
     /// Returns the tracked process's settings and the default weight of entries that refer to it, or `None`
     /// if the `process` keyword is missing.
     pub(super) fn finish(self, name: &str) -> Option<(TrackProcess, TrackDefaults)> {
-        let known = self.weight.finish(DEFAULT_WEIGHT);
-        let mut words = self.command.into_iter();
+        let Self {
+            command,
+            parameter_match,
+            full_command,
+            terminate_delay,
+            fork_delay,
+            weight,
+            quorum,
+            quorum_max,
+        } = self;
+        let known = weight.finish(DEFAULT_WEIGHT);
+        let mut words = command.into_iter();
         let process = words.next()?;
         let parameters: Vec<String> = words.collect();
         let exact = (!parameters.is_empty()).then_some(ParameterMatch::Exact);
-        let parameter_match = self.parameter_match.or(exact);
-        let none_may_run = self.quorum_max == Some(0);
+        let parameter_match = parameter_match.or(exact);
+        let none_may_run = quorum_max == Some(0);
         let block = TrackProcess {
             name: name.to_owned(),
             weight: known.weight,
@@ -70,11 +80,11 @@ impl ProcessDraft {
             process,
             parameters,
             parameter_match,
-            full_command: self.full_command || parameter_match.is_some(),
-            quorum: if none_may_run { 0 } else { self.quorum.unwrap_or(1) },
-            quorum_max: self.quorum_max,
-            terminate_delay: self.terminate_delay,
-            fork_delay: self.fork_delay,
+            full_command: full_command || parameter_match.is_some(),
+            quorum: if none_may_run { 0 } else { quorum.unwrap_or(1) },
+            quorum_max,
+            terminate_delay,
+            fork_delay,
         };
         Some((block, known))
     }

@@ -106,25 +106,41 @@ impl ScriptDraft {
     /// Builds the script. Returns `None` if it has no command or its user does not exist.
     pub(super) fn finish(self, name: String) -> Option<VrrpScript> {
         const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
-        let test = match self.probes.map(Test::Probes).or(self.test)? {
-            Test::Run(command) => Test::Run(Command { account: self.account, ..command }),
+        let Self {
+            test,
+            probes,
+            interval,
+            timeout,
+            weight,
+            reverse,
+            rise,
+            fall,
+            account,
+            unknown_user,
+            init_fail,
+            is_too_long,
+            has_fallback_script: _,
+            has_shell_syntax: _,
+        } = self;
+        let test = match probes.map(Test::Probes).or(test)? {
+            Test::Run(command) => Test::Run(Command { account, ..command }),
             other => other,
         };
-        if self.unknown_user {
+        if unknown_user {
             return None;
         }
-        let interval = self.interval.unwrap_or(DEFAULT_INTERVAL);
+        let interval = interval.unwrap_or(DEFAULT_INTERVAL);
         Some(VrrpScript {
             name,
             test,
             interval,
-            timeout: self.timeout,
-            weight: self.weight,
-            reverse: self.reverse,
-            rise: self.rise.unwrap_or(NonZeroU32::MIN),
-            fall: self.fall.unwrap_or(NonZeroU32::MIN),
-            init_fail: self.init_fail,
-            unproven: self.is_too_long,
+            timeout,
+            weight,
+            reverse,
+            rise: rise.unwrap_or(NonZeroU32::MIN),
+            fall: fall.unwrap_or(NonZeroU32::MIN),
+            init_fail,
+            unproven: is_too_long,
         })
     }
 }

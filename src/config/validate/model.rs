@@ -88,11 +88,37 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     tls_client::validate(ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups = values(virtual_server_groups);
     virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
-    let announce_limits = AnnounceLimits { alone: global.announce_gaps, groups: garp_groups };
+    let GlobalDraft {
+        model: global,
+        announce_gaps,
+        // The parser and the validation steps have already applied these fields.
+        vrrp: _,
+        garp: _,
+        lower_prio_no_advert: _,
+        higher_prio_send_advert: _,
+        owner_ignore_adverts: _,
+        check_unicast_src: _,
+        skip_check_adv_addr: _,
+        v3_checksum_as_v2: _,
+        strict: _,
+        vmac_prefix: _,
+        vmac_addr_prefix: _,
+        notify: _,
+        receive_buffers: _,
+        all_problems_fatal: _,
+        has_ipsets: _,
+        script_user: _,
+        sync_daemon: _,
+        unknown_script_user: _,
+        startup_timeout: _,
+        shutdown_timeout: _,
+        scripts: _,
+    } = global;
+    let announce_limits = AnnounceLimits { alone: announce_gaps, groups: garp_groups };
     let omitted_scripts =
         std::mem::take(&mut context.defined.omitted_scripts).finish(&names, &done, &sync_groups);
     let base = BaseModel::new(Model {
-        global: global.model,
+        global,
         scripts,
         omitted_scripts,
         formerly_ignored_checks,

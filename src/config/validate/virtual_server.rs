@@ -11,7 +11,7 @@ use vrrpd_model::config::{Command, Given, VirtualServer, VirtualServerGroup};
 use super::scripts::keepalived_tries;
 use super::{script_content, scripts};
 use crate::context::Context;
-use crate::draft::{GlobalDraft, Located, ServerDraft, values};
+use crate::draft::{GlobalDraft, Located, ServerDraft};
 use crate::incremental::ServerUpdate;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -179,9 +179,7 @@ impl<'b> ServerValidator<'b, '_> {
         self.quorum();
         self.ports();
         self.check_missing_ports();
-        let ServerDraft { server, sorry, real_servers, .. } = self.draft;
-        let real_servers = values(real_servers);
-        Some(VirtualServer { sorry_server: sorry.map(|sorry| sorry.value), real_servers, ..server })
+        Some(self.draft.finish())
     }
 
     /// Resolves the virtual server's group. Returns `false` if it is undefined or of another family, which

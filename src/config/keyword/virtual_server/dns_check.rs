@@ -20,7 +20,7 @@ pub(super) static DNS_CHECK: Table<Draft<DnsCheck>> = Table::new(
 .sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, connection, check, .. } =
+    let Draft { schedule, connection, check, server: _ } =
         Draft::parse(&DNS_CHECK, Some(server.address), statement, context);
     if reachable(&connection, server.address, "DNS_CHECK", statement, context) {
         server.checkers.push(Checker::Dns(DnsCheck { schedule, connection, ..check }));

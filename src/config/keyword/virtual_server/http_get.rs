@@ -54,7 +54,7 @@ fn open(
     statement: &Statement,
     context: &mut Context<'_>,
 ) {
-    let Draft { schedule, connection, check, .. } =
+    let Draft { schedule, connection, check, server: _ } =
         Draft::parse(table, Some(server.address), statement, context);
     let tls = keyword == "SSL_GET";
     if check.urls.is_empty() {

@@ -42,7 +42,8 @@ pub(super) struct MiscDraft {
 }
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, check, .. } = Draft::parse(&MISC_CHECK, None, statement, context);
+    let Draft { schedule, check, connection: _, server: _ } =
+        Draft::parse(&MISC_CHECK, None, statement, context);
     let MiscDraft { command, account, unknown_user, timeout, dynamic, is_too_long: unproven } = check;
     let Some(command) = command else {
         return context.adjusted(statement.position(), "MISC_CHECK", "has no `misc_path` and is ignored");

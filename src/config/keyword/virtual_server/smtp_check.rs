@@ -32,7 +32,8 @@ pub(super) struct SmtpDraft {
 }
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, connection, check, .. } = Draft::parse(&SMTP_CHECK, None, statement, context);
+    let Draft { schedule, connection, check, server: _ } =
+        Draft::parse(&SMTP_CHECK, None, statement, context);
     let SmtpDraft { helo_name, hosts } = check;
     let checks = if hosts.is_empty() { vec![SmtpCheck { schedule, connection, helo_name }] } else { hosts };
     for check in checks {

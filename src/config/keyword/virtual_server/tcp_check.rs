@@ -14,7 +14,7 @@ pub(super) static PING_CHECK: Table<Draft<()>> =
     Table::new("virtual_server/real_server/PING_CHECK", &[]).sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn tcp(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, connection, .. } =
+    let Draft { schedule, connection, check: (), server: _ } =
         Draft::parse(&TCP_CHECK, Some(server.address), statement, context);
     if reachable(&connection, server.address, "TCP_CHECK", statement, context) {
         server.checkers.push(Checker::Tcp(TcpCheck { schedule, connection }));
@@ -22,7 +22,7 @@ pub(super) fn tcp(server: &mut RealServer, statement: &Statement, context: &mut 
 }
 
 pub(super) fn ping(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, connection, .. } =
+    let Draft { schedule, connection, check: (), server: _ } =
         Draft::parse(&PING_CHECK, Some(server.address), statement, context);
     if reachable(&connection, server.address, "PING_CHECK", statement, context) {
         server.checkers.push(Checker::Ping(PingCheck { schedule, connection }));

@@ -28,7 +28,7 @@ pub(super) static UDP_CHECK: Table<Draft<UdpCheck>> = Table::new(
 .sharing(&[&Draft::CONNECTION, &Draft::SCHEDULE]);
 
 pub(super) fn open(server: &mut RealServer, statement: &Statement, context: &mut Context<'_>) {
-    let Draft { schedule, connection, check, .. } =
+    let Draft { schedule, connection, check, server: _ } =
         Draft::parse(&UDP_CHECK, Some(server.address), statement, context);
     if check.min_reply > check.max_reply {
         let (least, most) = (check.min_reply, check.max_reply);

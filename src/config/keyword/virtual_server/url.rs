@@ -23,7 +23,8 @@ pub(super) struct UrlDraft {
 impl UrlDraft {
     /// Returns the URL, or `None` if `path` is missing.
     pub(super) fn finish(self) -> Option<Url> {
-        Some(Url { path: self.path?, ..self.url })
+        let Self { path, url } = self;
+        Some(Url { path: path?, ..url })
     }
 }
 
