@@ -72,7 +72,5 @@ pub(crate) trait Shapes: Sync {
     fn shape(&self, keyword: &str) -> Option<Shape>;
     /// Returns a predicate for whether a block body parses the same in every context, so that identical
     /// bodies can share one parse result. `None` if this block type never shares results.
-    fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool> {
-        None
-    }
+    fn reuse_test(&self) -> Option<fn(&[Statement]) -> bool>;
 }

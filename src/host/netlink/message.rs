@@ -2,8 +2,7 @@
 //! neighbours, statistics) are not parsed.
 
 use netlink_packet_core::{
-    DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkPayload, NetlinkSerializable,
-    NlasIterator, Parseable,
+    DecodeError, Emitable, NetlinkDeserializable, NetlinkHeader, NetlinkSerializable, NlasIterator, Parseable,
 };
 use netlink_packet_route::address::AddressMessage;
 use netlink_packet_route::link::LinkMessage;
@@ -114,10 +113,4 @@ fn parse_link(payload: &[u8]) -> Result<LinkMessage, DecodeError> {
         }
     }
     LinkMessage::parse(&wanted[..])
-}
-
-impl From<RouteNetlinkMessage> for NetlinkPayload<RouteNetlinkMessage> {
-    fn from(message: RouteNetlinkMessage) -> Self {
-        Self::InnerMessage(message)
-    }
 }
