@@ -90,6 +90,18 @@ fn members_inherit_the_tracking_of_their_sync_group() {
 }
 
 #[test]
+fn the_interface_weight_of_a_sync_group_replaces_that_of_a_member_unless_it_is_0() {
+    for (of_group, of_member, expected) in [(5, 3, 5), (0, 3, 0), (5, 0, 0)] {
+        let track = |weight| format!("track_interface {{\neth7 weight {weight}\n}}\n");
+        let group = "vrrp_sync_group G {\ngroup {\nVI_1\n}\nsync_group_tracking_weight\n";
+        let text = format!("{group}{}}}\n{}", track(of_group), VALID.replace("@@", &track(of_member)));
+        let model = reading_offline(&text).0.for_start().unwrap();
+        let weights: Vec<_> = model.instances[0].track_interfaces.iter().map(|t| t.weight.get()).collect();
+        assert_eq!(weights, [expected], "{text}");
+    }
+}
+
+#[test]
 fn tracked_files_and_processes_reach_the_model() {
     use vrrpd_model::config::{InitialContent, ParameterMatch};
     let blocks = "track_file f {\nfile /run/number\nweight -2 reverse\ninit_file 7 overwrite\n}\n\

@@ -101,6 +101,8 @@ fn a_mistake_rejects_start_and_reload_with_a_suggestion() {
             "has no `fence node1` block, so the other nodes cannot fence this node (the node name is set \
              with `-i`); vrrpd will not start; did you mean `noed1`?",
         ),
+        ("on_store_loss release", "on_store_loss vrrp", "has a `fence` with `on_store_loss vrrp`"),
+        ("fence node2", "fence rack/node2", "has an invalid node name"),
         ("fence node2", "fence", "`fence` needs"),
         ("fence node2", "fence", "has a `fence` block for only one node"),
         (

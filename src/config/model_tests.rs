@@ -208,3 +208,54 @@ fn an_invalid_peer_is_reported_and_the_vip_is_kept() {
         assert_eq!((address.peer, address.label.as_deref()), (peer, Some("eth0:1")), "{option}");
     }
 }
+
+#[test]
+fn a_script_that_is_tracked_twice_changes_the_priority_once() {
+    let inner = "track_script {\ns weight -20\ns weight -30\n}";
+    let text = "vrrp_script s {\nscript /bin/true\n}\n".to_owned() + &VALID.replace("@@", inner);
+    let model = reading_offline(&text).0.for_start().unwrap();
+    let weights: Vec<_> = model.instances[0].track_scripts.iter().map(|one| one.weight.get()).collect();
+    assert_eq!(weights, [-20]);
+}
+
+#[test]
+fn adverts_use_no_address_of_the_other_family() {
+    for line in ["mcast_src_ip 2001:db8::1", "mcast_dst_ip ff02::99", "unicast_peer {\n2001:db8::2\n}"] {
+        let text = VALID.replace("@@", "").replace("    }\n", &format!("}}\n{line}\n"));
+        let (reading, problems) = reading_offline(&text);
+        assert!(problems.contains("of the instance's address family"), "{line}: {problems}");
+        let made = &reading.model.unwrap().instances[0];
+        assert_eq!((made.source, &made.transport), (None, &instance("").transport), "{line}");
+    }
+}
+
+#[test]
+fn strict_mode_uses_version_3_for_ipv6() {
+    for (inner, version) in [("version 2", Version::V2), ("version 2\nstrict_mode", Version::V3)] {
+        let (reading, problems) =
+            reading_offline(&VALID.replace("@@", inner).replace("192.0.2.100/24", "fe80::100"));
+        assert_eq!(reading.model.unwrap().instances[0].version(), version, "{problems}");
+    }
+}
+
+#[test]
+fn a_link_local_source_needs_an_interface() {
+    let text = VALID.replace("@@", "unicast_src_ip fe80::1\nunicast_peer {\n2001:db8::2\n}");
+    let text = text.replace("interface eth0", "").replace("192.0.2.100/24", "2001:db8::100 dev eth0");
+    let (reading, problems) = reading_offline(&text);
+    assert!(problems.contains("has no `interface` for its link-local source address"), "{problems}");
+    assert!(reading.for_start().is_err());
+}
+
+#[test]
+fn a_fifo_for_both_instances_and_virtual_servers_gets_all_events_and_one_reader() {
+    let fifos = "vrrp_notify_fifo /run/f\nlvs_notify_fifo /run/f\nlvs_notify_fifo_script /bin/lvs";
+    for (line, reader) in [("", "/bin/lvs"), ("vrrp_notify_fifo_script /bin/vrrp", "/bin/vrrp")] {
+        let (reading, problems) = reading_offline(&format!("global_defs {{\n{fifos}\n{line}\n}}\n"));
+        let model = reading.model.unwrap();
+        let [fifo] = &model.global.fifos[..] else { panic!("{:?}", model.global.fifos) };
+        assert!(!fifo.instances_only && !fifo.virtual_servers_only);
+        assert_eq!(fifo.reader.as_ref().unwrap().argv, [reader]);
+        assert_eq!(problems.contains("reads the same FIFO"), !line.is_empty(), "{problems}");
+    }
+}

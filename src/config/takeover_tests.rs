@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use vrrpd_model::config::{Agent, Preemption};
+use vrrpd_model::units::stable_hash;
 
 use super::tests::{VALID, check, on_fake_host};
 
@@ -85,6 +86,11 @@ fn every_mistake_rejects_start_and_reload_with_a_suggestion() {
         ),
         ("device /dev/sdb", "device /dev/sdb 1", "one value, quoted if it contains spaces"),
         ("device /dev/sdb", "", "lacks the parameter `device`, which its agent requires"),
+        ("device /dev/sdb", "device /dev/sdb\ndevice /dev/sdc", "parameter `device` is listed twice"),
+        ("device /dev/sdb", "device= /dev/sdb", "expected a parameter name"),
+        ("interval 0", "interval 0.01", "expected 0, or at least 0.1 seconds"),
+        ("        fs\n        address\n        app\n", "", "lists no `services`"),
+        ("systemd:nginx", "nginx", "expected ocf:PROVIDER:TYPE"),
         ("systemd:nginx", "systemd:ngnix", "did you mean `systemd:nginx.service`?"),
         ("interval 0", "params {\nport 80\n}", "which systemd units do not support"),
         (
@@ -120,6 +126,30 @@ fn a_group_is_taken_over_as_a_whole() {
     assert!(output.contains("vrrp_takeover `VI_1` names a member of sync group `G`"), "{output}");
     let output = check(&text.replace("takeover VI_1", "takeover G"));
     assert_eq!(output, "\nexit 0");
+}
+
+#[test]
+fn two_takeovers_cannot_share_a_service() {
+    let second = VALID.replace("@@", "").replace("VI_1", "VI_2").replace("id 51", "id 52");
+    let (reading, problems) =
+        on_fake_host(&file(&(second + GOOD + "vrrp_takeover VI_2 {\nservices {\nfs\n}\n}\n")));
+    assert!(problems.contains("`VI_2` lists `fs`, which already belongs to `VI_1`"), "{problems}");
+    assert!(reading.clone().for_reload().is_err() && reading.for_start().is_err());
+}
+
+/// After an upgrade, this number identifies a service in the state file.
+#[test]
+fn the_number_of_a_service_is_that_of_released_versions() {
+    let model = on_fake_host(&file(GOOD)).0.for_start().unwrap();
+    let mut service = (*model.takeovers[0].above[0]).clone();
+    for (agent, words) in [
+        (Agent::Program("/bin/check".into()), "program\0/bin/check\0"),
+        (Agent::Systemd("srv.mount".into()), "systemd\0srv.mount\0"),
+        (Agent::Ocf { provider: "heartbeat".into(), kind: "Dummy".into() }, "ocf\0heartbeat\0Dummy"),
+    ] {
+        service.agent = agent;
+        assert_eq!(service.number(), stable_hash(format!("fs\0{words}\0device\0/dev/sdb\0").bytes()));
+    }
 }
 
 const LEASE: &str = "
@@ -191,6 +221,7 @@ fn an_invalid_lease_rejects_start_and_reload() {
         ("etcd", "#", "has a `lease` without `etcd`"),
         ("http://10", "https://10", "mixes https:// and http://"),
         ("10.0.0.11", "10.0.0.256", "expected https://HOST:PORT or http://HOST:PORT"),
+        ("http://10", "htps://10", "expected https://HOST:PORT"),
         ("10.0.0.11:2379", "store.example", "expected https://HOST:PORT"),
         ("10.0.0.11", "user@store.example", "expected https://HOST:PORT"),
         ("10.0.0.11", "store..example", "expected https://HOST:PORT"),

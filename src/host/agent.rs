@@ -251,4 +251,10 @@ mod tests {
         assert!(AgentMetadata::new(&promotable, "# ocf_is_ms\ncrm_master -v 1").needs_promotion);
         assert_eq!(AgentMetadata::new(DUMMY, "crm_master -v 1").pacemaker_tool, Some("crm_master"));
     }
+
+    #[test]
+    fn a_timeout_may_be_in_hours_but_not_in_an_unknown_unit() {
+        let metadata = parse_metadata(&DUMMY.replace("20s", "2h").replace("500ms", "1week"));
+        assert_eq!((metadata.start, metadata.stop), (Some(Duration::from_secs(7200)), None));
+    }
 }

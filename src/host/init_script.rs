@@ -40,6 +40,8 @@ pub fn monitor_status(status: ExitStatus) -> u8 {
 
 #[cfg(test)]
 mod tests {
+    use std::os::unix::process::ExitStatusExt;
+
     use super::*;
 
     #[test]
@@ -55,5 +57,12 @@ mod tests {
         ] {
             assert_eq!(is_init_source(&format!("#!/bin/sh\n{body}")), expected, "{body}");
         }
+    }
+
+    #[test]
+    fn an_unknown_status_is_a_failure_and_not_a_stopped_service() {
+        let statuses = [0, 1, 3, 4, 7].map(|code| monitor_status(ExitStatus::from_raw(code << 8)));
+        assert_eq!(statuses, [0, 7, 7, 1, 1]);
+        assert_eq!(monitor_status(ExitStatus::from_raw(libc::SIGKILL)), 1);
     }
 }
