@@ -106,3 +106,35 @@ pub fn send(socket: &Path, command: &ControlCommand) -> Result<Reply<Report>, Cl
         result => result,
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::os::unix::net::UnixListener;
+
+    use super::*;
+
+    #[test]
+    fn an_older_daemon_gets_a_plain_reload_in_place_of_a_forced_one_but_never_of_a_dry_run() {
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("socket");
+        let listener = UnixListener::bind(&socket).unwrap();
+        std::thread::spawn(move || {
+            for mut stream in listener.incoming().map(Result::unwrap).take(4) {
+                let mut request = Vec::new();
+                BufReader::new(&stream).read_until(b'}', &mut request).unwrap();
+                let (status, body) = if request.ends_with(b"{}") {
+                    (200, r#"{"schema":1,"done":true,"message":"reloaded"}"#)
+                } else {
+                    (400, r#"{"error":{"code":"bad_request","message":"unknown field"}}"#)
+                };
+                write!(stream, "HTTP/1.1 {status} \r\n\r\n{body}").unwrap();
+            }
+        });
+        for force in [false, true] {
+            let reply = send(&socket, &ControlCommand::Reload { force, dry_run: true });
+            assert!(matches!(reply, Err(ClientError::Rejected(400, _))), "{reply:?}");
+        }
+        assert!(send(&socket, &ControlCommand::Reload { force: true, dry_run: false }).unwrap().value.done);
+    }
+}

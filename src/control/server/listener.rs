@@ -345,3 +345,40 @@ fn is_met(node: &Node, condition: WaitCondition) -> bool {
         }
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::Priority;
+    use vrrpd_proto::engine::{AdminOverride, InstanceStatus};
+    use vrrpd_proto::health::{ObjectKind, Problem};
+    use vrrpd_proto::vrrp::{AdminState, Adverts, State};
+
+    use super::*;
+    use crate::test_support::{at, cache_for, instance_status};
+
+    /// Scripts run `vrrpd wait NAME settled` before they take the next node out of service.
+    #[test]
+    fn a_served_instance_is_settled_only_without_fault_maintenance_hold_and_notify_scripts() {
+        let served_and_settled = |status, problems| {
+            let mut cache = cache_for("vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\n}\n");
+            cache.set_statuses(vec![("web".into(), status, Vec::new())]);
+            cache.set_problems(problems);
+            let node = cache.node(Some("web")).unwrap();
+            ["served", "settled"].map(|name| is_met(&node, WaitCondition::from_name(name).unwrap()))
+        };
+        let (peer, priority) = ([192, 0, 2, 2].into(), Priority::DEFAULT);
+        let backup = || InstanceStatus { master: Some((peer, priority)), ..instance_status(State::Backup) };
+        assert_eq!(served_and_settled(backup(), Vec::new()), [true, true]);
+        assert_eq!(served_and_settled(instance_status(State::Backup), Vec::new()), [false, false]);
+        let hold = Problem::new(Code::SwitchoverHold, ObjectKind::Instance, "web", at(1), "held");
+        assert_eq!(served_and_settled(backup(), vec![hold.affecting(["web"])]), [true, false]);
+        let maintenance = AdminOverride { state: AdminState::Maintenance, ..AdminOverride::default() };
+        for status in [
+            InstanceStatus { is_notifying: true, ..backup() },
+            InstanceStatus { admin_override: Some(maintenance), ..backup() },
+            InstanceStatus { adverts: Adverts::From(peer, priority), ..instance_status(State::Fault) },
+        ] {
+            assert_eq!(served_and_settled(status, Vec::new()), [true, false]);
+        }
+    }
+}
