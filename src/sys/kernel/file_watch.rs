@@ -140,9 +140,27 @@ impl FileWatch {
         }
     }
 
-    /// Whether `path` is one of the watched `track_file` files.
-    pub fn is_watching(&self, path: &str) -> bool {
-        self.files.iter().any(|tracked| tracked.path == path)
+    /// Replaces this watch with the result of [`Self::start`] for a reloaded configuration. Returns the values of the
+    /// files that were not watched before; [`Self::next`] reports every change of the others.
+    pub fn replace(&mut self, (mut next, mut values): (Self, Vec<FileUpdate>)) -> Vec<FileUpdate> {
+        for tracked in &mut next.files {
+            if let Some(previous) = self.find(&tracked.path)
+                && previous.value != tracked.value
+            {
+                // Either value may be the newer one, so the file is read again.
+                tracked.value = previous.value;
+                tracked.needs_polling = true;
+                next.next_try = now();
+            }
+        }
+        values.retain(|update| self.find(&update.path).is_none());
+        next.updates = self.updates.drain(..).filter(|update| next.find(&update.path).is_some()).collect();
+        *self = next;
+        values
+    }
+
+    fn find(&self, path: &str) -> Option<&WatchedFile> {
+        self.files.iter().find(|tracked| tracked.path == path)
     }
 
     fn add(&mut self, path: &str) {

@@ -131,3 +131,27 @@ fn initial_contents_are_written_where_they_may_be() {
     assert_eq!(contents(), expected);
     assert_eq!(fs::metadata(&new).unwrap().permissions().mode() & 0o777, 0o600);
 }
+
+#[tokio::test]
+async fn a_reload_loses_no_change_and_repeats_no_outdated_value() {
+    let directory = TempDir::new().unwrap();
+    let [kept, added] = ["kept", "added"].map(|name| directory.path().join(name));
+    let files = [block(&kept, None), block(&added, None)];
+    let (mut watch, _) = start(&files[..1]);
+    fs::write(&kept, "1").unwrap();
+    assert_eq!(watch.replace(start(&files)), [FileUpdate { path: files[1].path.clone(), value: 0 }]);
+    assert_eq!(value(&mut watch).await, 1, "only the new watch had read this value");
+
+    let next = start(&files);
+    fs::write(&kept, "2").unwrap();
+    assert_eq!(value(&mut watch).await, 2);
+    assert_eq!(watch.replace(next), []);
+    fs::write(&kept, "1").unwrap();
+    assert_eq!(value(&mut watch).await, 1, "the file has returned to the new watch's first value");
+
+    fs::write(&kept, "3").unwrap();
+    fs::write(&added, "3").unwrap();
+    assert_eq!(value(&mut watch).await, 3);
+    assert_eq!(watch.replace(start(&files)), []);
+    assert_eq!(value(&mut watch).await, 3, "the old watch had queued the second update");
+}

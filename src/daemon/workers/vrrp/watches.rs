@@ -39,13 +39,10 @@ impl Watches {
     pub(super) fn restart(
         &mut self,
         model: &Model,
-        (files, mut values): (FileWatch, Vec<FileUpdate>),
+        files: (FileWatch, Vec<FileUpdate>),
     ) -> Vec<Event<'static>> {
-        // Files that are already watched have reported values that are newer than those read during the
-        // reload.
-        values.retain(|update| !self.files.is_watching(&update.path));
+        let values = self.files.replace(files);
         let (processes, counts) = ProcessWatch::start(&model.track_processes, model.global.netlink.processes);
-        self.files = files;
         self.processes = processes;
         let events = values.into_iter().map(of_file).chain(counts.into_iter().map(of_processes));
         events.chain(self.linkbeats.set(&model.linkbeats).into_iter().map(of_link)).collect()

@@ -8,7 +8,10 @@ use std::time::Duration;
 
 use tempfile::TempDir;
 
+use crate::harness::cli::run_command;
 use crate::harness::known_differences::fails_in_keepalived;
+use crate::harness::lab::Lab;
+use crate::harness::node::Program;
 use crate::harness::pair::{Pair, SLACK, SubjectIs};
 use crate::harness::protocol::{HIGH, LOW, Protocol};
 
@@ -53,6 +56,23 @@ fn a_tracked_file_lowers_the_priority_however_it_is_written() {
     let frames = pair.validated_frames();
     let priorities: Vec<u8> = frames.of(1).map(|advert| advert.priority).collect();
     assert!(priorities.contains(&(HIGH - 150)) && !priorities.contains(&0), "{priorities:?}");
+}
+
+#[test]
+fn a_polled_file_that_changes_just_before_a_reload_moves_the_vip() {
+    let (lab, directory, other) = (Lab::new(1), TempDir::new().unwrap(), TempDir::new().unwrap());
+    let path = directory.path().join("number");
+    // inotify does not cover a symlink into another directory.
+    std::os::unix::fs::symlink(other.path().join("number"), &path).unwrap();
+    let instance = Protocol::V3.configuration(1, HIGH, &["track_file {", "number", "}"]);
+    let node = lab.host(1).start(Program::Vrrpd, &format!("{}\n{instance}", file_block(&path, "weight 0")));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+    for (number, holds_vip) in [("1", false), ("0", true)] {
+        fs::write(&path, number).unwrap();
+        let (status, output) = run_command(&node, &["reload"]);
+        assert_eq!(status, Some(0), "{output}");
+        lab.wait(LIMIT, &format!("the value {number} takes effect"), || node.has_address(VIP) == holds_vip);
+    }
 }
 
 #[test]
