@@ -125,4 +125,14 @@ mod tests {
             assert_eq!(beats.set(&[]).iter().map(up).collect::<Vec<_>>(), [false], "polling is off");
         }
     }
+
+    #[test]
+    fn a_change_without_a_netlink_notification_is_reported_once() {
+        let (name, link) = loopback();
+        let mut beats = Linkbeats::new(&[(name.clone(), Linkbeat::Ioctl)]);
+        beats.apply(LinkChange::Link(link.clone()));
+        beats.polled_states.insert(name, false);
+        assert_eq!(beats.poll(), [LinkChange::Link(Link { up: true, ..link })]);
+        assert_eq!(beats.poll(), []);
+    }
 }

@@ -222,4 +222,22 @@ mod tests {
         end(child);
         assert_eq!(count(&mut watch).await, 0);
     }
+
+    #[test]
+    fn forks_are_counted_and_lost_events_cause_a_recount() {
+        let sleeper = Sleeper::new("tkc");
+        let process = sleeper.spawn();
+        let parent = process.id();
+        let mut table = Table::new(&[block(&sleeper.name)]);
+        for event in [
+            ProcessEvent::Changed(parent),
+            ProcessEvent::Forked { parent, child: u32::MAX },
+            ProcessEvent::Forked { parent: 1, child: u32::MAX - 1 },
+            ProcessEvent::Lost,
+        ] {
+            apply_event(&mut table, event);
+        }
+        end(process);
+        assert_eq!(table.changed().iter().map(|update| update.count).collect::<Vec<_>>(), [1, 2, 1]);
+    }
 }
