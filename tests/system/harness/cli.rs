@@ -3,7 +3,7 @@
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use crate::harness::node::Node;
@@ -19,6 +19,13 @@ pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
     let stderr: String =
         stderr.split_inclusive('\n').filter(|line| !line.starts_with("Waiting for ")).collect();
     (output.status.code(), stdout + &stderr)
+}
+
+/// Starts a vrrpd subcommand against the daemon of `node`, and discards its output.
+pub(crate) fn spawn_command(node: &Node, text: &[&str]) -> Child {
+    let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
+    command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text);
+    command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
 }
 
 pub(crate) fn read_socket(node: &Node) -> PathBuf {

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::harness::cli::{get, read_socket, run_command, spawn_command};
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
@@ -68,6 +69,45 @@ fn a_daemon_whose_worker_hangs_can_be_stopped() {
         assert!(node.stop(LIMIT).success());
         assert!(!node.has_address(VIP));
     });
+}
+
+#[test]
+fn a_replacement_worker_completes_a_reload_and_the_reload_is_counted() {
+    let [removed, added, on_vmac] = ["10.0.0.101/24", "10.0.0.102/24", "10.0.0.103/24"];
+    let with = |vip| Protocol::V2.configuration(1, 255, &["virtual_ipaddress_excluded {", vip, "}"]);
+    let second = format!(
+        "vrrp_instance second {{\ninterface eth0\nuse_vmac\nvirtual_router_id 52\npriority 255\n\
+         virtual_ipaddress {{\n{on_vmac}\n}}\n}}\n"
+    );
+    let lab = Lab::new(1);
+    let node = lab.host(1).start(Program::Vrrpd, &(with(removed) + &second));
+    let held = || [VIP, removed, on_vmac, added].map(|vip| node.has_address(vip));
+    let has_vmac = || node.host().ip_output("link show").contains("vrrp.52");
+    let wait_for_metric = |value: u8| {
+        let line = format!("\nvrrpd_config_last_reload_successful {value}\n");
+        lab.wait(LIMIT, &line, || {
+            get(&read_socket(&node), "/metrics").is_ok_and(|text| text.contains(&line))
+        });
+    };
+    lab.wait(LIMIT, "the node holds the old VIPs", || held() == [true, true, true, false] && has_vmac());
+    node.write_configuration("vrrp_instance broken {\n");
+    assert_eq!(run_command(&node, &["reload"]).0, Some(1));
+    wait_for_metric(0);
+
+    let first = worker(&node);
+    kill(first, Signal::SIGSTOP).unwrap();
+    node.write_configuration(&with(added));
+    let mut reload = spawn_command(&node, &["reload"]);
+    // The supervisor extends the inventory as it sends the configuration to the VRRP process.
+    let inventory = node.directory().join("vrrp.pid.inventory");
+    lab.wait(LIMIT, "the reload is sent", || fs::read_to_string(&inventory).unwrap().contains("10.0.0.102"));
+    kill(first, Signal::SIGKILL).unwrap();
+
+    assert!(reload.wait().unwrap().success());
+    lab.wait(LIMIT, "the node holds only the new VIPs", || held() == [true, false, false, true]);
+    assert!(!has_vmac());
+    assert_eq!(node.host().count_removals(VIP), 0, "the unchanged VIP was not removed");
+    wait_for_metric(1);
 }
 
 #[test]

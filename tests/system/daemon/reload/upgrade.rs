@@ -1,6 +1,7 @@
 //! `vrrpd upgrade`: a new binary takes over in the same process, without a failover.
 
-use std::process::{Command, Stdio};
+use std::net::TcpListener;
+use std::process::Command;
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
@@ -8,7 +9,7 @@ use nix::unistd::Pid;
 use vrrpd_test_support::sandbox;
 
 use crate::harness::capture::Capture;
-use crate::harness::cli::run_command;
+use crate::harness::cli::{run_command, spawn_command};
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::pair::wait_for_vip;
@@ -112,6 +113,67 @@ fn an_unusable_binary_changes_nothing() {
     assert_eq!(node.host().count_removals("10.0.0.100/24"), 0, "the address was never away");
 }
 
+/// Installs a wrapper around the node's binary, which runs a shell command at the end of the preflight check.
+fn install_with_preflight_hook(node: &Node, hook: &str) {
+    node.save_binary();
+    let directory = node.directory().display();
+    let script = format!(
+        "#!/bin/bash\ncd {directory}\nif [ \"$1\" = __upgrade ]; then\n./kept \"$@\"\n{hook}\nexit\nfi\n\
+         exec -a {directory}/vrrpd {directory}/kept \"$@\"\n"
+    );
+    std::fs::write(node.directory().join("script"), script).unwrap();
+    install(node, "cat script");
+}
+
+#[test]
+fn after_a_failed_exec_the_old_binary_keeps_the_vip_and_resumes_its_probes() {
+    let (lab, vip) = (Lab::new(1), Protocol::V3.vip());
+    let listen = || lab.host(1).namespace().inside(|| TcpListener::bind("127.0.0.1:8080")).unwrap();
+    let server = listen();
+    let check = "vrrp_script web {\nprobe tcp 127.0.0.1:8080\ninterval 0.5\n}\n";
+    let instance = Protocol::V3.configuration(1, HIGH, &["track_script {", "web", "}"]);
+    let node = lab.host(1).start_copy(&format!("{check}{instance}"), &[]);
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(vip));
+    let worker = node.worker();
+    install_with_preflight_hook(&node, "chmod a-x vrrpd");
+    let (status, output) = run_command(&node, &["upgrade"]);
+    assert!(status == Some(1) && output.contains(&format!("cannot execute {VERSION}")), "{output}");
+    assert_eq!(node.host().count_removals(vip), 0, "the VIP was not removed");
+
+    drop(server);
+    lab.wait(LIMIT, "the failed probe removes the VIP", || !node.has_address(vip));
+    let _server = listen();
+    lab.wait(LIMIT, "the node holds the VIP again", || node.has_address(vip));
+    assert_eq!((node.worker(), rollback_process(&node)), (worker, None));
+    assert!(node.stop(LIMIT).success());
+    assert!(!node.has_address(vip));
+}
+
+#[test]
+fn during_an_upgrade_commands_are_refused_and_sighup_is_left_to_the_new_binary() {
+    let lab = Lab::new(1);
+    let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
+    wait_for_vip(&lab, &node, Protocol::V3);
+    install_with_preflight_hook(&node, ": > paused; until [ -e resume ]; do sleep 0.02; done");
+    let mut upgrade = spawn_command(&node, &["upgrade"]);
+    lab.wait(LIMIT, "the new binary has read the configuration", || node.directory().join("paused").exists());
+    let added = "10.0.0.101/24";
+    node.write_configuration(&Protocol::V3.configuration(
+        1,
+        HIGH,
+        &["virtual_ipaddress_excluded {", added, "}"],
+    ));
+    node.signal(Signal::SIGHUP);
+    for command in ["reload", "upgrade"] {
+        let (status, output) = run_command(&node, &[command]);
+        assert!(status != Some(0) && output.contains("upgrade is in progress"), "{command}: {output}");
+    }
+    assert!(!node.has_address(added));
+    std::fs::write(node.directory().join("resume"), "").unwrap();
+    assert!(upgrade.wait().unwrap().success());
+    lab.wait(LIMIT, "the new binary adds the VIP", || node.has_address(added));
+}
+
 /// Shell fragments for a fake binary that passes the preflight check but fails to replace the daemon. In each
 /// pair, the first runs for the preflight and the second for the upgrade itself.
 const FAILING: [(&str, &str); 2] = [
@@ -161,9 +223,7 @@ fn a_supervisor_crash_as_the_upgrade_completes_leaves_no_vip_without_a_daemon() 
     );
     std::fs::write(node.directory().join("script"), script).unwrap();
     install(&node, "cat script");
-    let mut upgrade = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
-    upgrade.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
-    let mut upgrade = upgrade.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let mut upgrade = spawn_command(&node, &["upgrade"]);
     lab.wait(LIMIT, "the new program is paused", || node.directory().join("paused").exists());
 
     // The supervisor waits a second for a stopped rollback process to exit, which widens the critical moment.
@@ -243,9 +303,7 @@ fn a_stop_during_an_upgrade_stops_the_daemon() {
     for log_line in ["Upgrade requested", "Upgrading to", "Resuming MASTER STATE"] {
         let node = lab.host(1).start_copy(&Protocol::V3.configuration(1, HIGH, &[]), &[]);
         wait_for_vip(&lab, &node, Protocol::V3);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
-        command.arg("-r").arg(node.directory().join("vrrp.pid")).arg("upgrade");
-        let mut command = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+        let mut command = spawn_command(&node, &["upgrade"]);
         lab.wait(LIMIT, log_line, || node.count_log(log_line) > 0);
         assert!(node.stop(LIMIT).success(), "{log_line}");
         let status = command.wait().unwrap().code();
