@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tempfile::TempDir;
 
 use crate::harness::cli::run_command;
@@ -51,6 +52,15 @@ struct Pair {
 struct Files(TempDir);
 
 impl Files {
+    fn new(agent: &str) -> Self {
+        let files = Self(TempDir::with_prefix("vrrpd-agent-").unwrap());
+        executable(files.0.path(), "agent", agent);
+        for node in [1, 2] {
+            fs::create_dir(files.path(node, "")).unwrap();
+        }
+        files
+    }
+
     fn path(&self, node: u8, name: &str) -> PathBuf {
         self.0.path().join(format!("{node}/{name}"))
     }
@@ -83,11 +93,7 @@ impl Pair {
     /// Starts two nodes, with `binary` on node 1, and returns while node 1 is in the middle of starting the service
     /// `db`.
     fn starting(binary: &Path, start_timeout: u8) -> Self {
-        let (lab, files) = (Lab::new(2), Files(TempDir::with_prefix("vrrpd-agent-").unwrap()));
-        executable(files.0.path(), "agent", AGENT);
-        for node in [1, 2] {
-            fs::create_dir(files.path(node, "")).unwrap();
-        }
+        let (lab, files) = (Lab::new(2), Files::new(AGENT));
         // The released version reads a flood of output too slowly.
         for flag in ["quiet", "db.hold-start"] {
             fs::write(files.path(1, flag), "").unwrap();
@@ -203,6 +209,39 @@ fn a_shutdown_continues_after_a_worker_crash() {
     pair.wait_for_failover();
     assert_eq!(pair.files.log(1), "stop db, done, stop fs, done");
     pair.lab.wait(TIMEOUT, "node 1 has exited", || pair.first.exit_status().is_some());
+}
+
+/// Starts node 1 without a peer, with the service `db` and a short advert interval.
+fn start_alone(lab: &Lab, files: &Files) -> Node {
+    let text = files.configuration(1, &["db"], 60).replace("nopreempt", "version 3\n advert_int 0.1");
+    lab.host(1).start(Program::Vrrpd, &text)
+}
+
+#[test]
+fn a_shutdown_stops_the_services_of_a_hung_worker() {
+    let (lab, files) = (Lab::new(1), Files::new(AGENT));
+    let node = start_alone(&lab, &files);
+    lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(VIP));
+    kill(node.worker().unwrap(), Signal::SIGSTOP).unwrap();
+    assert!(node.stop(TIMEOUT).success());
+    assert_eq!(files.log(1), "start db, done, stop db, done");
+    assert!(!node.has_address(VIP));
+}
+
+#[test]
+fn a_replacement_worker_kills_a_running_monitor_and_starts_the_service() {
+    let first_monitor_hangs = r#"monitor) [ -e "$own.pid" ] || { echo $$ >"$own.pid"; sleep 600; };"#;
+    let (lab, files) = (Lab::new(1), Files::new(&AGENT.replace("monitor)", first_monitor_hangs)));
+    let node = start_alone(&lab, &files);
+    let is_monitoring = || {
+        let pid = fs::read_to_string(files.path(1, "db.pid")).unwrap_or_default();
+        pid.trim().parse().is_ok_and(|pid| node.host().namespace().processes().contains(&Pid::from_raw(pid)))
+    };
+    lab.wait(TIMEOUT, "the monitor runs", is_monitoring);
+    kill(node.worker().unwrap(), Signal::SIGKILL).unwrap();
+    lab.wait(TIMEOUT, "the monitor is killed", || !is_monitoring());
+    lab.wait(TIMEOUT, "the node holds the VIP", || node.has_address(VIP));
+    assert_eq!(files.log(1), "start db, done");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 #!/bin/sh
 # A fence agent for the network tests. It kills the processes of a network namespace, and records the power state in a
 # file through fence_dummy. A file named `broken` in the same directory makes it fail.
+# A file named `hold` there blocks the action `off`.
 read_option() { printf '%s\n' "$options" | sed -n "s/^$1=//p"; }
 options=$(cat)
 action=$(read_option action)
@@ -15,6 +16,7 @@ if [ -e "${file%/*}/broken" ]; then
     exit 1
 fi
 if [ "$action" = off ]; then
+    while [ -e "${file%/*}/hold" ]; do sleep 0.1; done
     for process in $(ip netns pids "$(read_option netns)"); do
         # The `ip monitor` process belongs to the test harness.
         [ "$(cat "/proc/$process/comm")" = ip ] || kill -9 "$process"

@@ -263,3 +263,19 @@ fn a_replacement_worker_inherits_failed_stops() {
     node.signal(Signal::SIGTERM);
     cluster.lab.wait(LIMIT, "node 1 is fenced", || cluster.fence_actions(1) == "off");
 }
+
+#[test]
+fn a_replacement_worker_waits_for_a_running_fence_agent() {
+    let cluster = Cluster::new();
+    let [first, second] = &cluster.nodes;
+    for flag in ["unstoppable", "hold", "power.log"] {
+        fs::write(cluster.path(1, flag), "").unwrap();
+    }
+    first.signal(Signal::SIGTERM);
+    cluster.lab.wait(LIMIT, "node 2 begins to fence node 1", || cluster.fence_actions(1) == "off");
+    kill(second.worker().unwrap(), Signal::SIGKILL).unwrap();
+    second.wait_for_log("fence node1: waiting for the agent that the previous VRRP process started");
+    assert!(cluster.fence_actions(1) == "off" && cluster.service(2).is_none());
+    fs::remove_file(cluster.path(1, "hold")).unwrap();
+    cluster.wait_for_failover();
+}
