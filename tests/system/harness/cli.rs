@@ -13,8 +13,7 @@ const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Runs a vrrpd subcommand against the daemon of `node`. Returns its exit status and its combined output,
 /// without the progress line, whose presence depends on timing.
 pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
-    let output = command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text).output().unwrap();
+    let output = command_for(node, text).output().unwrap();
     let [stdout, stderr] = [output.stdout, output.stderr].map(|bytes| String::from_utf8(bytes).unwrap());
     let stderr: String =
         stderr.split_inclusive('\n').filter(|line| !line.starts_with("Waiting for ")).collect();
@@ -23,9 +22,13 @@ pub(crate) fn run_command(node: &Node, text: &[&str]) -> (Option<i32>, String) {
 
 /// Starts a vrrpd subcommand against the daemon of `node`, and discards its output.
 pub(crate) fn spawn_command(node: &Node, text: &[&str]) -> Child {
+    command_for(node, text).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+}
+
+fn command_for(node: &Node, text: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_vrrpd"));
     command.arg("-r").arg(node.directory().join("vrrp.pid")).args(text);
-    command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap()
+    command
 }
 
 pub(crate) fn read_socket(node: &Node) -> PathBuf {
