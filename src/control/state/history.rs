@@ -46,6 +46,7 @@ impl History {
         let mut history = Self::default();
         history.append(changes);
         history.apply_reload(instances);
+        history.compact(history.changes().collect());
         history
     }
 
@@ -62,7 +63,7 @@ impl History {
     }
 
     /// Iterates over the stored changes, oldest first.
-    pub fn changes(&self) -> impl Iterator<Item = InstanceTransition> {
+    pub fn changes(&self) -> impl Iterator<Item = InstanceTransition> + Clone {
         unpack(&self.packed).map(|(change, cause): (InstanceTransition, Option<usize>)| InstanceTransition {
             cause: cause.and_then(|index| self.causes.get(index).cloned()),
             ..change
@@ -99,7 +100,10 @@ impl History {
         };
         self.instance_count = instances.len();
         self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
-        self.compact(self.changes().filter_map(update).collect());
+        // A compaction needs several times the memory of the history, and most reloads change no name.
+        if self.changes().any(|change| update(change.clone()) != Some(change)) {
+            self.compact(self.changes().filter_map(update).collect());
+        }
     }
 
     fn limit(&self) -> usize {
@@ -179,7 +183,7 @@ fn pack(values: impl IntoIterator<Item: Serialize>) -> Vec<u8> {
 }
 
 /// Decodes consecutive values.
-fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = T> {
+fn unpack<T: DeserializeOwned>(mut rest: &[u8]) -> impl Iterator<Item = T> + Clone {
     std::iter::from_fn(move || {
         let (value, after) = postcard::take_from_bytes(rest).ok()?;
         rest = after;

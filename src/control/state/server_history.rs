@@ -38,7 +38,7 @@ impl ServerHistory {
         self.0.push_back(record);
     }
 
-    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ServerRecord> {
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = &ServerRecord> + Clone {
         self.0.iter()
     }
 }

@@ -80,7 +80,8 @@ pub fn undo_log(bytes: &[u8]) {
 /// Parses a history file. Returns the state changes of instances, and those of virtual servers.
 pub fn history(bytes: &[u8]) -> (Vec<InstanceTransition>, Vec<ServerRecord>) {
     let (entries, _) = format::decode(bytes);
-    let rewritten = [format::HEADER, &format::encode(entries.clone(), Duration::ZERO)].concat();
+    let lines: Vec<u8> = format::encode(entries.iter().cloned(), Duration::ZERO).flatten().collect();
+    let rewritten = [format::HEADER, &lines].concat();
     let (again, damage) = format::decode(&rewritten);
     assert_eq!((again.len(), damage), (entries.len(), None));
     let (mut instances, mut servers) = (Vec::new(), Vec::new());

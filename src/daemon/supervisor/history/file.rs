@@ -1,7 +1,8 @@
 //! Reads and writes the history file. All functions here may block.
 
 use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, BufWriter, Read, Write};
+use std::iter::once;
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::Path;
 
@@ -48,20 +49,25 @@ pub(super) fn read(path: &Path) -> io::Result<Option<Vec<u8>>> {
 
 /// Appends `lines` to the file and returns its new length. Fails if the file does not have the `expected` length, which
 /// means that another program has changed it.
-pub(super) fn append(path: &Path, expected: usize, lines: &[u8], sync: bool) -> io::Result<usize> {
-    let mut file = open_regular(path, OpenOptions::new().append(true))?;
+pub(super) fn append(
+    path: &Path,
+    expected: usize,
+    lines: impl Iterator<Item = Vec<u8>>,
+    sync: bool,
+) -> io::Result<usize> {
+    let file = open_regular(path, OpenOptions::new().append(true))?;
     if file.metadata()?.len() != expected as u64 {
         return Err(io::ErrorKind::InvalidData.into());
     }
-    file.write_all(lines)?;
+    let length = write_lines(&file, lines)?;
     if sync {
         file.sync_data()?;
     }
-    Ok(expected + lines.len())
+    Ok(expected + length)
 }
 
 /// Atomically replaces whatever is at `path` with a history file of these `lines`, and returns its length.
-pub(super) fn replace(path: &Path, lines: &[u8]) -> Result<usize, WriteError> {
+pub(super) fn replace(path: &Path, lines: impl Iterator<Item = Vec<u8>>) -> Result<usize, WriteError> {
     let directory = path.parent().unwrap_or(Path::new("/"));
     create_directory(directory).map_err(|error| match error.kind() {
         io::ErrorKind::PermissionDenied | io::ErrorKind::ReadOnlyFilesystem => WriteError::NoDirectory(error),
@@ -75,10 +81,20 @@ pub(super) fn replace(path: &Path, lines: &[u8]) -> Result<usize, WriteError> {
             WriteError::Io(error)
         }
     })?;
-    new.file().write_all(HEADER)?;
-    new.file().write_all(lines)?;
+    let length = write_lines(new.file(), once(HEADER.to_vec()).chain(lines))?;
     new.commit_durably()?;
-    Ok(HEADER.len() + lines.len())
+    Ok(length)
+}
+
+/// Returns the number of bytes written.
+fn write_lines(file: &File, lines: impl Iterator<Item = Vec<u8>>) -> io::Result<usize> {
+    let (mut writer, mut length) = (BufWriter::new(file), 0);
+    for line in lines {
+        writer.write_all(&line)?;
+        length += line.len();
+    }
+    writer.flush()?;
+    Ok(length)
 }
 
 #[cfg(test)]
@@ -97,9 +113,12 @@ mod tests {
         symlink(&target, &link).unwrap();
         File::create(&huge).unwrap().set_len(1 << 30).unwrap();
         for path in [fifo, link, huge] {
-            assert!(read(&path).is_err() && append(&path, HEADER.len(), b"x\n", false).is_err(), "{path:?}");
-            let length = replace(&path, b"one\n").unwrap();
-            append(&path, length, b"two\n", true).unwrap();
+            assert!(
+                read(&path).is_err() && append(&path, HEADER.len(), once(b"x\n".to_vec()), false).is_err(),
+                "{path:?}"
+            );
+            let length = replace(&path, once(b"one\n".to_vec())).unwrap();
+            append(&path, length, once(b"two\n".to_vec()), true).unwrap();
             assert_eq!(read(&path).unwrap(), Some([HEADER, b"one\ntwo\n"].concat()));
         }
         assert_eq!(fs::read(target).unwrap(), HEADER);

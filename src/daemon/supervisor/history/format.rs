@@ -56,20 +56,25 @@ pub(crate) enum Damage {
     Entries(usize),
 }
 
-/// Encodes entries, given oldest first. `unix_at_zero` is the wall-clock time at [`Instant::ZERO`] of this boot.
-pub(crate) fn encode(entries: Vec<Entry>, unix_at_zero: Duration) -> Vec<u8> {
-    let (mut lines, mut size) = (Vec::new(), 0);
-    // Serializing these types cannot fail.
-    for mut line in entries.into_iter().rev().filter_map(|entry| encode_line(entry, unix_at_zero).ok()) {
+/// Encodes entries, given oldest first, as lines. `unix_at_zero` is the wall-clock time at [`Instant::ZERO`] of this boot.
+///
+/// The lines are not collected, because glibc does not return the megabytes that they can take from a thread's heap.
+pub(crate) fn encode(
+    entries: impl Iterator<Item = Entry> + Clone,
+    unix_at_zero: Duration,
+) -> impl Iterator<Item = Vec<u8>> {
+    let lines = entries.filter_map(move |entry| {
+        // Serializing these types cannot fail.
+        let mut line = encode_line(entry, unix_at_zero).ok()?;
         line.push(b'\n');
-        size += line.len();
-        if size > MAX_BATCH_LEN {
-            break;
-        }
-        lines.push(line);
-    }
-    lines.reverse();
-    lines.concat()
+        Some(line)
+    });
+    let mut remaining: usize = lines.clone().map(|line| line.len()).sum();
+    lines.skip_while(move |line| {
+        let is_too_long = remaining > MAX_BATCH_LEN;
+        remaining -= line.len();
+        is_too_long
+    })
 }
 
 fn encode_line(entry: Entry, unix_at_zero: Duration) -> serde_json::Result<Vec<u8>> {
@@ -137,7 +142,18 @@ mod tests {
         assert_eq!(codes, ["start", "silence", "better_master", "fault", "stop"]);
         assert_eq!(changes[3].cause.as_deref(), Some("interface eth0 is down"));
         assert_eq!(changes[0].earlier_run, Some(Duration::from_millis(1_798_300_000_000)));
-        assert_eq!([HEADER, &encode(entries, Duration::ZERO)].concat(), SAMPLE);
+        let lines: Vec<u8> = encode(entries.into_iter(), Duration::ZERO).flatten().collect();
+        assert_eq!([HEADER, &lines].concat(), SAMPLE);
+    }
+
+    #[test]
+    fn the_oldest_entries_of_a_huge_batch_are_omitted() {
+        let entry = |name: &str| {
+            let name = name.repeat(MAX_BATCH_LEN / 3).into();
+            Entry::Instance(InstanceTransition::new(name, Instant::ZERO, State::Init, Reason::Stop))
+        };
+        let lines = encode(["a", "b", "c"].map(entry).into_iter(), Duration::ZERO);
+        assert_eq!(lines.map(|line| line[line.len() / 2]).collect::<Vec<_>>(), b"bc");
     }
 
     #[test]

@@ -289,11 +289,11 @@ impl Writer {
         let append = before.filter(|file| file.length < file.limit).zip(pending);
         let is_compaction = before.is_some() && append.is_none();
         let (shared, sync) = (self.shared.clone(), self.may_sync());
-        let all = move || {
+        let result = blocking::run(move || {
             let servers = servers.iter().cloned().map(Entry::Server);
-            history.changes().map(Entry::Instance).chain(servers).collect()
-        };
-        let result = blocking::run(move || save(&shared.path, all, append, sync)).await;
+            save(&shared.path, history.changes().map(Entry::Instance).chain(servers), append, sync)
+        })
+        .await;
         self.shared.lock().writing_since = None;
         match result {
             Ok(file) => {
@@ -350,19 +350,20 @@ impl Writer {
 /// Appends changes to the file if possible, and otherwise replaces it with `all` entries. Blocks.
 fn save(
     path: &Path,
-    all: impl FnOnce() -> Vec<Entry>,
+    all: impl Iterator<Item = Entry> + Clone,
     append: Option<(Written, Vec<Entry>)>,
     sync: bool,
 ) -> Result<Written, WriteError> {
     let unix_at_zero = wall_clock::unix_at_zero();
     let appended = append.and_then(|(before, changes)| {
-        let length = file::append(path, before.length, &format::encode(changes, unix_at_zero), sync).ok()?;
+        let lines = format::encode(changes.iter().cloned(), unix_at_zero);
+        let length = file::append(path, before.length, lines, sync).ok()?;
         Some(Written { length, ..before })
     });
     let written = match appended {
         Some(written) => written,
         None => {
-            let length = file::replace(path, &format::encode(all(), unix_at_zero))?;
+            let length = file::replace(path, format::encode(all, unix_at_zero))?;
             expiry::remove_expired(path);
             Written { length, limit: 2 * length + SLACK }
         }
