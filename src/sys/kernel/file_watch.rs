@@ -5,7 +5,7 @@
 //! symlinks into another directory. A dead file server blocks any access forever, so each path is first
 //! accessed from a helper thread.
 
-use std::collections::VecDeque;
+use std::collections::{HashMap, VecDeque};
 use std::ffi::OsString;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
@@ -143,24 +143,23 @@ impl FileWatch {
     /// Replaces this watch with the result of [`Self::start`] for a reloaded configuration. Returns the values of the
     /// files that were not watched before; [`Self::next`] reports every change of the others.
     pub fn replace(&mut self, (mut next, mut values): (Self, Vec<FileUpdate>)) -> Vec<FileUpdate> {
+        let previous: HashMap<&str, _> =
+            self.files.iter().map(|tracked| (&*tracked.path, tracked.value)).collect();
         for tracked in &mut next.files {
-            if let Some(previous) = self.find(&tracked.path)
-                && previous.value != tracked.value
+            if let Some(&value) = previous.get(&*tracked.path)
+                && value != tracked.value
             {
                 // Either value may be the newer one, so the file is read again.
-                tracked.value = previous.value;
+                tracked.value = value;
                 tracked.needs_polling = true;
                 next.next_try = now();
             }
         }
-        values.retain(|update| self.find(&update.path).is_none());
-        next.updates = self.updates.drain(..).filter(|update| next.find(&update.path).is_some()).collect();
+        values.retain(|update| !previous.contains_key(&*update.path));
+        let is_watched = |update: &FileUpdate| next.files.iter().any(|tracked| tracked.path == update.path);
+        next.updates = self.updates.drain(..).filter(is_watched).collect();
         *self = next;
         values
-    }
-
-    fn find(&self, path: &str) -> Option<&WatchedFile> {
-        self.files.iter().find(|tracked| tracked.path == path)
     }
 
     fn add(&mut self, path: &str) {
