@@ -91,7 +91,7 @@ struct Reader<'r> {
 enum Frame {
     File(OpenFile),
     /// The files that an `include` has matched and that are still to be read.
-    Queued(VecDeque<Frame>),
+    Queued(VecDeque<OpenFile>),
     /// The remaining lines of a multi-line definition, with the position of the `$NAME` reference that
     /// inserted them.
     Value {
@@ -133,7 +133,10 @@ impl Reader<'_> {
                 opened => opened,
             };
             match opened {
-                Ok(()) => self.run(),
+                Ok(file) => {
+                    self.frames.push(Frame::File(file));
+                    self.run();
+                }
                 Err(why) => self.report_file(&path, ProblemKind::NoMainFile { why: why.to_string() }),
             }
             if self.aborted {
@@ -184,7 +187,7 @@ impl Reader<'_> {
                 Frame::File(file) => file.next_line(),
                 Frame::Queued(files) => match files.pop_front() {
                     Some(file) => {
-                        self.frames.push(file);
+                        self.frames.push(Frame::File(file));
                         continue;
                     }
                     None => None,
@@ -463,24 +466,28 @@ impl Reader<'_> {
                 if self.is_open(path) {
                     let path = path.display().to_string();
                     self.problems.add(position, ProblemKind::IncludeLoop { path });
-                } else if let Err(why) = self.open(path) {
-                    let strict = match why {
-                        Unreadable::Missing if several => strictness.brace,
-                        Unreadable::Missing => strictness.matched,
-                        _ => strictness.read,
-                    };
-                    let (path, lost, why) = (path.display().to_string(), why.loses_text(), why.to_string());
-                    if lost && !strict {
-                        return self.abort_include(position, ProblemKind::IncludeLost { path, why });
+                    continue;
+                }
+                match self.open(path) {
+                    Ok(file) => opened.push_back(file),
+                    Err(why) => {
+                        let strict = match why {
+                            Unreadable::Missing if several => strictness.brace,
+                            Unreadable::Missing => strictness.matched,
+                            _ => strictness.read,
+                        };
+                        let (path, lost, why) =
+                            (path.display().to_string(), why.loses_text(), why.to_string());
+                        if lost && !strict {
+                            return self.abort_include(position, ProblemKind::IncludeLost { path, why });
+                        }
+                        self.problems.add(position, ProblemKind::IncludeUnread { path, why, strict });
                     }
-                    self.problems.add(position, ProblemKind::IncludeUnread { path, why, strict });
-                } else {
-                    opened.extend(self.frames.pop());
                 }
             }
         }
         if let Some(first) = opened.pop_front() {
-            self.frames.extend([Frame::Queued(opened), first]);
+            self.frames.extend([Frame::Queued(opened), Frame::File(first)]);
         }
     }
 
@@ -490,21 +497,20 @@ impl Reader<'_> {
         self.stop();
     }
 
-    /// Opens a file and makes it the source of the next lines.
-    fn open(&mut self, path: &Path) -> Result<(), Unreadable> {
+    fn open(&mut self, path: &Path) -> Result<OpenFile, Unreadable> {
         let bytes = self.files.read(path, MAX_BYTES.saturating_sub(self.bytes))?;
-        self.push_file(path, bytes)
+        self.decode_file(path, bytes)
     }
 
     /// Like [`Self::open`], for a main configuration file that has an execute bit, such as the temporary copy
     /// that Ansible validates.
-    fn open_executable(&mut self, path: &Path) -> Result<(), Unreadable> {
+    fn open_executable(&mut self, path: &Path) -> Result<OpenFile, Unreadable> {
         let bytes = self.files.read_executable(path, MAX_BYTES.saturating_sub(self.bytes))?;
         self.report_file(path, ProblemKind::ExecutableMainFile);
-        self.push_file(path, bytes)
+        self.decode_file(path, bytes)
     }
 
-    fn push_file(&mut self, path: &Path, bytes: Vec<u8>) -> Result<(), Unreadable> {
+    fn decode_file(&mut self, path: &Path, bytes: Vec<u8>) -> Result<OpenFile, Unreadable> {
         self.bytes += bytes.len() as u64;
         let decoded = encoding::decode(bytes);
         let (text, lookalikes) = lookalike::replace(decoded.text);
@@ -524,7 +530,7 @@ impl Reader<'_> {
         // `$_PWD` is absolute even if the file was named by a relative path, as in keepalived.
         let absolute = std::path::absolute(&path).unwrap_or_else(|_| path.to_path_buf());
         let absolute_directory = absolute.parent().or(path.parent()).unwrap_or(Path::new(""));
-        self.frames.push(Frame::File(OpenFile {
+        Ok(OpenFile {
             index,
             directory_text: any_bytes::text_of(absolute_directory.as_os_str().as_bytes().to_vec()).into(),
             path,
@@ -532,8 +538,7 @@ impl Reader<'_> {
             position: 0,
             number: 0,
             outer_strictness: self.strictness,
-        }));
-        Ok(())
+        })
     }
 
     /// Reports a problem at a byte offset of a file whose lines have not been read yet.
