@@ -122,9 +122,8 @@ fn the_published_conformance_tests_pass() {
                     let (started, column) = (unix_time(), column_of(protocol));
                     let result = run_test(*test, protocol);
                     if let Some(failure) = unexpected_result(number, column, &result)
-                        && let Some(stall) = probe.longest(started..unix_time())
+                        && should_repeat(&failure, probe.longest(started..unix_time()))
                     {
-                        report_discarded(stall, &failure);
                         disturbed.lock().unwrap().push((*number, *test, protocol));
                     }
                     results.lock().unwrap().insert((*number, column), result);
@@ -134,7 +133,7 @@ fn the_published_conformance_tests_pass() {
     });
     let mut results: BTreeMap<_, _> = results.into_inner().unwrap();
     assert!(!results.is_empty(), "there is no such title");
-    // Only a test that failed while the machine stalled runs again, alone. Its second result is final.
+    // The second run of a test is alone, and its result is final.
     for (number, test, protocol) in disturbed.into_inner().unwrap() {
         results.insert((number, column_of(protocol)), run_test(test, protocol));
     }
@@ -144,6 +143,19 @@ fn the_published_conformance_tests_pass() {
         results.iter().filter_map(|((number, column), result)| unexpected_result(number, column, result));
     let failures: Vec<String> = failures.collect();
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
+}
+
+/// Returns whether a failed test runs again, and prints why. For vrrpd, that requires a `stall` of the machine. keepalived
+/// only shows that the tests can be passed, so its own races at startup are not failures.
+fn should_repeat(failure: &str, stall: Option<Duration>) -> bool {
+    match stall {
+        Some(stall) => report_discarded(stall, failure),
+        None if Program::is_keepalived_under_test() => {
+            writeln!(std::io::stderr(), "repeating a test that keepalived failed: {failure}").unwrap();
+        }
+        None => return false,
+    }
+    true
 }
 
 /// Compares a conformance test's result with the list of known violations, and describes a mismatch, if any.
