@@ -109,7 +109,9 @@ impl Reference {
     fn body(&self, entry: &Entry) -> Vec<String> {
         let mut parts = self.syntax(entry);
         parts.push(fill(&entry.meaning));
-        let range = entry.range.as_ref().map(|[low, high]| format!("{low} to {high}"));
+        let usage = self.usage(entry);
+        let range = entry.range.as_ref().filter(|[low, high]| !shows_range(usage, low, high));
+        let range = range.map(|[low, high]| format!("{low} to {high}"));
         let range_and_unit = match (range, &entry.unit) {
             (Some(range), Some(unit)) => ("Range", Some(format!("{range} {unit}"))),
             (Some(range), None) => ("Range", Some(range)),
@@ -117,11 +119,12 @@ impl Reference {
         };
         let example = entry.example.trim();
         let is_inline = !example.contains('\n') && example.len() < 100;
+        let has_inline_example = is_inline && example != entry.name;
         let facts = [
             ("Default", entry.default.clone()),
             range_and_unit,
             ("Values", entry.values.clone()),
-            ("Example", is_inline.then(|| format!("`{example}`"))),
+            ("Example", has_inline_example.then(|| format!("`{example}`"))),
         ];
         let mut sentences: Vec<String> = facts
             .into_iter()
@@ -137,11 +140,16 @@ impl Reference {
         parts
     }
 
+    /// Returns the syntax of the arguments of `entry`.
+    fn usage(&self, entry: &Entry) -> &str {
+        let key = (entry.blocks[0].as_str(), entry.name.as_str());
+        self.rows.iter().find(|row| (row.block, row.name) == key).map_or("", |row| row.usage)
+    }
+
     /// Returns the syntax of `entry`, with its other names, the blocks that accept it and the mark "vrrpd only".
     fn syntax(&self, entry: &Entry) -> Vec<String> {
         let key = (entry.blocks[0].as_str(), entry.name.as_str());
-        let row = self.rows.iter().find(|row| (row.block, row.name) == key);
-        let syntax = format!("{} {}", entry.name, row.map_or("", |row| row.usage));
+        let syntax = format!("{} {}", entry.name, self.usage(entry));
         let mut notes = Vec::new();
         if !self.keepalived.contains(&key) {
             notes.push("**vrrpd only**".to_owned());
@@ -165,6 +173,11 @@ impl Reference {
         let forms = forms.replace(">|", &format!(">\n{} ", entry.name));
         [fenced("text", &forms), notes].into_iter().filter(|part| !part.is_empty()).collect()
     }
+}
+
+/// Whether the syntax `usage` already states the range from `low` to `high`.
+fn shows_range(usage: &str, low: &str, high: &str) -> bool {
+    usage.contains(&format!("<{low}-{high}>")) || usage.contains(&format!("<{low}..{high}>"))
 }
 
 /// Whether the example of `entry` is a whole configuration that gives the daemon something to run.

@@ -11,10 +11,8 @@ pub(crate) fn page() -> String {
 
 /// Returns an index of `lints`, followed by their entries.
 fn section(lints: &[Lint]) -> String {
-    let rows = lints
-        .iter()
-        .map(|Lint { code, title, .. }| format!("\n| [{code}](#{code}) | {} |", capitalized(title)));
-    let mut parts = vec![format!("| Code | Problem |\n|--|--|{}", rows.collect::<String>())];
+    let links: Vec<String> = lints.iter().map(|Lint { code, .. }| format!("[{code}](#{code})")).collect();
+    let mut parts = vec![wrap(&links.join(", "))];
     for Lint { code, title, why, example, remedy } in lints {
         parts.push(format!("### {code}"));
         parts.push(wrap(&format!("**{}.** {why}", capitalized(title))));
