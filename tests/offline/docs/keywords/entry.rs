@@ -28,7 +28,7 @@ pub(super) struct Entry {
     /// The lowest and the highest value of the keyword's first numeric argument.
     pub(super) range: Option<[String; 2]>,
     pub(super) unit: Option<String>,
-    /// The allowed values, where they are not a numeric range.
+    /// The allowed values, where they are not a numeric range and the syntax does not list them.
     pub(super) values: Option<String>,
     pub(super) example: String,
     /// More statements for the enclosing block, which the example needs. They are not printed.
