@@ -151,7 +151,8 @@ fn should_repeat(failure: &str, stall: Option<Duration>) -> bool {
     match stall {
         Some(stall) => report_discarded(stall, failure),
         None if Program::is_keepalived_under_test() => {
-            writeln!(std::io::stderr(), "repeating a test that keepalived failed: {failure}").unwrap();
+            let line = format!("repeating a test that keepalived failed: {failure}\n");
+            std::io::stderr().write_all(line.as_bytes()).unwrap();
         }
         None => return false,
     }
