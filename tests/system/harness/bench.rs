@@ -73,8 +73,7 @@ impl Bench {
         let node = self.start(priority, lines);
         self.lab.wait(START, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") > 0);
         self.send(release);
-        // keepalived can miss an advert that directly follows this log line, and then waits for its master-down timer.
-        self.lab.wait(3 * START, "the node holds the VIP", || node.has_address(self.protocol.vip()));
+        self.lab.wait(START, "the node holds the VIP", || node.has_address(self.protocol.vip()));
         node
     }
 
