@@ -3,6 +3,7 @@
 //! All masters of a virtual router share its virtual MAC address. Probes are therefore sent from the VMAC's parent
 //! interface: the replies reach this node wherever the switch has learned the virtual MAC address.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 use vrrpd_model::units::{Family, IfIndex};
@@ -36,6 +37,21 @@ pub(super) fn watched(
     links.into_iter().flatten().map(|link| (link, vip.address))
 }
 
+/// Returns the probes, one for each interface, that an instance sends after it has yielded its VIPs to another master.
+///
+/// Until then, this node could attract clients without the other master's knowledge. That master's reply makes switches
+/// relearn the port of a virtual MAC address, and vrrpd also announces the VIPs again. A last advert would do both, but
+/// would run `notify_master_rx_lower_pri` at every preemption.
+pub(super) fn probes_after_yielding(
+    instance: &Instance,
+    interfaces: &Interfaces,
+    index: &Index,
+) -> impl Iterator<Item = AddressProbe> {
+    let mut probed = HashSet::new();
+    let vips = instance.vips().announceable().iter().filter(move |vip| probed.insert(vip.interface));
+    vips.filter_map(|vip| probe(vip, interfaces, index))
+}
+
 fn evidence(
     vip: &Announcement,
     interface: IfIndex,
@@ -49,7 +65,9 @@ fn evidence(
     let is_local = interfaces.has_mac(received.claim.mac);
     match received.kind {
         _ if interface != vip.interface && !is_on_parent => None,
-        ClaimKind::Probe => is_local.then_some(Evidence::ReflectedProbe),
+        ClaimKind::Probe if is_local => Some(Evidence::ReflectedProbe),
+        ClaimKind::Probe if is_on_parent => None,
+        ClaimKind::Probe => Some(Evidence::Probe),
         // The VMAC receives its own copy of an announcement.
         ClaimKind::Announcement | ClaimKind::Ready if is_on_parent => None,
         _ if has_virtual_mac && is_on_parent => Some(Evidence::VirtualMacReply),

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
-use vrrpd_model::units::{IfIndex, Instant};
+use vrrpd_model::units::{IfIndex, Instant, WirePriority};
 
 use super::action::{Action, Listen};
 use super::assess;
@@ -123,6 +123,11 @@ impl Elections {
             self.attach_cause(slot, cx);
             if after.0 == State::Master {
                 cx.operator.admin_mut().end_hold(id);
+            }
+            // After a priority 0 advert, there is no other master yet.
+            if (before.1, after.0) == (State::Master, State::Backup) && !self.instance_actions.iter().any(is_release) {
+                let probes = claims::probes_after_yielding(&self.instances[slot], cx.host.interfaces(), cx.index);
+                self.instance_actions.extend(probes.map(vrrp::Action::Probe));
             }
         }
         if after.0 == State::Fault {
@@ -719,6 +724,10 @@ impl Elections {
         cx.out[first..].sort_by_key(shutdown_order);
         self.groups.notify_stop(cx.out);
     }
+}
+
+fn is_release(action: &vrrp::Action) -> bool {
+    matches!(action, vrrp::Action::Send(sent) if sent.advert.priority == WirePriority::Release)
 }
 
 fn is_lower_priority_notice(action: &Action) -> bool {

@@ -24,6 +24,8 @@ pub(super) struct Bursts {
     defence: Defence,
     /// Rate limit for announcing the VIPs again after another host announced one of them.
     claims: Defence,
+    /// Rate limit for answering probes. It is separate, so that a host that keeps probing cannot delay the others.
+    probes: Defence,
 }
 
 impl Bursts {
@@ -41,8 +43,8 @@ impl Bursts {
 
     /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
-        let Self { second, after_lower, defence, claims, .. } = self;
-        Self { second, after_lower, defence, claims, ..Self::after_first(now, schedule) }
+        let Self { second, after_lower, defence, claims, probes, .. } = self;
+        Self { second, after_lower, defence, claims, probes, ..Self::after_first(now, schedule) }
     }
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
@@ -54,8 +56,8 @@ impl Bursts {
     /// Returns when the next announcement burst is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let (defence, claims) = (self.defence.deadline(), self.claims.deadline());
-        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims])
+        let (defence, claims, probes) = (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
+        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims, probes])
     }
 
     /// Sends the announcements that are due.
@@ -63,7 +65,7 @@ impl Bursts {
         let schedule = &cx.settings().announce;
         let rounds = self.take_due_rounds(cx.now, schedule);
         let is_extra_due = self.take_extra_due(cx.now, schedule);
-        let defence_rounds = self.claims.due(cx.now);
+        let defence_rounds = self.claims.due(cx.now).max(self.probes.due(cx.now));
         if let Some(path) = Vips::of(cx.election).held_path() {
             push_announcements(&path.announcements, rounds, cx.out);
             push_announcements(&path.defended, defence_rounds, cx.out);
@@ -95,6 +97,13 @@ impl Bursts {
             push_announcements(&path.defended, rounds, cx.out);
         }
         self.claims.is_persistent()
+    }
+
+    /// Announces the defended VIPs in response to a probe, unless a burst is pending anyway, as after a preemption.
+    pub(super) fn answer_probe(&mut self, cx: &mut Context<'_>) {
+        if let (None, Some(path)) = (self.second.or(self.after_lower), Vips::of(cx.election).held_path()) {
+            push_announcements(&path.defended, self.probes.request(cx.now, 1), cx.out);
+        }
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.

@@ -11,6 +11,7 @@ use super::action::{Action, NoticeKind};
 use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
 use super::conflict::{Claimant, Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
+use super::announce::Bursts;
 use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
@@ -39,13 +40,12 @@ impl ConflictMonitor {
     }
 
     /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
-    /// defends its VIPs and probes that one until the other host stops answering. `defend` returns whether its backoff
-    /// has reached the maximum.
+    /// defends its VIPs and probes that one until the other host stops answering.
     pub(super) fn handle_claim(
         &mut self,
         interface: &IfName,
         seen: &Sighting,
-        defend: impl FnOnce(&mut Context<'_>) -> bool,
+        bursts: &mut Bursts,
         cx: &mut Context<'_>,
     ) {
         if cx.election.is_stalled(cx.now) || !cx.election.is_master() {
@@ -54,6 +54,7 @@ impl ConflictMonitor {
         let Claim { address, mac } = seen.claim;
         let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
         let claimant = match seen.evidence {
+            Evidence::Probe => return bursts.answer_probe(cx),
             Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
             Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
             Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
@@ -62,7 +63,7 @@ impl ConflictMonitor {
         };
         // Answering a message that may be this node's own would never end.
         let is_verified = seen.evidence != Evidence::VirtualMacMessage;
-        let is_persistent = is_verified && defend(cx);
+        let is_persistent = is_verified && bursts.defend(interface, &seen.claim, cx);
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
             return;
         }

@@ -339,7 +339,7 @@ impl Instance {
     /// Handles an ARP or neighbor discovery message about a VIP.
     pub fn handle_claim(&mut self, now: Instant, interface: &IfName, seen: &Sighting, out: &mut Vec<Action>) {
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-        self.monitor.handle_claim(interface, seen, |cx| self.bursts.defend(interface, &seen.claim, cx), cx);
+        self.monitor.handle_claim(interface, seen, &mut self.bursts, cx);
     }
 
     /// Records a conflicting advert from a router that advertises every `interval`.

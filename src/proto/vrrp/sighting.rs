@@ -28,6 +28,8 @@ pub enum Evidence {
     VirtualMacReply,
     /// This node has received its own probe, so the link reflects frames and the reply will be this node's too.
     ReflectedProbe,
+    /// Another host probes for the VIP, as a master does that has just yielded.
+    Probe,
 }
 
 /// An ARP probe (RFC 5227 §2.1.1) or a neighbor solicitation for a VIP. Neither changes a neighbor's entry for the VIP.

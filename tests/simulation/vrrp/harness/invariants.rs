@@ -324,6 +324,8 @@ impl Record {
             vec![ActionKind::RemoveRouting(0), ActionKind::Remove(0), ActionKind::Notify(notice)];
         if release {
             wanted.insert(0, ActionKind::Send(0));
+        } else if step.after == Some(State::Backup) {
+            wanted.push(ActionKind::Probe);
         }
         rule(
             is_like(&actions, &wanted),
@@ -385,6 +387,7 @@ impl Record {
         for action in step.actions {
             let allowed = match action {
                 ActionKind::Send(_)
+                | ActionKind::Probe
                 | ActionKind::Block(_)
                 | ActionKind::Add(_)
                 | ActionKind::AddRouting(_) => false,

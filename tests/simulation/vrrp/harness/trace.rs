@@ -45,6 +45,7 @@ pub(crate) enum ActionKind {
     Notify(NoticeKind),
     Remember,
     Reject,
+    Probe,
     SizeBuffer(u32),
     NameRemover,
     Run,
@@ -79,7 +80,7 @@ impl ActionKind {
                 vrrp::Action::Announce { repeat, .. } => Self::Announce(*repeat),
                 vrrp::Action::Notify(notice) => Self::Notify(notice.kind),
                 vrrp::Action::SaveReplayState(..) => Self::Remember,
-                vrrp::Action::Probe(_) => unreachable!("masters receive no claims in the simulation"),
+                vrrp::Action::Probe(_) => Self::Probe,
                 vrrp::Action::Reject(_) => Self::Reject,
             },
         }

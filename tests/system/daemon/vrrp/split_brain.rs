@@ -107,6 +107,41 @@ fn assert_reported(protocol: Protocol, lines: &[&str], hook: Hook, dropping: &[u
     wait_until_healthy(&lab, &nodes, protocol);
 }
 
+/// Ends a partition in which node 2 has attracted the client, without node 1 ever receiving its adverts. `table` is the
+/// command that shows the client's or the switch's entry for the VIP, and `entries` are that entry for each node.
+fn assert_client_returns(protocol: Protocol, lines: &[&str], table: &str, entries: [&str; 2]) {
+    let lab = Lab::new(2);
+    let isolate = |port, value| lab.bridge.ip(&format!("link set {port} type bridge_slave isolated {value}"));
+    isolate("port1", "on");
+    isolate("port2", "on");
+    drop_adverts(&lab, 1, Hook::Input);
+    lab.bridge.ip(&format!("neigh add {} lladdr 02:00:00:00:00:09 dev br0 nud stale", protocol.bare_vip()));
+    let wait_for_entry = |entry| lab.wait(LIMIT, entry, || lab.bridge.output(table).contains(entry));
+    let lines = [&["garp_master_delay 0", "garp_master_repeat 1"], lines].concat();
+    let _nodes = [(1, HIGH), (2, LOW)].map(|(number, priority)| {
+        let node = lab.host(number).start(Program::Vrrpd, &protocol.configuration(number, priority, &lines));
+        lab.wait(LIMIT, "the node has the VIP", || node.has_address(protocol.vip()));
+        wait_for_entry(entries[number - 1]);
+        node
+    });
+    isolate("port1", "off");
+    wait_for_entry(entries[0]);
+}
+
+#[test]
+fn clients_return_to_the_remaining_master_after_a_partition() {
+    for protocol in [Protocol::V3, Protocol::V3Ipv6] {
+        let table = format!("ip neigh show {}", protocol.bare_vip());
+        assert_client_returns(protocol, &[], &table, ["02:00:00:00:00:01", "02:00:00:00:00:02"]);
+    }
+}
+
+#[test]
+fn the_switch_relearns_the_virtual_mac_address_after_a_master_has_yielded() {
+    let entries = ["00:00:5e:00:01:33 dev port1", "00:00:5e:00:01:33 dev port2"];
+    assert_client_returns(Protocol::V3, &["use_vmac", "vmac_xmit_base"], "bridge fdb show br br0", entries);
+}
+
 #[test]
 fn ipv6_adverts_dropped_at_ingress_with_a_vmac() {
     assert_reported(Protocol::V3Ipv6, &["use_vmac"], Hook::Ingress, &[1, 2]);
