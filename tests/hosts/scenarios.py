@@ -92,6 +92,14 @@ def network_manager_connection_up(nodes):
     pair.fails_over()
 
 
+def network_manager_reconnect(nodes):
+    pair = network_manager_pair(nodes)
+    pair.master.run("nmcli device disconnect eth0; sleep 2; nmcli device connect eth0")
+    pair.master.wait_for("nmcli -g GENERAL.CONNECTION device show eth0 | grep -x lan")
+    pair.master, pair.backup = pair.backup, pair.master
+    pair.wait_for_master("the master's device is disconnected")
+
+
 def start_firewalld(node):
     add_addresses(node)
     start_dbus(node)
@@ -163,7 +171,7 @@ def podman_vmac(nodes):
 
 
 SCENARIOS = [networkd_restart, networkd_reconfigure, networkd_keep_configuration, network_manager_reapply,
-             network_manager_connection_up, firewalld, firewalld_vmac, podman, podman_vmac]
+             network_manager_connection_up, network_manager_reconnect, firewalld, firewalld_vmac, podman, podman_vmac]
 
 
 def test(work, vrrpd):

@@ -580,6 +580,11 @@ impl Engine {
     /// VIPs.
     fn on_address_change(&mut self, now: Instant, name: &IfName, address: IpAddr, out: &mut Vec<Action>) {
         if !self.index.is_vip(address) {
+            if let Some(interface) = self.host.interfaces().by_name(name).map(|link| link.index) {
+                let has_own_address =
+                    self.host.interfaces().addresses_on(interface).any(|(one, _)| !self.index.is_vip(one));
+                self.host.reconfiguration_mut().update_activation(interface, has_own_address);
+            }
             self.on_interface_change(now, name, out);
         } else if self.is_running() {
             self.host.ensure_own_interfaces_on(now, name, out);

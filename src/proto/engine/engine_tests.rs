@@ -388,7 +388,7 @@ fn adds_vip_at(engine: &mut Engine, milliseconds: u64) -> bool {
     actions.iter().any(|action| matches!(action, Action::Vrrp(_, VrrpAction::AddAddresses(_))))
 }
 
-/// Returns a master from which a network manager has removed every address, at 10 ms.
+/// Returns a master from which a network manager has removed every IPv4 address, at 10 ms.
 fn flushed_by_manager() -> Engine {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
     handle(&mut engine, 5, Event::AddressGone(on_eth0("10.0.0.1")));
@@ -415,6 +415,28 @@ fn a_master_enters_fault_if_the_network_manager_does_not_return_its_own_address(
     assert_eq!((added, states(&engine)), ([true, false, false], vec![State::Master]));
     assert_eq!(releases_by(&handle(&mut engine, 3_010, Event::Due)).len(), 1);
     assert_eq!(states(&engine), [State::Fault]);
+}
+
+#[test]
+fn a_master_adds_no_vip_to_a_deactivated_interface_and_enters_fault_sooner() {
+    let mut engine = flushed_by_manager();
+    handle(&mut engine, 10, Event::Address(on_eth0("fe80::1")));
+    handle(&mut engine, 10, Event::ManagerRemovedAddress(on_eth0("fe80::1")));
+    let added = [60, 1_009].map(|time| adds_vip_at(&mut engine, time));
+    assert_eq!((added, states(&engine)), ([false; 2], vec![State::Master]));
+    let actions = handle(&mut engine, 1_010, Event::Due);
+    assert_eq!(addresses(&actions), ["-10.0.0.100"]);
+    assert_eq!((releases(&actions), states(&engine)), (1, vec![State::Fault]));
+}
+
+#[test]
+fn a_reactivated_interface_gets_its_vip_and_the_full_time_for_dhcp() {
+    let mut engine = flushed_by_manager();
+    handle(&mut engine, 10, Event::Address(on_eth0("fe80::1")));
+    handle(&mut engine, 10, Event::ManagerRemovedAddress(on_eth0("fe80::1")));
+    handle(&mut engine, 300, Event::Address(LinkAddress { tentative: true, ..on_eth0("fe80::1") }));
+    let added = [300, 1_010, 2_010, 3_009].map(|time| adds_vip_at(&mut engine, time));
+    assert_eq!((added, states(&engine)), ([true, false, false, false], vec![State::Master]));
 }
 
 #[test]

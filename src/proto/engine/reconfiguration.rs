@@ -2,8 +2,12 @@
 //!
 //! The manager removes the VIPs, routes and rules that it did not add. It often removes the host's own address too, and
 //! adds that again a moment later.
+//!
+//! An interface that loses all own addresses, including the link-local one, may have been deactivated. The restoration
+//! then waits: NetworkManager takes an address on a disconnected device for an external configuration, and later
+//! activates that instead of the device's profile.
 
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +22,8 @@ use crate::vrrp::{InstanceId, InterfaceAddress};
 const SETTLE_TIME: Duration = Duration::from_millis(50);
 /// How long a master keeps advertising from a removed address: enough for DHCP or duplicate address detection.
 const SOURCE_TIMEOUT: Duration = Duration::from_secs(3);
+/// Replaces [`SOURCE_TIMEOUT`] on a deactivated interface, where no client reaches the VIPs meanwhile.
+const DEACTIVATED_TIMEOUT: Duration = Duration::from_secs(1);
 /// After this many restorations within [`LIMIT_PERIOD`], a peer is more likely to keep the VIPs.
 const MAX_RESTORATIONS: u32 = 20;
 const LIMIT_PERIOD: Duration = Duration::from_secs(60);
@@ -27,6 +33,8 @@ const LIMIT_PERIOD: Duration = Duration::from_secs(60);
 pub(super) struct Reconfiguration {
     /// The removed addresses other than VIPs, each with the time of its removal.
     own_addresses: BTreeMap<(IfIndex, IpAddr), Instant>,
+    /// The interfaces in `own_addresses` that have no own address left.
+    deactivated: BTreeSet<IfIndex>,
     /// The masters that have lost a VIP, route or rule, and the time of the first loss.
     pending: Option<(HashSet<InstanceId>, Instant)>,
     /// The number of restorations in the current [`LIMIT_PERIOD`], and the end of that period.
@@ -36,6 +44,19 @@ pub(super) struct Reconfiguration {
 impl Reconfiguration {
     pub(super) fn record_own_address(&mut self, now: Instant, interface: IfIndex, address: IpAddr) {
         self.own_addresses.insert((interface, address), now);
+    }
+
+    /// Records whether `interface` is deactivated, after a change of its own addresses.
+    pub(super) fn update_activation(&mut self, interface: IfIndex, has_own_address: bool) {
+        // Without IPv6, an interface that merely waits for DHCP has no address either.
+        let is_link_local = |&(index, address): &(IfIndex, IpAddr)| {
+            index == interface && matches!(address, IpAddr::V6(address) if address.is_unicast_link_local())
+        };
+        if !has_own_address && self.own_addresses.keys().any(is_link_local) {
+            self.deactivated.insert(interface);
+        } else {
+            self.deactivated.remove(&interface);
+        }
     }
 
     /// Whether a master may still advertise from `source`, although a network manager has removed it.
@@ -63,8 +84,7 @@ impl Reconfiguration {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let expiries = self.own_addresses.values().map(|removed| *removed + SOURCE_TIMEOUT);
-        expiries.chain(self.restore_at()).min()
+        self.expiries().map(|(_, at)| at).chain(self.restore_at()).min()
     }
 
     /// Takes the masters whose restoration is due, if any.
@@ -75,13 +95,29 @@ impl Reconfiguration {
 
     /// Forgets the own addresses that were removed too long ago. Returns whether there were any.
     pub(super) fn expire_sources(&mut self, now: Instant) -> bool {
-        let before = self.own_addresses.len();
-        self.own_addresses.retain(|_, removed| now < *removed + SOURCE_TIMEOUT);
-        self.own_addresses.len() < before
+        let expired: Vec<_> = self.expiries().filter(|(_, at)| *at <= now).map(|(key, _)| key).collect();
+        for &(interface, address) in &expired {
+            self.own_addresses.remove(&(interface, address));
+            if !self.affects(interface) {
+                self.deactivated.remove(&interface);
+            }
+        }
+        !expired.is_empty()
+    }
+
+    /// Iterates over the removed own addresses, each with the time until which it may return.
+    fn expiries(&self) -> impl Iterator<Item = ((IfIndex, IpAddr), Instant)> {
+        self.own_addresses.iter().map(|(key, removed)| {
+            let timeout =
+                if self.deactivated.contains(&key.0) { DEACTIVATED_TIMEOUT } else { SOURCE_TIMEOUT };
+            (*key, *removed + timeout)
+        })
     }
 
     fn restore_at(&self) -> Option<Instant> {
-        self.pending.as_ref().map(|(_, since)| *since + SETTLE_TIME)
+        // Bounded, so that a series of deactivated interfaces cannot postpone the restoration forever.
+        let delay = if self.deactivated.is_empty() { SETTLE_TIME } else { SOURCE_TIMEOUT };
+        self.pending.as_ref().map(|(_, since)| *since + delay)
     }
 }
 
