@@ -46,6 +46,8 @@ pub(super) struct HostView<'a> {
     pub(super) last_interface: Option<IfIndex>,
     /// A master's source address that a network manager has removed, and is expected to add again.
     pub(super) kept_source: Option<IpAddr>,
+    /// Whether a network manager has removed the configured source address, and has not added it again in time.
+    pub(super) has_lost_source: bool,
 }
 
 /// Returns an instance's priority, faults and advert interface, before its sync group, `vrrp_takeover` block
@@ -257,10 +259,14 @@ impl Assessment {
 }
 
 fn source(settings: &VrrpInstance, link: Option<&Link>, host: &HostView<'_>) -> Option<IpAddr> {
+    let of_interface =
+        || host.interfaces.source(link?.index, settings.family, |address| host.index.is_vip(address));
     match settings.source {
         Some(source) if settings.track_source => host.interfaces.holding(source).map(|_| source),
+        // Adverts could still be sent, but the routes to clients have disappeared with the interface's last address.
+        Some(source) if host.has_lost_source && link.is_some() => of_interface().map(|_| source),
         Some(source) => Some(source),
-        None => host.interfaces.source(link?.index, settings.family, |address| host.index.is_vip(address)),
+        None => of_interface(),
     }
 }
 

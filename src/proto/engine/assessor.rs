@@ -102,6 +102,9 @@ impl<'a> Assessor<'a> {
             tracks: self.tracking.tracks(slot),
             last_interface: instance.election().conditions().advert_interface(),
             kept_source: instance.election().source().filter(is_kept),
+            has_lost_source: self.model.instances[slot]
+                .source
+                .is_some_and(|source| self.host.reconfiguration().has_lost_source(source)),
         }
     }
 

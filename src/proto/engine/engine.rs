@@ -597,6 +597,7 @@ impl Engine {
             && !self.index.is_vip(added.address)
             && !self.host.interfaces().has_address(added.interface, added.address);
         let Some(name) = self.host.interfaces_mut().insert_address(added) else { return };
+        self.host.reconfiguration_mut().record_added(added.address);
         self.on_address_change(now, &name, added.address, out);
         if !has_returned {
             return;
@@ -681,7 +682,7 @@ impl Engine {
 
     /// Restores what a network manager has removed from masters, and faults those whose source address has not returned.
     fn finish_reconfiguration(&mut self, now: Instant, out: &mut Vec<Action>) {
-        if self.host.reconfiguration_mut().expire_sources(now) {
+        if self.host.expire_sources(now, &self.model) {
             self.reassess_all(now, 0..self.elections.instances().len(), out);
         }
         let Some(masters) = self.host.reconfiguration_mut().take_due(now) else { return };

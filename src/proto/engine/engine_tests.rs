@@ -440,6 +440,33 @@ fn a_reactivated_interface_gets_its_vip_and_the_full_time_for_dhcp() {
 }
 
 #[test]
+fn a_configured_source_is_a_fault_only_while_a_network_manager_leaves_no_address_in_its_place() {
+    let removed = || Event::ManagerRemovedAddress(on_eth0("10.0.0.9"));
+    let added = |address: &str| Event::Address(on_eth0(address));
+    for (case, source, events, expected) in [
+        ("lost", "10.0.0.9", vec![removed()], State::Fault),
+        ("returned", "10.0.0.9", vec![removed(), added("10.0.0.9")], State::Master),
+        ("renumbered", "10.0.0.9", vec![removed(), added("10.0.0.7")], State::Master),
+        ("never on this host", "10.0.0.55", vec![removed()], State::Master),
+        ("removed by hand", "10.0.0.9", vec![Event::AddressGone(on_eth0("10.0.0.9"))], State::Master),
+    ] {
+        let settings = VrrpInstance { source: Some(ip(source)), ..unicast(51, "10.0.0.2", "10.0.0.100") };
+        let mut engine = started([settings]);
+        handle(&mut engine, 5, Event::AddressGone(on_eth0("10.0.0.1")));
+        for event in events {
+            handle(&mut engine, 10, event);
+        }
+        assert_eq!(states(&engine), [State::Master], "{case}");
+        for time in [1_010, 2_010, 3_010] {
+            handle(&mut engine, time, Event::Due);
+        }
+        assert_eq!(states(&engine), [expected], "{case}");
+        handle(&mut engine, 3_020, added("10.0.0.9"));
+        assert_ne!(states(&engine), [State::Fault], "{case}");
+    }
+}
+
+#[test]
 fn a_master_resigns_only_if_a_network_manager_removes_its_vip_too_often() {
     for (period, expected) in [(1, 20), (4, 50)] {
         let mut engine = started([multicast(51, &["10.0.0.100"])]);

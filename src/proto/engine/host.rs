@@ -75,6 +75,11 @@ impl HostState {
         &mut self.reconfiguration
     }
 
+    /// Ends the wait for the addresses that a network manager removed too long ago. Returns whether there were any.
+    pub(super) fn expire_sources(&mut self, now: Instant, model: &Model) -> bool {
+        self.reconfiguration.expire_sources(now, model, &self.interfaces)
+    }
+
     pub(super) fn balancer(&self) -> &IpvsStatus {
         &self.balancer
     }

@@ -12,7 +12,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::config::Prefix;
+use vrrpd_model::config::{Model, Prefix};
 use vrrpd_model::units::{IfIndex, Instant};
 
 use crate::track::{Interfaces, LinkAddress};
@@ -35,6 +35,8 @@ pub(super) struct Reconfiguration {
     own_addresses: BTreeMap<(IfIndex, IpAddr), Instant>,
     /// The interfaces in `own_addresses` that have no own address left.
     deactivated: BTreeSet<IfIndex>,
+    /// The configured source addresses that did not return in time, and have not returned since.
+    lost_sources: BTreeSet<IpAddr>,
     /// The masters that have lost a VIP, route or rule, and the time of the first loss.
     pending: Option<(HashSet<InstanceId>, Instant)>,
     /// The number of restorations in the current [`LIMIT_PERIOD`], and the end of that period.
@@ -62,6 +64,15 @@ impl Reconfiguration {
     /// Whether a master may still advertise from `source`, although a network manager has removed it.
     pub(super) fn keeps_source(&self, source: IpAddr) -> bool {
         self.own_addresses.keys().any(|(_, address)| *address == source)
+    }
+
+    /// Whether a network manager has removed the configured address `source`, and it did not return in time.
+    pub(super) fn has_lost_source(&self, source: IpAddr) -> bool {
+        self.lost_sources.contains(&source)
+    }
+
+    pub(super) fn record_added(&mut self, address: IpAddr) {
+        self.lost_sources.remove(&address);
     }
 
     /// Whether a network manager has just removed one of the host's own addresses from `interface`.
@@ -94,10 +105,15 @@ impl Reconfiguration {
     }
 
     /// Forgets the own addresses that were removed too long ago. Returns whether there were any.
-    pub(super) fn expire_sources(&mut self, now: Instant) -> bool {
+    pub(super) fn expire_sources(&mut self, now: Instant, model: &Model, interfaces: &Interfaces) -> bool {
         let expired: Vec<_> = self.expiries().filter(|(_, at)| *at <= now).map(|(key, _)| key).collect();
         for &(interface, address) in &expired {
             self.own_addresses.remove(&(interface, address));
+            if interfaces.holding(address).is_none()
+                && model.instances.iter().any(|settings| settings.source == Some(address))
+            {
+                self.lost_sources.insert(address);
+            }
             if !self.affects(interface) {
                 self.deactivated.remove(&interface);
             }
