@@ -172,7 +172,11 @@ impl<'a> Examination<'a> {
         // The margin allows for a master whose advert is late.
         let needed = target.settings.advert_interval.duration() * 3 / 2;
         let is_conclusive = is_captured && (observation.duration >= needed || !traffic.peers.is_empty());
-        let (mut about_vips, is_withheld) = addresses.findings(is_conclusive);
+        // A healthy unicast master cannot send adverts to a node that has lost its address.
+        let is_unreachable = !target.is_multicast()
+            && !holds_vip
+            && target.endpoint.source.is_none_or(|source| interfaces.holding(source).is_none());
+        let (mut about_vips, is_withheld) = addresses.findings(is_conclusive && !is_unreachable);
         for finding in about_vips.iter_mut().filter(|finding| finding.code == Code::StrayAddress) {
             delivery.add_outgoing_hint(finding);
         }
@@ -180,8 +184,11 @@ impl<'a> Examination<'a> {
         findings.extend(evidence.members.collisions(traffic));
 
         if is_withheld && is_captured {
-            let reason =
-                format!("the run was too short for its advert interval; use --for {}s", needed.as_secs() + 1);
+            let reason = if is_unreachable {
+                "this node lacks the address at which it receives unicast adverts; restore that address".to_owned()
+            } else {
+                format!("the run was too short for its advert interval; use --for {}s", needed.as_secs() + 1)
+            };
             skipped.push(unchecked(format!("whether instance {name} has a master"), reason));
         }
         if let Some((_, reason)) = target.unusable_vips.first() {

@@ -285,6 +285,19 @@ fn a_duplicate_without_adverts_points_to_the_switch() {
 }
 
 #[test]
+fn a_unicast_node_without_its_address_does_not_blame_the_master() {
+    let mut host = Host::new().unicast().answered_by(OTHER_MAC);
+    assert_eq!(host.codes(), ["stray-address"]);
+    host.interfaces.forget([(ETH0, ip(OWN))]);
+    for source in [None, Some(ip(OWN))] {
+        host.instance.source = source;
+        let report = host.report();
+        assert_eq!(report.instances[0].findings, []);
+        assert!(report.unchecked[0].reason.contains("lacks the address"), "{report:?}");
+    }
+}
+
+#[test]
 fn a_stray_address_is_removed_in_the_examined_namespace() {
     let mut host = Host::new().holding(ETH0).peer_advertises(Some(ETH0));
     host.shell.namespace = Some("it's");
