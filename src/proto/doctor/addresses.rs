@@ -166,6 +166,10 @@ impl Addresses<'_> {
                 Finding { notes, ..Finding::new(Code::DuplicateAddress, message) }
             }
             Fault::OnBackup(holder, master) => Finding {
+                notes: vec![format!(
+                    "right after the removal, run `vrrpd announce --all` on {master}; clients that use this node \
+                     otherwise lose the VIP until their neighbor caches expire"
+                )],
                 commands: self.removals(*holder, vips),
                 ..stray(format!("this node has {list}, although {master} is MASTER"))
             },

@@ -145,8 +145,8 @@ impl Code {
                               host.",
                 remedy: "Find the host by its MAC address. If it is a peer, run `vrrpd doctor` there too; if neither host drops \
                          adverts, the switch or hypervisor does, and `unicast_peer` avoids multicast. Otherwise remove the \
-                         address from that host. Some cloud networks answer for every address; there, use `--allow \
-                         duplicate-address`.",
+                         address from that host, and run `vrrpd announce --all` here. Some cloud networks answer for every \
+                         address; there, use `--allow duplicate-address`.",
             },
             Self::StrayAddress => Definition {
                 name: "stray-address",
@@ -154,7 +154,8 @@ impl Code {
                 explanation: "This host has the VIP although it is not MASTER, or another host answers for the VIP while no \
                               master advertises. The address was added by hand or by a network manager, or was left by a daemon \
                               that was killed. A failover does not move it, so it becomes a duplicate address.",
-                remedy: "Remove the address, and remove it from that host's network configuration. If the other host is a \
+                remedy: "Remove the address, and remove it from that host's network configuration. Then run \
+                         `vrrpd announce --all` on the master, so that clients stop using that host. If the other host is a \
                          master, its adverts do not arrive: run `vrrpd doctor` there.",
             },
             Self::VridCollision => Definition {

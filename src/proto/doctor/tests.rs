@@ -298,6 +298,12 @@ fn a_unicast_node_without_its_address_does_not_blame_the_master() {
 }
 
 #[test]
+fn the_removal_of_a_stray_address_is_followed_by_an_announcement() {
+    let finding = Host::new().holding(ETH0).peer_advertises(Some(ETH0)).finding();
+    assert!(finding.notes[0].contains("`vrrpd announce --all` on 192.0.2.2"), "{finding:?}");
+}
+
+#[test]
 fn a_stray_address_is_removed_in_the_examined_namespace() {
     let mut host = Host::new().holding(ETH0).peer_advertises(Some(ETH0));
     host.shell.namespace = Some("it's");
