@@ -55,6 +55,21 @@ pub fn keepalived_unit_settings() -> Vec<UnitSetting> {
     settings
 }
 
+/// Returns the link that enables `keepalived.service`, if `vrrpd.service` is enabled too.
+pub fn competing_unit_link() -> Option<PathBuf> {
+    competing_link_in(Path::new(DIRECTORIES[0]))
+}
+
+fn competing_link_in(directory: &Path) -> Option<PathBuf> {
+    let link_of = |unit: &str| {
+        let link = directory.join("multi-user.target.wants").join(unit);
+        // The link remains when the unit is masked, and dangles when its package is removed.
+        let is_masked = directory.join(unit).read_link().is_ok_and(|target| target == Path::new("/dev/null"));
+        (link.exists() && !is_masked).then_some(link)
+    };
+    link_of(VRRPD).and(link_of(KEEPALIVED))
+}
+
 fn is_affected(unit: &str, Assignment { key, value, .. }: &Assignment, of_vrrpd: &[&Assignment]) -> bool {
     let has_word = |word| value.split_whitespace().any(|one| one == word);
     let is_copy = |other: &&Assignment| {
@@ -80,4 +95,31 @@ fn unit_files(directory: &Path) -> Vec<(String, PathBuf)> {
         }
     }
     files
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+    use std::os::unix::fs::symlink;
+
+    use super::*;
+
+    #[test]
+    fn units_compete_only_if_both_are_enabled_installed_and_not_masked() {
+        for (first, second) in [(KEEPALIVED, VRRPD), (VRRPD, KEEPALIVED)] {
+            let directory = tempfile::tempdir().unwrap();
+            let root = directory.path();
+            let wants = root.join("multi-user.target.wants");
+            fs::create_dir(&wants).unwrap();
+            fs::write(root.join("first"), "").unwrap();
+            symlink("../first", wants.join(first)).unwrap();
+            assert_eq!(competing_link_in(root), None, "{second} is disabled");
+            symlink("../second", wants.join(second)).unwrap();
+            assert_eq!(competing_link_in(root), None, "{second} is not installed");
+            fs::write(root.join("second"), "").unwrap();
+            assert_eq!(competing_link_in(root), Some(wants.join(KEEPALIVED)));
+            symlink("/dev/null", root.join(second)).unwrap();
+            assert_eq!(competing_link_in(root), None, "{second} is masked");
+        }
+    }
 }

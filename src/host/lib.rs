@@ -35,7 +35,7 @@ pub use self::fence_agent::FenceMetadata;
 pub use self::files::{open_regular, read_regular};
 pub use self::host::{Host, Secret};
 pub use self::iproute_names::IprouteDirs;
-pub use self::keepalived_unit::{UnitSetting, keepalived_unit_settings};
+pub use self::keepalived_unit::{UnitSetting, competing_unit_link, keepalived_unit_settings};
 pub use self::links::Link;
 pub use self::offline::Offline;
 pub use self::program::{BadProgram, Program, find_program};

@@ -9,7 +9,7 @@ use nix::unistd::geteuid;
 use vrrpd_config::{Level, Problem, ProblemKind, Request, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
-use vrrpd_host::{Access, Host, ThisHost, keepalived_unit_settings};
+use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
 use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{Difference, FileFinding};
@@ -52,6 +52,10 @@ pub(super) fn find(
     if running.is_none() {
         search.errors(source);
         search.units();
+    }
+    if let Some(link) = competing_unit_link() {
+        let text = "vrrpd.service is enabled too, so a boot or a package update can switch between them";
+        search.add(Difference::BothUnitsEnabled, (link.as_path(), 0), text);
     }
     let applies = |difference: Difference| {
         let concerns_name = matches!(difference, Difference::ScriptNamesKeepalived | Difference::UnitSetting);

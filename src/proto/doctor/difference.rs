@@ -6,6 +6,7 @@ use super::code::Definition;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Difference {
     ScriptNamesKeepalived,
+    BothUnitsEnabled,
     UnitSetting,
     ScriptStartsToRun,
     ScriptCannotRun,
@@ -22,8 +23,9 @@ pub enum Difference {
 }
 
 impl Difference {
-    pub const ALL: [Self; 14] = [
+    pub const ALL: [Self; 15] = [
         Self::ScriptNamesKeepalived,
+        Self::BothUnitsEnabled,
         Self::UnitSetting,
         Self::ScriptStartsToRun,
         Self::ScriptCannotRun,
@@ -41,7 +43,7 @@ impl Difference {
 
     /// Whether this is still a fault on a node that already runs vrrpd.
     pub fn outlasts_migration(self) -> bool {
-        matches!(self, Self::ScriptNamesKeepalived | Self::ScriptCannotRun | Self::CheckCountsAfterRestart)
+        matches!(self, Self::ScriptNamesKeepalived | Self::BothUnitsEnabled | Self::ScriptCannotRun | Self::CheckCountsAfterRestart)
     }
 
     pub(super) fn definition(self) -> Definition {
@@ -53,6 +55,13 @@ impl Difference {
                               That does not reach a daemon named vrrpd, so the VIP stays on the node whose service \
                               is down.",
                 remedy: "Install the vrrpd-keepalived package, or use vrrpd's name, as in `systemctl stop vrrpd`.",
+            },
+            Self::BothUnitsEnabled => Definition {
+                name: "both-units-enabled",
+                title: "keepalived.service and vrrpd.service are both enabled",
+                explanation: "Starting either unit stops the other. A boot or an update of the keepalived package \
+                              can therefore replace vrrpd with keepalived, which ignores maintenance mode.",
+                remedy: "Disable the unit that you do not use, as in `systemctl disable keepalived`.",
             },
             Self::UnitSetting => Definition {
                 name: "unit-setting",

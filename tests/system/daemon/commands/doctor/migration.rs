@@ -178,6 +178,12 @@ fn each_difference_is_reported_at_its_line_and_no_script_runs() {
         symlink(format!("../{wanted}.service"), format!("{directory}/{wanted}.service")).unwrap();
     }
     site.expected.insert("unit-setting /etc/systemd/system/keepalived.service.wants/lost.service:0".into());
+    let wants = "/etc/systemd/system/multi-user.target.wants";
+    fs::create_dir_all(wants).unwrap();
+    for unit in ["keepalived", "vrrpd"] {
+        symlink(site.directory.path().join("headless"), format!("{wants}/{unit}.service")).unwrap();
+    }
+    site.expected.insert(format!("both-units-enabled {wants}/keepalived.service:0"));
     // A configuration without scripts, so that only `doctor` could run one.
     let keepalived = site.lab.host(1).start(Program::Peer, &Protocol::V3.configuration(1, HIGH, &[]));
     site.lab.wait(LIMIT, "keepalived is MASTER", || keepalived.has_address(Protocol::V3.vip()));
