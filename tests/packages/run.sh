@@ -111,18 +111,21 @@ test_deb() {
         --suppress-tags bogus-mail-host,bogus-mail-host-in-debian-changelog "$OUT"/*.deb
 }
 
-# restarts NAME COMMAND...: prints how often COMMAND makes the packages restart NAME.service. A chroot has
-# no systemd, so a stub records the calls of systemctl.
-restarts() {
-    local systemctl=$work/root/usr/bin/systemctl name=$1
+# restarts NAME COMMAND...: prints how often COMMAND makes the packages restart NAME.service.
+restarts() { systemctl_calls "restart.* $1\.service" "${@:2}"; }
+# systemctl_calls PATTERN COMMAND...: counts the matching calls. A chroot has no systemd, so a stub records them. It
+# reports every unit as enabled and active.
+systemctl_calls() {
+    local systemctl=$work/root/usr/bin/systemctl pattern=$1
     shift
     mkdir -p "$work/root/run/systemd/system"
     mv "$systemctl" "$work/systemctl"
     # The stub reports a running daemon, which cannot be upgraded in place because there is no /proc.
     printf '#!/bin/sh\necho "$@" >> /asked\n[ "$1" != show ] || echo 1\n' > "$systemctl"
+    echo 'case "$*" in *is-enabled*) echo enabled ;; esac' >> "$systemctl"
     chmod 755 "$systemctl"
     "$@" > "$work/output" 2>&1 || cat "$work/output"
-    grep -c "restart.* $name\.service" "$work/root/asked" || true
+    grep -c "$pattern" "$work/root/asked" || true
     mv "$work/systemctl" "$systemctl"
     (cd "$work/root" && rm -f asked && rmdir -p --ignore-fail-on-non-empty run/systemd/system)
 }
@@ -142,6 +145,8 @@ test_takeover() {
     check "the service stays enabled" is "$(inside systemctl is-enabled keepalived 2> /dev/null)" enabled
     check "an upgrade of vrrpd alone starts it again" is "$(restarts keepalived inside dpkg -i "${debs[0]}")" 1
     check "an upgrade of both does so once" is "$(restarts keepalived inside dpkg -i "${debs[@]}")" 1
+    check "an upgrade does not displace a running vrrpd.service" \
+        is "$(systemctl_calls ' start keepalived' inside dpkg -i "${debs[1]}")" 0
     check "the init script is replaced" has_init_script "${debs[1]}"
     check "the way back" inside apt-get install -q -y --allow-downgrades /tmp/keepalived.deb
     check "keepalived is keepalived again" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.2\.7 "
@@ -181,6 +186,8 @@ test_purge() {
     inside systemctl enable keepalived > /dev/null 2>&1
     check "the last package can be purged" inside dpkg -P vrrpd-keepalived vrrpd
     check "nothing of the service is left" is "$(inside find /etc /var/lib/systemd -name '*keepalived*')" ""
+    check "a first installation starts the service" is "$(systemctl_calls ' start keepalived' inside dpkg -i "${debs[@]}")" 1
+    check "a removal stops it" is "$(systemctl_calls 'stop keepalived' inside dpkg -r vrrpd-keepalived)" 1
 }
 
 packaged() { rpm --root "$work/root" --dbpath /var/lib/rpm --nodeps "$@"; }
