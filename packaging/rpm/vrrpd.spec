@@ -22,7 +22,8 @@ drop-in replacement for keepalived, with the same configuration file, options, s
 %package keepalived
 Summary: keepalived compatibility package for vrrpd
 BuildArch: noarch
-Requires: vrrpd >= %{version}
+# Any version, so that vrrpd can be downgraded alone.
+Requires: vrrpd
 Provides: keepalived = 2.4.3
 Conflicts: keepalived
 

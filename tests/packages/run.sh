@@ -147,6 +147,7 @@ test_takeover() {
     check "an upgrade of both does so once" is "$(restarts keepalived inside dpkg -i "${debs[@]}")" 1
     check "an upgrade does not displace a running vrrpd.service" \
         is "$(systemctl_calls ' start keepalived' inside dpkg -i "${debs[1]}")" 0
+    check "vrrpd can be downgraded alone" is "$(inside dpkg-query -W -f '${Depends}' vrrpd-keepalived)" vrrpd
     check "the init script is replaced" has_init_script "${debs[1]}"
     check "the way back" inside apt-get install -q -y --allow-downgrades /tmp/keepalived.deb
     check "keepalived is keepalived again" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.2\.7 "
