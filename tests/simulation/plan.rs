@@ -149,3 +149,14 @@ fn other_etcd_credentials_need_force_on_a_master_with_fencing() {
         assert_eq!(plan(&old, &new, &facts).rejection.is_some(), state == State::Master);
     }
 }
+
+#[test]
+fn the_plan_names_a_new_instance_that_starts_in_maintenance() {
+    let added =
+        "vrrp_instance api {;interface eth0;virtual_router_id 53;virtual_ipaddress {;10.0.0.103/24;};};virtual_server";
+    for node_maintenance in [0, 2] {
+        let facts = Facts { node_maintenance, ..Facts::default() };
+        let text = plan_of(PLAIN, "virtual_server", added, facts).full_text();
+        assert_eq!(text.contains("api starts in maintenance"), node_maintenance > 0, "{text}");
+    }
+}

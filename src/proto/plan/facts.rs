@@ -16,6 +16,8 @@ pub struct Facts {
     pub states: HashMap<String, State>,
     /// The instances in maintenance.
     pub maintenance: HashSet<String>,
+    /// The number of instances under `maintenance on --all`, or 0. It includes those that the models omit.
+    pub node_maintenance: usize,
     /// The `vrrp_takeover` blocks with a service that is not known to be stopped.
     pub active_takeovers: HashSet<String>,
     pub probes: ProbeResults,

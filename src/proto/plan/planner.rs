@@ -44,6 +44,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     interruptions::add(&edit, facts, &mut plan);
     election::add(&edit, facts, &mut plan);
     risks::add(&edit, facts, &mut plan);
+    add_inherited_maintenance(&edit, facts, &mut plan);
 
     let mut isolated = add_split_brains(&edit, facts, &mut plan);
     isolated.extend(affected.iter().map(|(pair, _)| *pair));
@@ -55,6 +56,23 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     plan.impacts.sort();
     plan.impacts.dedup();
     plan
+}
+
+/// Reports the new instances that start in maintenance because the whole node is in it.
+fn add_inherited_maintenance(edit: &Edit<'_>, facts: &Facts, plan: &mut Plan) {
+    let removed = edit.instances.iter().filter(|pair| pair.after().is_none()).count();
+    if facts.node_maintenance <= removed {
+        return;
+    }
+    for pair in &edit.instances {
+        if let Pair::Added(VrrpInstance { name, .. }) = *pair {
+            let message = format!(
+                "{name} starts in maintenance like all other instances, and does not take over until \
+                 `vrrpd maintenance off --all`"
+            );
+            plan.add_impact(ImpactKind::VipMove, name, message);
+        }
+    }
 }
 
 /// Reports and returns the instances that stop exchanging adverts with nodes that lack the edit.

@@ -113,6 +113,35 @@ fn maintenance_follows_an_instance_through_a_reload_and_a_restart() {
 }
 
 #[test]
+fn a_new_instance_starts_in_maintenance_only_if_the_whole_node_is_in_it() {
+    let (on, off) = (OperatorAction::EnterMaintenance { release: false, force: true }, OperatorAction::LeaveMaintenance);
+    let extended = "a:1:1,3 b:2:2 c:9:9";
+    for (commands, edited, expected) in [
+        (vec![(on, "")], extended, "abc"),
+        (vec![(on, "a b")], extended, "ab"),
+        (vec![(on, ""), (off, "b")], extended, "a"),
+        (vec![(on, "")], "c:9:9", ""),
+    ] {
+        let mut reloaded = Node::start(FIRST, &Resume::default());
+        for (action, names) in commands {
+            let names = names.split_whitespace().map(str::to_owned).collect();
+            reloaded.handle(Event::Command(OperatorCommand { id: 1, names, action, info: Arc::default() }));
+        }
+        let saved = reloaded.engine.view().save();
+        reloaded.reload(edited);
+        for mut node in [reloaded, Node::start(edited, &saved)] {
+            node.now = node.now + Duration::from_secs(4);
+            node.handle(Event::Due);
+            let states = node.engine.view().save().admin_states;
+            let names: String = states.iter().filter_map(|(instance, _)| instance.name()).collect();
+            assert_eq!(names, expected, "{edited}");
+            let mut masters = node.engine.instances().filter(|instance| instance.is_master());
+            assert!(!masters.any(|master| expected.contains(&master.settings().name)), "{edited}");
+        }
+    }
+}
+
+#[test]
 fn a_rename_is_notified_only_if_the_name_was_last_notified_with_another_state() {
     let mut node = Node::in_maintenance();
     assert_eq!(node.reload("c:1:1,3 d:2:2"), "");

@@ -117,6 +117,11 @@ impl AdminStore {
         entries.map(|(instance, _)| instance.key())
     }
 
+    /// Returns the number of instances if `maintenance on --all` is in effect, and otherwise 0.
+    pub(crate) fn node_maintenance(&self) -> usize {
+        self.instances.iter().filter(|(_, admin)| admin.covers_node).count()
+    }
+
     /// Replaces the administrative states of the instances, and saves them if they have changed.
     pub(crate) fn set_instances(&mut self, states: Vec<(InstanceRef, AdminOverride)>) {
         if states != self.instances {
@@ -258,6 +263,11 @@ pub(crate) fn parse(bytes: &[u8], boot: &str) -> io::Result<(Vec<(InstanceRef, A
     let is_kept = |admin: &AdminOverride| {
         survives_reboot(admin) || stored_boot == boot && admin.state != AdminState::Ordinary
     };
+    // An instance whose maintenance has ended must not be mistaken for a new one.
+    let are_all_kept = instances.iter().all(|entry| is_kept(&entry.admin));
+    for entry in &mut instances {
+        entry.admin.covers_node &= are_all_kept;
+    }
     let entries = instances.into_iter().filter(|entry| is_kept(&entry.admin));
     Ok((entries.map(|entry| (entry.instance, entry.admin)).collect(), unmanaged_services))
 }
@@ -302,7 +312,7 @@ mod tests {
             until_boot,
             expires: None,
         };
-        (key, AdminOverride { state: duty, info: remark.into(), master_priority: None })
+        (key, AdminOverride { state: duty, info: remark.into(), ..AdminOverride::default() })
     }
 
     #[test]
@@ -325,6 +335,16 @@ mod tests {
         replace(&file, &[]).unwrap();
         replace(&file, &[]).unwrap();
         assert_eq!(fs::read_dir(directory.path().join("deeper")).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn maintenance_covers_the_node_after_a_reboot_only_if_none_has_ended() {
+        for until_boot in [false, true] {
+            let all = [admin(1, AdminState::Maintenance, false), admin(2, AdminState::Maintenance, until_boot)]
+                .map(|(key, state)| (key, AdminOverride { covers_node: true, ..state }));
+            let (states, _) = parse(&serialize(&all, &Unmanaged::new()).unwrap(), "another").unwrap();
+            assert_eq!(states[0].1.covers_node, !until_boot);
+        }
     }
 
     #[test]

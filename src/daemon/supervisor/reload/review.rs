@@ -103,7 +103,8 @@ impl Review {
         let records =
             if old.instances.is_empty() { Records::default() } else { running.recovery.states().records() };
         let (probes, cluster) = std::pin::pin!(observations).take_output().unwrap_or_default();
-        let mut facts = Facts { probes, cluster, is_forced, ..Facts::default() };
+        let node_maintenance = running.admin.node_maintenance();
+        let mut facts = Facts { node_maintenance, probes, cluster, is_forced, ..Facts::default() };
         let maintenance: HashSet<_> = running.admin.maintenance_keys().collect();
         for instance in &old.instances {
             let key = instance.key();

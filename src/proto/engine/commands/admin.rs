@@ -127,7 +127,7 @@ impl AdminStates {
         if self.is_empty() {
             return Vec::new();
         }
-        let states = instances.ids().map(|id| self.lasting(id).cloned().unwrap_or_default());
+        let states = self.lasting(instances).map(Option::unwrap_or_default);
         InstanceRef::of_all(&model.instances).into_iter().zip(states).collect()
     }
 
@@ -180,14 +180,16 @@ impl AdminStates {
 
     /// Returns the administrative states that outlast the VRRP process.
     pub(crate) fn save(&self, model: &Model, instances: &Instances) -> Vec<(InstanceRef, AdminOverride)> {
-        let saved = instances.ids().zip(&model.instances).filter_map(|(id, settings)| {
-            self.lasting(id).map(|state| (InstanceRef::of(settings), state.clone()))
-        });
-        saved.collect()
+        let states = self.lasting(instances).zip(&model.instances);
+        states.filter_map(|(state, settings)| state.map(|state| (InstanceRef::of(settings), state))).collect()
     }
 
-    fn lasting(&self, id: InstanceId) -> Option<&AdminOverride> {
-        self.get(id).filter(|one| is_lasting(one))
+    /// Returns the state to save for each instance, if it has one.
+    fn lasting(&self, instances: &Instances) -> impl Iterator<Item = Option<AdminOverride>> {
+        let covers_node = self.by_id.values().any(|one| one.covers_node) && instances.ids().all(|id| self.state(id) == AdminState::Maintenance);
+        instances.ids().map(move |id| {
+            self.get(id).filter(|one| is_lasting(one)).map(|one| AdminOverride { covers_node, ..one.clone() })
+        })
     }
 
     fn update_first_expiry(&mut self, instances: &Instances) {
@@ -196,13 +198,13 @@ impl AdminStates {
 }
 
 /// Returns the state that each of the `configured` instances inherits: that of its predecessor, or else the maintenance
-/// of an instance from which it has received a VIP.
+/// of an instance from which it has received a VIP, or else that of the whole node.
 fn carry_over<'a>(
     saved: &'a [(InstanceRef, AdminOverride)],
     configured: &[InstanceRef],
 ) -> Vec<Option<&'a AdminOverride>> {
     let successors = InstanceRef::successors(saved.iter().map(|(instance, _)| instance), configured);
-    let mut states = vec![None; configured.len()];
+    let mut states: Vec<Option<&AdminOverride>> = vec![None; configured.len()];
     let mut moved_vips = FxHashMap::default();
     for ((old, state), successor) in saved.iter().zip(successors) {
         if let Some(slot) = successor {
@@ -217,8 +219,10 @@ fn carry_over<'a>(
             info!("{} of {name} ended: the instance is no longer configured", describe(state.state));
         }
     }
+    // Only a remaining instance passes it on, so that an unrelated configuration does not start in maintenance.
+    let of_node = states.iter().copied().flatten().find(|state| state.covers_node);
     for (state, instance) in states.iter_mut().zip(configured).filter(|(state, _)| state.is_none()) {
-        *state = instance.vips().iter().find_map(|vip| moved_vips.get(vip).copied());
+        *state = instance.vips().iter().find_map(|vip| moved_vips.get(vip).copied()).or(of_node);
     }
     states
 }

@@ -29,7 +29,8 @@ pub struct OperatorCommand {
 impl OperatorCommand {
     /// Returns the administrative state `state` with this command's author, reason and time limit.
     pub(super) fn with(&self, state: AdminState) -> AdminOverride {
-        AdminOverride { state, info: self.info.clone(), master_priority: None }
+        let covers_node = state == AdminState::Maintenance && self.names.is_empty();
+        AdminOverride { state, info: self.info.clone(), master_priority: None, covers_node }
     }
 }
 
@@ -289,6 +290,9 @@ pub struct AdminOverride {
     /// less.
     #[serde(default)]
     pub master_priority: Option<Priority>,
+    /// Whether new instances inherit this maintenance. `--all` sets it, and it is saved only while all are in maintenance.
+    #[serde(default)]
+    pub covers_node: bool,
 }
 
 impl AdminOverride {
