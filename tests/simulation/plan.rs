@@ -160,3 +160,19 @@ fn the_plan_names_a_new_instance_that_starts_in_maintenance() {
         assert_eq!(text.contains("api starts in maintenance"), node_maintenance > 0, "{text}");
     }
 }
+
+#[test]
+fn a_vip_that_moves_to_an_instance_with_another_master_is_a_split_brain() {
+    let group = "vrrp_sync_group both {;group {;web;mail;};};";
+    for (blocks, peers_have_edit, warns) in [("", false, true), ("", true, false), (group, false, false)] {
+        let text = format!("{PLAIN}{blocks}");
+        let [_, old] = models(&text, "101/24;", "101/24;10.0.0.102/24;");
+        let [_, new] = models(&text, "100/24;", "100/24;10.0.0.102/24;");
+        let mut facts = Facts::default();
+        facts.cluster.compatible.extend(peers_have_edit.then(|| "web".to_owned()));
+        let text = plan(&old, &new, &facts).full_text();
+        for part in ["split brain: VIP 10.0.0.102 moves from mail to web", "maintenance on mail web", "all but one"] {
+            assert_eq!(text.contains(part), warns, "{text}");
+        }
+    }
+}

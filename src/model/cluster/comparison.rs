@@ -159,7 +159,7 @@ impl<'s> Conflicts<'_, 's> {
             format!("VRID {}{family} on {}", one.vrid, self.nodes[node].name)
         };
         let text = format!(
-            "VIP {vip} has {} and {}; use the same `virtual_router_id` on all nodes",
+            "VIP {vip} has {} and {}; list it in an instance with the same `virtual_router_id` on all nodes",
             describe(first),
             describe(second)
         );

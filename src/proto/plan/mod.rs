@@ -9,6 +9,7 @@ mod facts;
 mod identity;
 mod interruptions;
 mod keywords;
+mod moves;
 mod pair;
 mod planner;
 mod procedure;

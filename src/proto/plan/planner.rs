@@ -9,7 +9,7 @@ use super::edit::Edit;
 use super::facts::Facts;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan};
-use super::{changes, election, identity, interruptions, keywords, procedure, risks, servers, tracks};
+use super::{changes, election, identity, interruptions, keywords, moves, procedure, risks, servers, tracks};
 
 /// Returns the checks to try for [`Facts::probes`]: those with probes that are new, changed or tracked differently.
 pub fn changed_probes(old: &Model, new: &Model) -> Vec<VrrpScript> {
@@ -47,6 +47,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     add_inherited_maintenance(&edit, facts, &mut plan);
 
     let mut isolated = add_split_brains(&edit, facts, &mut plan);
+    isolated.extend(moves::add(&edit, facts, &mut plan));
     isolated.extend(affected.iter().map(|(pair, _)| *pair));
     if !isolated.is_empty() {
         plan.procedure = procedure::with_maintenance(&edit, &isolated, !affected.is_empty());

@@ -26,13 +26,20 @@ pub(super) fn with_maintenance<'a>(
     instances: &[Pair<&'a VrrpInstance>],
     stops_master: bool,
 ) -> Vec<String> {
-    let old = arguments(instances.iter().filter_map(|pair| Some(edit.old.unit_of(pair.before()?))).collect());
+    let units: BTreeSet<_> =
+        instances.iter().filter_map(|pair| Some(edit.old.unit_of(pair.before()?))).collect();
+    let roles = if units.len() > 1 {
+        " If several nodes are MASTER of these instances, treat all but one of them as backups."
+    } else {
+        ""
+    };
+    let old = arguments(units);
     let new = arguments(instances.iter().filter_map(|pair| Some(edit.new.unit_of(pair.after()?))).collect());
     let check =
         if stops_master { ", and check that `vrrpd status` reports no etcd or fencing problem" } else { "" };
     let mut steps = vec![
         format!(
-            "On every backup, run `vrrpd maintenance on {old}`, apply the edit and reload. Stay in maintenance{check}."
+            "On every backup, run `vrrpd maintenance on {old}`, apply the edit and reload. Stay in maintenance{check}.{roles}"
         ),
         if stops_master {
             format!(
