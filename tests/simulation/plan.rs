@@ -1,6 +1,6 @@
 //! The plans for edits that the simulations with random edits do not make.
 
-use vrrpd_proto::plan::{Facts, Plan, changed_probes, plan};
+use vrrpd_proto::plan::{Facts, Peers, Plan, Standby, changed_probes, plan};
 use vrrpd_proto::vrrp::State;
 
 use crate::balance::harness;
@@ -173,6 +173,30 @@ fn a_vip_that_moves_to_an_instance_with_another_master_is_a_split_brain() {
         let text = plan(&old, &new, &facts).full_text();
         for part in ["split brain: VIP 10.0.0.102 moves from mail to web", "maintenance on mail web", "all but one"] {
             assert_eq!(text.contains(part), warns, "{text}");
+        }
+    }
+}
+
+#[test]
+fn an_untried_check_is_rejected_on_the_last_node_if_it_fails_on_a_peer() {
+    let faulty = |object: &str| Peers {
+        obstacles: vec![format!("lb2 is in FAULT ({object})")],
+        faults: vec![object.to_owned()],
+        ..Peers::default()
+    };
+    let standbys = vec![Standby { node: "lb3".to_owned(), priority: 50, preempts: true }];
+    for (peers, warning, needs_force) in [
+        (faulty("check check"), "lb2 is in FAULT", true),
+        (faulty("interface eth1"), "lb2 is in FAULT", false),
+        (Peers { standbys, ..faulty("check check") }, "may move to another node", false),
+    ] {
+        for is_forced in [false, true] {
+            let mut facts = Facts { is_forced, ..Facts::default() };
+            facts.cluster.peers.insert("web".to_owned(), peers.clone());
+            assert!(plan_of(PLAIN, "interval 1", "interval 2", facts.clone()).impacts.is_empty());
+            let plan = plan_of(PLAIN, ":80;", ":81;", facts);
+            assert!(plan.impacts.len() == 1 && plan.full_text().contains(warning), "{plan:?}");
+            assert_eq!(plan.rejection.is_some(), needs_force && !is_forced, "{plan:?}");
         }
     }
 }

@@ -89,6 +89,9 @@ fn peers(router: &VirtualRouter<'_>, nodes: &[Peer<'_>], local: usize) -> Option
         let (node, priority) = (&nodes[node], instance.priority);
         if let Some(obstacle) = node.obstacle(instance) {
             peers.obstacles.push(obstacle);
+            if instance.is(State::Fault) && !instance.maintenance {
+                peers.faults.extend_from_slice(&instance.failing);
+            }
         } else if instance.is(State::Master) {
             peers.master_priority = Some(priority);
         } else {

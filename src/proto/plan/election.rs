@@ -48,7 +48,15 @@ fn of_unit(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
     }
     let loss = members.iter().find_map(|member| member.reason_to_lose(members.len() > 1, facts));
     let gain = members.iter().find_map(|member| member.reason_to_gain(facts));
+    let untried: Vec<&String> = members.iter().flat_map(|member| &member.estimate.untried).collect();
     for member in members.iter().filter(|member| !facts.maintenance.contains(member.name())) {
+        if member.is(State::Master, facts)
+            && let Some(peers) = member.unavailable_peers()
+            && let Some(object) = untried.iter().copied().max_by_key(|one| peers.faults.contains(*one))
+        {
+            member.add_possible_outage(object, peers, facts, plan);
+            continue;
+        }
         let (direction, reason) =
             if member.is(State::Master, facts) { ("another", &loss) } else { ("this", &gain) };
         if let Some(reason) = reason {
@@ -72,6 +80,28 @@ impl Member<'_> {
         self.old.is_none_or(|old| !std::ptr::eq(old, self.new) && old.key() != self.new.key())
     }
 
+    /// Returns the peers if none of them can hold the VIPs.
+    fn unavailable_peers(&self) -> Option<&Peers> {
+        self.peers.filter(|peers| peers.master_priority.is_none() && peers.standbys.is_empty())
+    }
+
+    /// Reports an untried `object` on a master that has no standby.
+    fn add_possible_outage(&self, object: &str, peers: &Peers, facts: &Facts, plan: &mut Plan) {
+        let warning = format!(
+            "no node would be left to hold the VIPs of {} if {object} fails: it is new or changed, and {}",
+            self.name(),
+            peers.obstacles.join(" and ")
+        );
+        // Backups are edited first, so the same edit has probably caused their FAULT.
+        if !facts.is_forced && peers.faults.iter().any(|fault| fault == object) {
+            let message = format!(
+                "{warning}. Make it work on a backup first, or run `vrrpd reload --force` to apply it anyway"
+            );
+            plan.rejection.get_or_insert(Rejection { code: RejectionCode::Outage, message });
+        }
+        plan.add_impact(ImpactKind::Interruption, self.name(), warning);
+    }
+
     fn add_fault(&self, check: &str, facts: &Facts, plan: &mut Plan) {
         let name = self.name();
         let cause = format!("{check} puts {name} into FAULT");
@@ -83,8 +113,7 @@ impl Member<'_> {
         }
         // A node that cannot hold the VIPs now loses nothing, and its operator may be repairing it.
         let is_eligible = !self.is(State::Fault, facts) && !facts.maintenance.contains(name);
-        if let Some(Peers { master_priority: None, standbys, obstacles, .. }) = self.peers
-            && standbys.is_empty()
+        if let Some(Peers { obstacles, .. }) = self.unavailable_peers()
             && is_eligible
             && !facts.is_forced
         {
@@ -103,7 +132,7 @@ impl Member<'_> {
         if is_grouped && (self.is_started_again() || self.is_regrouped && !self.is(State::Master, facts)) {
             return Some(format!("{} in the same sync group is not MASTER after the reload", self.new.name));
         }
-        if let Some(object) = untried {
+        if let Some(object) = untried.last() {
             return Some(format!("{object} is new or changed, and has not been tried"));
         }
         let falls =

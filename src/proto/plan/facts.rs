@@ -47,6 +47,8 @@ pub struct Peers {
     pub standbys: Vec<Standby>,
     /// Why the remaining nodes cannot hold the VIPs, such as `lb2 is in maintenance`.
     pub obstacles: Vec<String>,
+    /// What is failing on the nodes that are in FAULT outside maintenance, such as `check haproxy`.
+    pub faults: Vec<String>,
 }
 
 /// Another node that is BACKUP and could take over.

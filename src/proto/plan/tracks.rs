@@ -14,8 +14,8 @@ pub(super) struct Estimate {
     pub(super) max: i32,
     /// A check whose probe result puts the instance into FAULT.
     pub(super) fault: Option<String>,
-    /// An object that has not been tried, and could put the instance into FAULT.
-    pub(super) untried: Option<String>,
+    /// The objects that have not been tried, and could put the instance into FAULT.
+    pub(super) untried: Vec<String>,
     /// Whether an object that could have caused a FAULT is changed or no longer tracked.
     pub(super) may_recover: bool,
 }
@@ -69,12 +69,12 @@ impl Estimate {
                 Some(is_up) if added.can_fault() && is_up == added.reverse => {
                     estimate.fault = Some(added.title())
                 }
-                None if added.can_fault() => estimate.untried = Some(added.title()),
+                None if added.can_fault() => estimate.untried.push(added.title()),
                 _ => {}
             }
         }
         if old.is_some_and(|old| advert_path(old) != advert_path(new)) {
-            estimate.untried = Some("the path of its adverts".to_owned());
+            estimate.untried.push("the path of its adverts".to_owned());
             estimate.may_recover = true;
         }
         estimate
