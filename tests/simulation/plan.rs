@@ -200,3 +200,16 @@ fn an_untried_check_is_rejected_on_the_last_node_if_it_fails_on_a_peer() {
         }
     }
 }
+
+#[test]
+fn removing_an_etcd_endpoint_needs_force_on_a_master_with_fencing() {
+    let (one, mut two) = (fenced(0, 150), fenced(0, 150));
+    let lease = std::sync::Arc::make_mut(two.takeovers[0].lease.as_mut().unwrap());
+    lease.servers.push("192.0.2.2:2379".parse().unwrap());
+    for state in [State::Master, State::Backup] {
+        let facts = Facts { states: [(one.instances[0].name.clone(), state)].into(), ..Facts::default() };
+        assert!(plan(&one, &two, &facts).impacts.is_empty());
+        assert_eq!(plan(&two, &one, &facts).rejection.is_some(), state == State::Master);
+        assert!(plan(&two, &one, &Facts { is_forced: true, ..facts }).rejection.is_none());
+    }
+}

@@ -95,12 +95,18 @@ impl Risks<'_> {
 
     fn of_lease(&mut self, old: Option<&VrrpTakeover>, new: &VrrpTakeover) {
         let leases = old.and_then(|old| old.lease.as_ref()).zip(new.lease.as_ref());
-        if self.is_master && leases.is_some_and(|(old, new)| old.access != new.access) {
+        let Some((before, after)) = leases.filter(|_| self.is_master) else { return };
+        // Endpoints are used only when others fail, so the remaining ones may never have been tried.
+        let removes_endpoint = before.servers.iter().any(|one| !after.servers.contains(one))
+            || before.hosts.iter().any(|one| !after.hosts.contains(one));
+        let failure = if before.access == after.access {
+            removes_endpoint.then_some("none of the remaining etcd endpoints works")
+        } else {
+            Some("etcd rejects the changed TLS settings or credentials")
+        };
+        if let Some(failure) = failure {
             let fenced = if new.fence.is_some() { ", and this node is fenced," } else { "" };
-            let warning = format!(
-                "{} loses its lease{fenced} if etcd rejects the changed TLS settings or credentials",
-                self.name
-            );
+            let warning = format!("{} loses its lease{fenced} if {failure}", self.name);
             let alternative = "Reload a backup first, check `vrrpd status` there, and run `vrrpd switchover` before this reload";
             self.add(ImpactKind::VipMove, warning, new.fence.as_ref().map(|_| alternative));
         }
