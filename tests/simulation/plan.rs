@@ -213,3 +213,16 @@ fn removing_an_etcd_endpoint_needs_force_on_a_master_with_fencing() {
         assert!(plan(&two, &one, &Facts { is_forced: true, ..facts }).rejection.is_none());
     }
 }
+
+#[test]
+fn a_change_to_on_store_loss_release_has_a_warning_on_the_master() {
+    let text = PLAIN.replace("priority", "nopreempt;priority") + TAKEOVERS;
+    let [release, keep] = models(&text, "loss release", "loss keep");
+    for state in [State::Master, State::Backup] {
+        let facts = Facts { states: [("web".to_owned(), state)].into(), ..Facts::default() };
+        assert!(plan(&release, &keep, &facts).impacts.is_empty());
+        let plan = plan(&keep, &release, &facts);
+        assert_eq!(plan.full_text().contains("service db stops at once"), state == State::Master);
+        assert!(plan.rejection.is_none(), "{plan:?}");
+    }
+}

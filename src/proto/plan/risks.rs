@@ -110,6 +110,15 @@ impl Risks<'_> {
             let alternative = "Reload a backup first, check `vrrpd status` there, and run `vrrpd switchover` before this reload";
             self.add(ImpactKind::VipMove, warning, new.fence.as_ref().map(|_| alternative));
         }
+        if before.on_loss != StoreLoss::Release && after.on_loss == StoreLoss::Release {
+            // The state file does not show whether etcd has granted the lease or the node has extended it.
+            let condition = "at once if etcd is unavailable (`on_store_loss release`); see `vrrpd status`";
+            let warning = format!("{} releases its VIPs {condition}", self.name);
+            self.add(ImpactKind::Interruption, warning, None);
+            for name in new.services().map(|one| &one.name) {
+                self.plan.add_impact(ImpactKind::ServiceStop, name, format!("service {name} stops {condition}"));
+            }
+        }
     }
 
     fn of_new_services(&mut self, old: Option<&VrrpTakeover>, new: &VrrpTakeover) {
