@@ -1,12 +1,14 @@
 //! The nodes of a cluster: their names in sentences, which are unknown, and whether their reports are simultaneous.
 
+use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
 
 use chrono::TimeDelta;
+use vrrpd_model::cluster::InstanceSettings;
 
 use super::finding::{Finding, FindingKind};
 use super::report::InstanceReport;
-use super::router::Obstacle;
+use super::router::{Obstacle, shorten};
 use super::view::{Contact, NodeView};
 
 /// How long states must overlap to count as simultaneous. This node's own status may be cached for half as long.
@@ -19,13 +21,20 @@ pub(super) type Member<'a> = (usize, &'a InstanceReport);
 pub(super) struct Cluster<'a> {
     views: &'a [NodeView],
     labels: Vec<String>,
+    /// For each node, the settings of each instance by its name.
+    settings: Vec<HashMap<&'a str, &'a InstanceSettings>>,
     /// Whether `views` come from a `nodes` line. Otherwise there may be any number of other nodes.
     is_listed: bool,
 }
 
 impl<'a> Cluster<'a> {
     pub(super) fn new(views: &'a [NodeView]) -> Self {
-        Self { views, labels: views.iter().map(|view| view.label(views)).collect(), is_listed: true }
+        let labels = views.iter().map(|view| view.label(views)).collect();
+        let settings = views.iter().map(|view| {
+            let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
+            instances.map(|one| (one.name.as_str(), one)).collect::<HashMap<_, _>>()
+        });
+        Self { views, labels, settings: settings.collect(), is_listed: true }
     }
 
     /// Creates the cluster of a node without a `nodes` line.
@@ -48,6 +57,29 @@ impl<'a> Cluster<'a> {
     /// Returns the source address of a member's adverts. Reports of 0.1.0 lack it, but it is usually the polled address.
     pub(super) fn source(&self, (node, instance): Member<'_>) -> IpAddr {
         instance.source.unwrap_or(self.views[node].address.ip())
+    }
+
+    pub(super) fn settings(&self, (node, instance): Member<'_>) -> Option<&'a InstanceSettings> {
+        self.settings[node].get(instance.name.as_str()).copied()
+    }
+
+    /// Describes the VIPs of `other` that are on no node while `master` is MASTER. Returns `None` if there are none, or
+    /// if either node marks the difference as intended.
+    pub(super) fn missing_vips(&self, master: Member<'_>, other: Member<'_>) -> Option<String> {
+        let allows = |(node, instance): Member<'_>| {
+            let report = self.views[node].report();
+            let blocks = report.and_then(|report| report.settings.allowed_lints.get("addresses-differ"));
+            blocks.is_some_and(|blocks| blocks.contains(&instance.name))
+        };
+        let (held, wanted) = (self.settings(master)?, self.settings(other)?);
+        if held.vips().eq(wanted.vips()) || allows(master) || allows(other) {
+            return None;
+        }
+        let held: BTreeSet<IpAddr> = held.vips().collect();
+        let missing: Vec<String> =
+            wanted.vips().filter(|vip| !held.contains(vip)).map(|vip| vip.to_string()).collect();
+        (!missing.is_empty())
+            .then(|| format!("the configuration of {} lacks {}", self.label(master.0), shorten(&missing)))
     }
 
     /// Whether every node has answered.

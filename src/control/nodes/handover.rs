@@ -5,9 +5,10 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_proto::takeover::services::ServiceState;
+use vrrpd_proto::vrrp::State;
 
 use super::assessment::Assessment;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Member};
 use super::holder::Holder;
 use super::report::{InstanceReport, escape};
 use super::router::{Obstacle, VirtualRouter};
@@ -71,7 +72,7 @@ impl PeerNames {
 pub enum Progress {
     /// The named node holds the VIPs and runs all services.
     Complete(String),
-    /// The takeover is complete, but the new master has the failures that the text describes.
+    /// The takeover is complete, but the new master has the failures or lacks the VIPs that the text describes.
     Failing(String),
     /// The new master may be a node that does not answer.
     Unknown,
@@ -94,7 +95,9 @@ impl HandoverQuery {
         let Some((local, report)) = local.and_then(|local| Some((local, views[local].report()?))) else {
             return HandoverAnswer::Unverified;
         };
-        let Assessment { routers, latent_splits, .. } = Assessment::of(views);
+        let Assessment { mut routers, latent_splits, .. } = Assessment::of(views);
+        let cluster = Cluster::new(views);
+        add_election_peers(&mut routers, &cluster, local);
         let own = routers.iter().filter(|router| router.instances[local].is_some());
         let mut ungrouped: HashMap<&str, _> = own.clone().map(|router| (router.name, router)).collect();
         let mut units = Vec::new();
@@ -105,7 +108,7 @@ impl HandoverQuery {
         let single = own.filter(|router| ungrouped.contains_key(router.name));
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
-        let handover = HandoverReview { cluster: Cluster::new(views), views, local };
+        let handover = HandoverReview { cluster, views, local };
         let (Self::Before { to, .. } | Self::After { to, .. }) = self;
         let target = to.as_deref().and_then(|name| find_node(views, name));
         match self {
@@ -121,6 +124,29 @@ impl HandoverQuery {
                 };
                 HandoverAnswer::Progress(moved.iter().map(progress).collect(), handover.names(peers))
             }
+        }
+    }
+}
+
+/// Adds to this node's virtual routers the instances that share no VIP with them, but have the same VRID and master.
+/// They take part in the same election, so they can win it.
+fn add_election_peers(routers: &mut [VirtualRouter<'_>], cluster: &Cluster<'_>, local: usize) {
+    let election = |member: Member<'_>| {
+        let master = if member.1.is(State::Master) { cluster.source(member) } else { member.1.master? };
+        Some((cluster.settings(member)?.vrid, master))
+    };
+    let mut unmatched = HashMap::new();
+    for router in routers.iter().filter(|router| router.instances[local].is_none()) {
+        for (node, instance) in router.members() {
+            if let Some(theirs) = election((node, instance)) {
+                unmatched.insert((node, theirs), instance);
+            }
+        }
+    }
+    for router in routers {
+        let Some(ours) = router.instances[local].and_then(|own| election((local, own))) else { continue };
+        for (node, instance) in router.instances.iter_mut().enumerate() {
+            *instance = instance.or_else(|| unmatched.get(&(node, ours)).copied());
         }
     }
 }
@@ -254,6 +280,8 @@ impl HandoverReview<'_> {
             let [node, target] = [node, target].map(|node| self.cluster.label(node));
             return Progress::Stuck(format!("{node} took over instead of {target}"));
         }
+        let own = router.instances[self.local];
+        let missing = own.and_then(|own| self.cluster.missing_vips((node, instance), (self.local, own)));
         let node = self.cluster.label(node);
         let service = instance.services.iter().find(|service| !service.is(ServiceState::Running));
         match (&instance.waits_for, service) {
@@ -269,7 +297,9 @@ impl HandoverReview<'_> {
             (None, None) if !instance.holds_vip => {
                 Progress::Stuck(format!("a VIP or route is missing on {node}"))
             }
-            (None, None) if instance.failing.is_empty() => Progress::Complete(node.to_owned()),
+            (None, None) if instance.failing.is_empty() => {
+                missing.map_or_else(|| Progress::Complete(node.to_owned()), Progress::Failing)
+            }
             (None, None) => {
                 let failing = instance.failing.iter().map(String::as_str).collect();
                 Progress::Failing(Obstacle::Failing(failing).describe(node))

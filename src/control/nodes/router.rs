@@ -4,8 +4,8 @@ use vrrpd_proto::vrrp::State;
 
 use super::report::InstanceReport;
 
-/// Limit on the failures that a sentence names for one node.
-const MAX_FAILURES_SHOWN: usize = 3;
+/// Limit on the failures or VIPs that a sentence names for one node.
+const MAX_ITEMS_SHOWN: usize = 3;
 
 /// The instances of all nodes that have the same VRID and VIPs.
 #[derive(Clone, Debug)]
@@ -83,9 +83,10 @@ impl<'a> Obstacle<'a> {
     }
 }
 
-fn shorten(failures: &[impl AsRef<str>]) -> String {
-    let shown: Vec<&str> = failures.iter().take(MAX_FAILURES_SHOWN).map(AsRef::as_ref).collect();
-    match failures.len() - shown.len() {
+/// Lists the first few of `items`, and counts the others.
+pub(super) fn shorten(items: &[impl AsRef<str>]) -> String {
+    let shown: Vec<&str> = items.iter().take(MAX_ITEMS_SHOWN).map(AsRef::as_ref).collect();
+    match items.len() - shown.len() {
         0 => shown.join(", "),
         more => format!("{} and {more} more", shown.join(", ")),
     }

@@ -69,7 +69,24 @@ impl<'a> Succession<'a> {
             let reason = format!("split brain: {} is also MASTER", self.cluster.label(node));
             return Forecast::Refused { reason, remedy: SPLIT_BRAIN_REMEDY };
         }
-        target.map_or_else(|| self.for_any_node(routers), |target| self.for_target(routers, target))
+        let forecast =
+            target.map_or_else(|| self.for_any_node(routers), |target| self.for_target(routers, target));
+        if matches!(forecast, Forecast::Refused { .. }) {
+            return forecast;
+        }
+        let refusal = |node: usize| routers.iter().find_map(|router| self.check_move(router, self.local, node));
+        self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
+    }
+
+    /// Returns a refusal if the configurations of the nodes `from` and `to`, one of which is this node, differ so that
+    /// moving `router` would interrupt its clients.
+    fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<Forecast> {
+        let missing = self.cluster.missing_vips((to, router.instances[to]?), (from, router.instances[from]?));
+        let difference = missing?;
+        Some(Forecast::Refused {
+            reason: format!("{} would take over, but {difference}", self.cluster.label(to)),
+            remedy: "Correct the difference and reload, or use --force to go ahead anyway",
+        })
     }
 
     fn for_any_node(&self, routers: &Routers<'_>) -> Forecast {

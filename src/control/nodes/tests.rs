@@ -462,3 +462,46 @@ fn a_vrid_mismatch_reports_the_missing_standby_once() {
         ["no_standby! web has no standby: no other node has an instance with the same VRID and VIP"]
     );
 }
+
+/// Returns a cluster that runs `web`, from the last octets of each node's VIPs and its state.
+fn with_vips(nodes: &[(&str, &str)]) -> Vec<NodeView> {
+    views(nodes.iter().enumerate().map(|(index, (octets, state))| {
+        let vips: Vec<String> = octets.split(' ').map(|octet| format!("192.0.2.{octet}")).collect();
+        Some(report(index + 1, &block(("web", 51, &vips.join(" ")), ""), state))
+    }))
+}
+
+#[test]
+fn a_handover_is_refused_if_the_next_master_lacks_a_vip() {
+    for (second, third, expected) in [
+        ("100", "100 101", "web: lb2 would take over, but the configuration of lb2 lacks 192.0.2.101\n"),
+        ("102", "100 101", "lb2 lacks 192.0.2.100, 192.0.2.101\n"),
+        ("101 100", "100", "Verified"),
+        ("100 101 102", "103", "Verified"),
+    ] {
+        let views = with_vips(&[("100 101", "master"), (second, "backup +from1"), (third, "backup +from1")]);
+        for to in [None, Some("lb2")] {
+            let text = before(&views, &[], to, false);
+            assert!(text.contains(expected), "{second}, {third}: {text}");
+        }
+    }
+    let on_another_link = with_vips(&[("100", "master"), ("102", "backup +from9")]);
+    assert_eq!(before(&on_another_link, &[], None, false), "Unverified");
+}
+
+#[test]
+fn a_comment_allows_a_handover_to_a_node_with_fewer_vips() {
+    let mut views = with_vips(&[("100 101", "master"), ("100", "backup +from1")]);
+    edit_local(&mut views[0].contact, |report| {
+        report.settings.allowed_lints.insert("addresses-differ".to_owned(), ["web".to_owned()].into());
+    });
+    assert_eq!(before(&views, &[], None, false), "Verified");
+}
+
+#[test]
+fn a_forced_handover_names_the_vips_that_it_has_dropped() {
+    let query = HandoverQuery::After { moved: vec!["web".to_owned()], to: None, peers: Vec::new() };
+    let views = with_vips(&[("100 101", "backup +from2"), ("100", "master")]);
+    let progress = format!("{:?}", query.answer(&views));
+    assert!(progress.contains("Failing(\"the configuration of lb2 lacks 192.0.2.101"), "{progress}");
+}
