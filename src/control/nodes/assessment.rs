@@ -13,6 +13,10 @@ use super::verdict::{SharedVip, assess};
 use super::view::NodeView;
 use crate::api::VipStatus;
 
+/// The differences that would let two nodes both be MASTER. The key is the name of the virtual router, and the node that
+/// differs from this one, or `None` if two other electable nodes differ.
+pub(super) type LatentSplits<'a> = HashMap<(&'a str, Option<usize>), String>;
+
 /// The virtual routers of a cluster and what is wrong with them.
 #[derive(Debug)]
 pub struct Assessment<'a> {
@@ -22,8 +26,7 @@ pub struct Assessment<'a> {
     pub vips: Vec<VipStatus>,
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
-    /// By the name of a virtual router, a difference that would let two other nodes both become its master.
-    pub(super) latent_splits: HashMap<&'a str, String>,
+    pub(super) latent_splits: LatentSplits<'a>,
 }
 
 impl<'a> Assessment<'a> {
@@ -79,12 +82,14 @@ impl<'a> Assessment<'a> {
                 let router = position.map(|position| &table.routers[position]);
                 let Some(finding) = drift::finding(&cluster, found, nodes, router) else { continue };
                 if let (Effect::SplitBrain, Some(router), (node, Some(other))) = (found.effect, router, nodes)
-                    && [node, other].into_iter().all(|node| {
-                        !cluster.is_local(node)
-                            && router.instances[node].is_some_and(InstanceReport::is_electable)
-                    })
                 {
-                    latent_splits.entry(router.name).or_insert_with(|| finding.text.clone());
+                    let is_electable =
+                        |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
+                    let peer =
+                        if cluster.is_local(node) { Some(other) } else { cluster.is_local(other).then_some(node) };
+                    if peer.is_some() || (is_electable(node) && is_electable(other)) {
+                        latent_splits.entry((router.name, peer)).or_insert_with(|| finding.text.clone());
+                    }
                 }
                 findings.push(finding);
             }

@@ -1,9 +1,10 @@
 //! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use vrrpd_proto::vrrp::State;
 
+use super::assessment::LatentSplits;
 use super::cluster::Cluster;
 use super::report::InstanceReport;
 use super::router::{Obstacle, VirtualRouter};
@@ -37,8 +38,7 @@ pub(super) struct Succession<'a> {
     release: bool,
     /// The instances with `nopreempt`, each as the index of its node and its name.
     nopreempt: HashSet<(usize, &'a str)>,
-    /// By the name of a virtual router, a difference that would let two other nodes both become its master.
-    latent_splits: HashMap<&'a str, String>,
+    latent_splits: LatentSplits<'a>,
 }
 
 impl<'a> Succession<'a> {
@@ -46,7 +46,7 @@ impl<'a> Succession<'a> {
         views: &'a [NodeView],
         local: usize,
         release: bool,
-        latent_splits: HashMap<&'a str, String>,
+        latent_splits: LatentSplits<'a>,
     ) -> Self {
         let mut nopreempt = HashSet::new();
         for (node, view) in views.iter().enumerate() {
@@ -58,7 +58,7 @@ impl<'a> Succession<'a> {
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
     pub(super) fn forecast(&self, routers: &Routers<'_>, target: Option<usize>) -> Forecast {
-        if let Some(difference) = routers.iter().find_map(|router| self.latent_splits.get(router.name)) {
+        if let Some(difference) = routers.iter().find_map(|router| self.latent_splits.get(&(router.name, None)).cloned()) {
             return Forecast::Refused {
                 reason: format!("two nodes could take over, because {difference}"),
                 remedy: "Correct their configurations, or put one of them into maintenance",
@@ -82,7 +82,8 @@ impl<'a> Succession<'a> {
     /// moving `router` would interrupt its clients.
     fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<Forecast> {
         let missing = self.cluster.missing_vips((to, router.instances[to]?), (from, router.instances[from]?));
-        let difference = missing?;
+        let peer = if from == self.local { to } else { from };
+        let difference = missing.or_else(|| self.latent_splits.get(&(router.name, Some(peer))).cloned())?;
         Some(Forecast::Refused {
             reason: format!("{} would take over, but {difference}", self.cluster.label(to)),
             remedy: "Correct the difference and reload, or use --force to go ahead anyway",

@@ -505,3 +505,18 @@ fn a_forced_handover_names_the_vips_that_it_has_dropped() {
     let progress = format!("{:?}", query.answer(&views));
     assert!(progress.contains("Failing(\"the configuration of lb2 lacks 192.0.2.101"), "{progress}");
 }
+
+#[test]
+fn a_handover_is_refused_if_the_next_master_sends_no_adverts_to_this_node() {
+    let unicast = |own: u8, peer: u8| {
+        block(WEB, &format!("unicast_src_ip 10.0.0.{own}\nunicast_peer {{\n10.0.0.{peer}\n}}"))
+    };
+    // In the last case, the master's adverts evidently pass through NAT.
+    for (ours, theirs, expected) in
+        [(2, 11, "lb2 sends no adverts to lb1"), (2, 1, "Verified"), (12, 11, "Verified")]
+    {
+        let reports = [report(1, &unicast(1, ours), "master"), report(2, &unicast(2, theirs), "backup")];
+        let text = before(&views(reports.map(Some)), &[], None, false);
+        assert!(text.contains(expected), "{ours}, {theirs}: {text}");
+    }
+}
