@@ -29,7 +29,7 @@ pub enum FindingKind {
     NoMaster,
     /// A check has been failing on the master, and no failover has followed.
     ServiceDown,
-    /// Something else that the master tracks is failing, or a failover may still follow.
+    /// Something else that the master tracks is failing, a failover may still follow, or only backups have a VIP.
     MasterFailing,
     /// No other node could take over from the master.
     NoStandby,

@@ -63,6 +63,9 @@ pub struct InstanceReport {
     /// The source address of the other router whose adverts the instance receives.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub master: Option<IpAddr>,
+    /// Whether the adverts of `master` list none of the instance's VIPs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub master_lacks_vips: bool,
     /// Whether the instance can receive adverts, none arrive, and it does not hold the VIPs either.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_master: bool,

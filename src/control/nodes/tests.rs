@@ -48,6 +48,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         master: words
             .iter()
             .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
+        master_lacks_vips: words.contains(&"+other_vips"),
         no_master: words.contains(&"+silence"),
         second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
         service_down: words.contains(&"+lasting"),
@@ -150,6 +151,9 @@ fn the_verdict_combines_reports_and_adverts() {
         ("backup +from2, backup +0.1.0 +waits", "no_master CRITICAL "),
         ("backup +from9, backup +0.1.0 +waits", "served OK 192.0.2.9"),
         // Without `nodes`.
+        ("backup +from2", "served OK 192.0.2.2"),
+        ("backup +from2 +other_vips", "no_master CRITICAL "),
+        ("backup maintenance +from2 +other_vips", "master_failing WARNING "),
         ("master", "standby_unknown OK lb1"),
         ("backup", "unknown OK "),
         ("fault a +from2", "standby_unknown OK 192.0.2.2"),
@@ -518,5 +522,20 @@ fn a_handover_is_refused_if_the_next_master_sends_no_adverts_to_this_node() {
         let reports = [report(1, &unicast(1, ours), "master"), report(2, &unicast(2, theirs), "backup")];
         let text = before(&views(reports.map(Some)), &[], None, false);
         assert!(text.contains(expected), "{ours}, {theirs}: {text}");
+    }
+}
+
+#[test]
+fn vips_that_the_master_lacks_are_not_reported_as_served() {
+    for (own, masters, expected) in [
+        (("100", "backup +from2 +other_vips"), "10", "CRITICAL web is on no node: 192.0.2.2 is MASTER"),
+        (("100 101", "backup +from2"), "100", "WARNING web is only partly served by lb2"),
+        (("100", "backup +from2"), "100 101", "OK web is served by lb2"),
+        // The master has just been corrected.
+        (("100", "backup +from2 +other_vips"), "100", "OK web is served by lb2"),
+    ] {
+        let vip = Assessment::of(&with_vips(&[own, (masters, "master")])).vips.remove(0);
+        let text = format!("{} {}", vip.severity.label(), vip.message);
+        assert!(text.starts_with(expected), "{own:?}: {text}");
     }
 }

@@ -1,5 +1,7 @@
 //! Gives the verdict on the VIPs of one virtual router, with the findings that explain it. Every view shows this verdict.
 
+use std::net::IpAddr;
+
 use vrrpd_proto::doctor::quote;
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::State;
@@ -55,9 +57,12 @@ pub(super) fn assess(
     match (Holder::of(router, cluster), shared) {
         (Holder::Node(member), _) | (_, Some(&SharedVip::HeldBy(member))) => {
             builder.check_master(member);
+            if shared.is_none() {
+                builder.check_vips(member);
+            }
             builder.check_standbys(cluster.label(member.0), Some(member));
         }
-        (Holder::Address(address), _) => builder.check_standbys(&address.to_string(), None),
+        (Holder::Address(address), _) => builder.check_advertiser(address),
         (Holder::None, _) => builder.no_master(),
         (Holder::Unknown, _) => builder.unknown(),
     }
@@ -121,6 +126,38 @@ impl<'a> VerdictBuilder<'a> {
                 self.finding(kind, [node], &text),
                 master.service_down.then(remedy),
             );
+        }
+    }
+
+    /// Reports the VIPs that only backups have. That is no outage if they are being added, backups first.
+    fn check_vips(&mut self, master: Member<'_>) {
+        let missing = self.router.members().find_map(|other| self.cluster.missing_vips(master, other));
+        if let Some(missing) = missing {
+            let text = format!("is only partly served by {}: {missing}", self.cluster.label(master.0));
+            let finding = self.finding(FindingKind::MasterFailing, [master.0], &text);
+            self.add(VipVerdict::MasterFailing, finding, None);
+        }
+    }
+
+    /// Judges a master that is known only from its adverts, which come from `address`.
+    fn check_advertiser(&mut self, address: IpAddr) {
+        let router = self.router;
+        let unserved: Vec<Member<'_>> =
+            router.members().filter(|(_, one)| one.master == Some(address) && one.master_lacks_vips).collect();
+        if unserved.is_empty() {
+            return self.check_standbys(&address.to_string(), None);
+        }
+        let nodes = unserved.iter().map(|(node, _)| *node);
+        let text = format!("is on no node: {address} is MASTER, but advertises none of its VIPs");
+        // A node in maintenance may be the first to have been renumbered.
+        if unserved.iter().all(|(_, one)| one.maintenance) {
+            self.add(VipVerdict::MasterFailing, self.finding(FindingKind::MasterFailing, nodes, &text), None);
+        } else {
+            let remedy = format!(
+                "Give all nodes the same `virtual_ipaddress` and reload. If {address} belongs to another cluster, \
+                 change the `virtual_router_id` of one cluster instead."
+            );
+            self.add(VipVerdict::NoMaster, self.finding(FindingKind::NoMaster, nodes, &text), Some(remedy));
         }
     }
 

@@ -9,7 +9,7 @@ use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
-use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, State};
+use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
@@ -79,6 +79,7 @@ pub(crate) fn node_report<'a>(
                 .any(|(_, one)| matches!(one, Conflict::AdvertsBlocked(..))),
             source: status.source,
             master: master.filter(|_| !is_master),
+            master_lacks_vips: described.vips().next().is_some() && follows_other_vips(status),
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
             service_down: service_down.contains(name)
@@ -117,6 +118,12 @@ fn other_master(status: &InstanceStatus) -> Option<IpAddr> {
         Adverts::From(address, _) => Some(address),
         Adverts::Absent | Adverts::Unknown => other_holders(status).find_map(Conflict::router),
     }
+}
+
+/// Whether the instance accepts the adverts of a master with which it has no VIP in common.
+fn follows_other_vips(status: &InstanceStatus) -> bool {
+    let Adverts::From(master, _) = status.adverts else { return false };
+    status.conflicts.iter().any(|(_, one)| *one == Conflict::Disagreement(master, Difference::Addresses))
 }
 
 /// Returns the conflicts that show a VIP on another host.

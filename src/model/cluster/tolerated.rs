@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use super::inconsistency::{Inconsistency, list};
 use super::routers::Router;
-use super::settings::Node;
+use super::settings::{InstanceSettings, Node};
 use super::{leases, split_brain};
 use crate::text::seconds;
 use crate::units::Version;
@@ -22,14 +22,18 @@ pub(super) fn shared_vrid(nodes: &[Node<'_>], routers: &[Router<'_>], found: &mu
     let Some(earliest) = multicast_routers.next() else { return };
     let Some(&(first, one)) = earliest.members().first() else { return };
     let rivals = multicast_routers.filter(|router| !router.shares_node_with(earliest));
+    let vips = |instance: &InstanceSettings| {
+        let listed = list(instance.vips().take(MAX_LISTED_VIPS));
+        if listed.is_empty() { "no VIP".to_owned() } else { listed }
+    };
     for &rival @ (node, other) in rivals.filter_map(|router| router.members().first()).take(MAX_RIVALS) {
         let text = format!(
             "VRID {} is used for {} on {} and for {} on {}, so on one LAN only one of them is MASTER; use separate \
              VRIDs, or the same VIPs",
             one.vrid,
-            list(one.vips().take(MAX_LISTED_VIPS)),
+            vips(one),
             nodes[first].name,
-            list(other.vips().take(MAX_LISTED_VIPS)),
+            vips(other),
             nodes[node].name
         );
         found.push(Inconsistency::of_instance(rival, first, "number-shared", "virtual_router_id", text));
