@@ -46,7 +46,8 @@ pub(in crate::cli) enum CommandArgs {
     /// reloads, restarts and reboots. The command is undone and the exit status is 1 if no node takes over, if the new master's
     /// priority indicates failing health checks, or if a service fails to stop here or to start there.
     ///
-    /// `off` lets the instances take part in elections again.
+    /// `off` lets the instances take part in elections again. With `nodes`, it needs --force if that would cause a split
+    /// brain or drop a VIP.
     Maintenance {
         /// Whether to enter or leave maintenance
         #[arg(value_name = "MODE")]

@@ -101,7 +101,8 @@ pub enum ControlCommand {
         /// Release the VIPs immediately, without waiting for another node to advertise.
         #[serde(default)]
         release: bool,
-        /// Enter maintenance even if no other node takes over, or its checks seem to be failing.
+        /// Enter maintenance even if no other node takes over, or its checks seem to be failing. Leave it without
+        /// checking the other nodes.
         #[serde(default)]
         force: bool,
     },
@@ -167,8 +168,8 @@ impl ControlCommand {
             Self::Maintenance { reason, .. } if reason.len() > MAX_REASON_LEN => {
                 return Err(InvalidCommand::ReasonTooLong(MAX_REASON_LEN));
             }
-            Self::Maintenance { on: false, reason, lasts, until_boot, release, force, .. }
-                if !reason.is_empty() || lasts.is_some() || *until_boot || *release || *force =>
+            Self::Maintenance { on: false, reason, lasts, until_boot, release, .. }
+                if !reason.is_empty() || lasts.is_some() || *until_boot || *release =>
             {
                 return Err(InvalidCommand::MaintenanceOffWithOptions);
             }
@@ -311,7 +312,7 @@ pub enum InvalidCommand {
     ToWithOptions,
     #[error("--reason must not be longer than {0} bytes")]
     ReasonTooLong(usize),
-    #[error("`maintenance off` cannot be combined with --reason, --for, --until-boot, --release or --force")]
+    #[error("`maintenance off` cannot be combined with --reason, --for, --until-boot or --release")]
     MaintenanceOffWithOptions,
     #[error("--for cannot be combined with --until-boot")]
     DurationAndUntilBoot,

@@ -39,6 +39,11 @@ pub enum HandoverQuery {
         /// The source addresses of adverts whose nodes the reply must name.
         peers: Vec<IpAddr>,
     },
+    /// Whether this node can leave maintenance without interrupting the master's clients.
+    Rejoin {
+        /// The instances and sync groups. An empty list means all.
+        names: Vec<String>,
+    },
 }
 
 /// The answer to a [`HandoverQuery`].
@@ -109,9 +114,17 @@ impl HandoverQuery {
         units.extend(single.map(|router| Unit { name: router.name, routers: vec![router] }));
 
         let handover = HandoverReview { cluster, views, local };
-        let (Self::Before { to, .. } | Self::After { to, .. }) = self;
-        let target = to.as_deref().and_then(|name| find_node(views, name));
+        let target = match self {
+            Self::Before { to, .. } | Self::After { to, .. } => {
+                to.as_deref().and_then(|name| find_node(views, name))
+            }
+            Self::Rejoin { .. } => None,
+        };
         match self {
+            Self::Rejoin { names } => {
+                let succession = Succession::new(views, local, false, latent_splits);
+                conclude(&select(&units, names), false, |unit| succession.forecast_rejoin(&unit.routers))
+            }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
             Self::Before { names, release, .. } => {
                 handover.check(&units, names, target, &Succession::new(views, local, *release, latent_splits))
@@ -126,6 +139,41 @@ impl HandoverQuery {
             }
         }
     }
+}
+
+/// Returns the units that `names` select. An empty list selects all.
+fn select<'a>(units: &'a [Unit<'a>], names: &[String]) -> Vec<&'a Unit<'a>> {
+    let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
+    let is_named = |unit: &&Unit<'_>| {
+        names.is_empty()
+            || names.contains(unit.name)
+            || unit.routers.iter().any(|one| names.contains(one.name))
+    };
+    units.iter().filter(is_named).collect()
+}
+
+/// Combines the forecasts for `units`. One refusal stops the whole command.
+fn conclude(units: &[&Unit<'_>], mut is_verified: bool, forecast: impl Fn(&Unit<'_>) -> Forecast) -> HandoverAnswer {
+    let (mut lines, mut first_remedy) = (Vec::new(), None);
+    for unit in units {
+        match forecast(unit) {
+            Forecast::Standby => {}
+            Forecast::Unknown => is_verified = false,
+            Forecast::Refused { reason, remedy } => {
+                lines.push(format!("{}: {reason}", unit.name));
+                first_remedy.get_or_insert(remedy);
+            }
+        }
+    }
+    let Some(remedy) = first_remedy else {
+        return if is_verified { HandoverAnswer::Verified } else { HandoverAnswer::Unverified };
+    };
+    if let more @ 1.. = lines.len().saturating_sub(MAX_REFUSALS_SHOWN) {
+        lines.truncate(MAX_REFUSALS_SHOWN);
+        lines.push(format!("and {more} more"));
+    }
+    lines.push(format!("Nothing was changed. {remedy}."));
+    HandoverAnswer::Refused(lines.join("\n"))
 }
 
 /// Adds to this node's virtual routers the instances that share no VIP with them, but have the same VRID and master.
@@ -181,36 +229,11 @@ impl HandoverReview<'_> {
         target: Option<usize>,
         succession: &Succession<'_>,
     ) -> HandoverAnswer {
-        let names: HashSet<String> = names.iter().map(|name| escape(name)).collect();
-        let is_named = |unit: &&Unit<'_>| {
-            names.is_empty()
-                || names.contains(unit.name)
-                || unit.routers.iter().any(|one| names.contains(one.name))
-        };
-        let is_held = |unit: &&Unit<'_>| unit.routers.iter().any(|router| self.is_held_here(router));
-        let moved: Vec<&Unit<'_>> = units.iter().filter(is_named).filter(is_held).collect();
+        let mut moved = select(units, names);
+        moved.retain(|unit| unit.routers.iter().any(|router| self.is_held_here(router)));
         // `--to` runs only if it is verified, and the VRRP process has the best reply if there is nothing to move.
-        let mut is_verified = !moved.is_empty() || target.is_some();
-        let (mut lines, mut first_remedy) = (Vec::new(), None);
-        for unit in moved {
-            match succession.forecast(&unit.routers, target) {
-                Forecast::Standby => {}
-                Forecast::Unknown => is_verified = false,
-                Forecast::Refused { reason, remedy } => {
-                    lines.push(format!("{}: {reason}", unit.name));
-                    first_remedy.get_or_insert(remedy);
-                }
-            }
-        }
-        let Some(remedy) = first_remedy else {
-            return if is_verified { HandoverAnswer::Verified } else { HandoverAnswer::Unverified };
-        };
-        if let more @ 1.. = lines.len().saturating_sub(MAX_REFUSALS_SHOWN) {
-            lines.truncate(MAX_REFUSALS_SHOWN);
-            lines.push(format!("and {more} more"));
-        }
-        lines.push(format!("Nothing was changed. {remedy}."));
-        HandoverAnswer::Refused(lines.join("\n"))
+        let is_verified = !moved.is_empty() || target.is_some();
+        conclude(&moved, is_verified, |unit| succession.forecast(&unit.routers, target))
     }
 
     fn is_held_here(&self, router: &VirtualRouter<'_>) -> bool {

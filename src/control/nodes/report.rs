@@ -66,6 +66,9 @@ pub struct InstanceReport {
     /// Whether the adverts of `master` list none of the instance's VIPs.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub master_lacks_vips: bool,
+    /// Whether the instance rejects the adverts of `master`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rejects_master: bool,
     /// Whether the instance can receive adverts, none arrive, and it does not hold the VIPs either.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub no_master: bool,

@@ -78,6 +78,25 @@ impl<'a> Succession<'a> {
         self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
     }
 
+    /// Judges the end of this node's maintenance. It is never refused unless another node reports that it is MASTER.
+    pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>) -> Forecast {
+        let refusal = routers.iter().find_map(|router| {
+            let own = router.instances[self.local].filter(|own| own.maintenance)?;
+            let (node, master) = router.masters().find(|(node, _)| *node != self.local)?;
+            if own.no_master || own.rejects_master {
+                let verb = if own.rejects_master { "rejects" } else { "does not receive" };
+                let master = self.cluster.label(node);
+                return Some(Forecast::Refused {
+                    reason: format!("{master} is MASTER, but this node {verb} its adverts and would become MASTER too"),
+                    remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+                });
+            }
+            let refusal = self.check_move(router, node, self.local)?;
+            (own.priority > master.priority && self.preempts(routers, self.local)).then_some(refusal)
+        });
+        refusal.unwrap_or(Forecast::Unknown)
+    }
+
     /// Returns a refusal if the configurations of the nodes `from` and `to`, one of which is this node, differ so that
     /// moving `router` would interrupt its clients.
     fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<Forecast> {

@@ -49,6 +49,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
             .iter()
             .find_map(|word| Some([192, 0, 2, word.strip_prefix("+from")?.parse().unwrap()].into())),
         master_lacks_vips: words.contains(&"+other_vips"),
+        rejects_master: words.contains(&"+rejects"),
         no_master: words.contains(&"+silence"),
         second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
         service_down: words.contains(&"+lasting"),
@@ -537,5 +538,27 @@ fn vips_that_the_master_lacks_are_not_reported_as_served() {
         let vip = Assessment::of(&with_vips(&[own, (masters, "master")])).vips.remove(0);
         let text = format!("{} {}", vip.severity.label(), vip.message);
         assert!(text.starts_with(expected), "{own:?}: {text}");
+    }
+}
+
+#[test]
+fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip() {
+    let preempting = with_vips(&[("100", "backup maintenance +from2"), ("100 101", "master")]);
+    let mut following = preempting.clone();
+    edit_local(&mut following[0].contact, |report| report.instances[0].priority = 1);
+    for (views, expected) in [
+        (cluster("backup maintenance +silence, master"), "lb2 is MASTER, but this node does not receive"),
+        (cluster("backup maintenance +from2 +rejects, master"), "this node rejects its adverts"),
+        (preempting, "lb1 would take over, but the configuration of lb1 lacks 192.0.2.101"),
+        (with_vips(&[("10", "backup maintenance +from2"), ("100", "master")]), "lb1 lacks 192.0.2.100"),
+        (following, "Unverified"),
+        (cluster("backup maintenance +from2, master"), "Unverified"),
+        (cluster("backup maintenance, master"), "Unverified"),
+        (cluster("backup maintenance +silence, fault a"), "Unverified"),
+        (cluster("backup maintenance +silence, ?"), "Unverified"),
+        (cluster("fault a +silence, master"), "Unverified"),
+    ] {
+        let text = format!("{:?}", HandoverQuery::Rejoin { names: Vec::new() }.answer(&views));
+        assert!(text.contains(expected), "{expected}: {text}");
     }
 }

@@ -206,7 +206,7 @@ impl<'a> VerdictBuilder<'a> {
         let known = obstacles.iter().map(|(node, obstacle)| {
             let mut text = obstacle.describe(self.cluster.label(*node));
             if self.router.instances[*node].is_some_and(|one| one.no_master && one.maintenance) {
-                text += " and receives no adverts from the master";
+                text += " and receives no adverts from the master, so run `vrrpd doctor` there first";
             }
             (*node, text, *obstacle == Obstacle::Maintenance)
         });

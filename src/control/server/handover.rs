@@ -8,10 +8,18 @@ use super::poll::Needs;
 use super::service::ControlService;
 use crate::nodes::{HandoverAnswer, HandoverQuery, NodeView, ReloadQuery};
 
-/// Answers `query` from the reports of all nodes. It polls them first, unless only their names are needed.
+/// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
 pub async fn answer_handover_query(service: &ControlService, query: &HandoverQuery) -> HandoverAnswer {
     if matches!(query, HandoverQuery::After { moved, .. } if moved.is_empty()) {
         return query.answer(&service.cache().node_views());
+    }
+    if matches!(query, HandoverQuery::Rejoin { .. }) {
+        // Leaving maintenance may end an outage, so it waits for the other nodes only to confirm a refusal.
+        service.refresh(Needs::Instances, Duration::ZERO).await;
+        let answer = query.answer(&service.cache().node_views());
+        if !matches!(answer, HandoverAnswer::Refused(_)) {
+            return answer;
+        }
     }
     fresh_views(service).await.map_or(HandoverAnswer::Unverified, |views| query.answer(&views))
 }

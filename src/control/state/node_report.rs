@@ -80,6 +80,7 @@ pub(crate) fn node_report<'a>(
             source: status.source,
             master: master.filter(|_| !is_master),
             master_lacks_vips: described.vips().next().is_some() && follows_other_vips(status),
+            rejects_master: !is_master && master.is_some() && !matches!(status.adverts, Adverts::From(..)),
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
             service_down: service_down.contains(name)

@@ -108,6 +108,7 @@ impl Commands {
         Received { command, by, connection }: Received,
     ) -> Option<Request> {
         let to = if let ControlCommand::Switchover { to, .. } = &command { to.clone() } else { None };
+        let is_forced = matches!(command, ControlCommand::Maintenance { force: true, .. });
         let (names, action, info) = match command {
             ControlCommand::Upgrade {} => return Some(Request::Upgrade { id, by, connection }),
             ControlCommand::Reload { force, dry_run: true } => return Some(Request::Preview { id, force }),
@@ -149,7 +150,7 @@ impl Commands {
             }
         };
         let command = OperatorCommand { id, names, action, info: Arc::new(info) };
-        let step = self.peer_checks.before(command, to)?;
+        let step = if is_forced { Step::Execute(command) } else { self.peer_checks.before(command, to)? };
         self.take_step(step)
     }
 

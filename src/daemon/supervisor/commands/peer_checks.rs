@@ -81,13 +81,14 @@ impl PeerChecks {
         !self.checks.is_empty()
     }
 
-    /// Holds a command back if it moves VIPs without `--force`. Otherwise returns its next step. `to` is the value of
-    /// `--to`.
+    /// Holds a command back if it ends a maintenance, or moves VIPs without `--force`. Otherwise returns its next step.
+    /// `to` is the value of `--to`.
     pub(super) fn before(&mut self, command: OperatorCommand, to: Option<String>) -> Option<Step> {
         if !self.is_enabled && to.is_some() {
             return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
-        if !self.is_enabled || verified(command.action).is_none() {
+        let is_checked = command.action == OperatorAction::LeaveMaintenance || verified(command.action).is_some();
+        if !self.is_enabled || !is_checked {
             return Some(Step::Execute(command));
         }
         self.targets.extend(to.map(|node| (command.id, node)));
@@ -203,6 +204,9 @@ impl PeerChecks {
 impl Stage {
     fn query(&self, to: Option<String>) -> HandoverQuery {
         match self {
+            Self::Before(OperatorCommand { names, action: OperatorAction::LeaveMaintenance, .. }) => {
+                HandoverQuery::Rejoin { names: names.clone() }
+            }
             Self::Before(OperatorCommand { names, action, .. }) => {
                 let release =
                     matches!(verified(*action), Some(OperatorAction::VerifiedHandover { release: true, .. }));
@@ -268,6 +272,21 @@ mod tests {
         assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Before { .. })));
         assert_eq!(next(&mut checks, &mut now), Step::Execute(switchover()));
         assert!(!checks.is_busy());
+    }
+
+    #[test]
+    fn a_maintenance_ends_unless_the_control_process_refuses() {
+        let leave = || command(OperatorAction::LeaveMaintenance);
+        for (answer, expected) in [
+            (HandoverAnswer::Unverified, Step::Execute(leave())),
+            (HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+        ] {
+            let (mut checks, mut now) = (enabled(), Instant::now());
+            assert_eq!(checks.before(leave(), None), None);
+            assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Rejoin { .. })));
+            checks.record(1, answer);
+            assert_eq!(next(&mut checks, &mut now), expected);
+        }
     }
 
     #[test]
