@@ -88,6 +88,15 @@ pub static ALL: &[Lint] = &[
               allow this lint.",
     },
     Lint {
+        code: "fencing-differs",
+        title: "nodes have different `fence` blocks",
+        why: "A node without `fence` blocks starts the services while a crashed master still runs them. Each node \
+              tests only its own block, so a wrong block for a peer fails when it is needed. Running nodes compare \
+              the agent, address and plug; only `check --cluster` also compares the credentials.",
+        example: "a.conf: fence a { params { plug 1 } ... }\nb.conf: fence a { params { plug 7 } ... }",
+        remedy: "Use the same `fence` blocks on every node. `action`, `timeout` and `delay` may differ.",
+    },
+    Lint {
         code: "groups-differ",
         title: "nodes have different sync groups",
         why: "Instances that fail over together on one node fail over separately on another, so a gateway's inside \
@@ -241,6 +250,14 @@ pub static ALL: &[Lint] = &[
         why: "After a failover, clients reach different real servers, or none.",
         example: "a.conf: virtual_server 10.0.0.100 80 { ... }\nb.conf: none",
         remedy: "Define the same virtual servers on every node, for example with a shared `include` file.",
+    },
+    Lint {
+        code: "services-differ",
+        title: "nodes list different services",
+        why: "A service that only one node lists runs nowhere while another node is MASTER. Only the names are \
+              compared.",
+        example: "a.conf: services { db app }\nb.conf: services { db }",
+        remedy: "List the same services on every node.",
     },
     Lint {
         code: "services-with-preemption",

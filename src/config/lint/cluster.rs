@@ -1,7 +1,7 @@
 //! Turns the inconsistencies between the configurations of several nodes into lints.
 
 use vrrpd_host::Offline;
-use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, Node, NodeSettings};
+use vrrpd_model::cluster::{Comparison, Effect, Inconsistency, Node, NodeSettings, TakeoverSettings};
 use vrrpd_model::config::{Authentication, Model};
 
 use super::{Finding, Member};
@@ -33,6 +33,7 @@ pub fn lint_cluster(nodes: &[Member<'_>]) -> Cluster {
 
 fn settings_with_secrets(model: &Model) -> NodeSettings {
     let mut settings = NodeSettings::of(model);
+    settings.takeovers = Some(model.takeovers.iter().map(TakeoverSettings::with_secrets).collect());
     for (compared, instance) in settings.instances.iter_mut().zip(&model.instances) {
         compared.secrets = instance.authentication.clone();
         if let Authentication::Hmac(hmac) = &mut compared.secrets {

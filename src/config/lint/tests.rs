@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::fs;
 
+use vrrpd_model::cluster::{Comparison, Node, NodeSettings};
+
 use super::*;
 use crate::{ProblemKind, Request, read};
 
@@ -53,6 +55,44 @@ fn a_node_that_does_not_share_the_lease_is_named() {
         let findings = lint_cluster(&models.each_ref().map(|model| Member { name: "node", model })).findings;
         let nodes = findings.iter().filter(|(_, found)| found.code == "lease-differs").map(|(node, _)| *node);
         assert_eq!(Vec::from_iter(nodes), expected.as_slice(), "{files:?}");
+    }
+}
+
+#[test]
+fn services_and_fence_blocks_are_compared_without_reporting_credentials() {
+    let fence = |node: &str| {
+        format!("\nfence {node} {{\n agent fence_x\n params {{\n plug {node}\n password one\n delay 1\n }}\n}}")
+    };
+    let (two, third) = (fence("x") + &fence("y"), fence("z"));
+    let all = format!("{two}{third}");
+    let first = instance("a", 1, VIP) + &takeover("a", &format!("{LEASE}{all}"));
+    let cases: [(&str, &str, &[&str]); 7] = [
+        ("delay 1", "delay 5", &[]),
+        ("fence_x", "/sbin/fence_x", &[]),
+        (&all, "", &["fencing-differs"]),
+        (&third, "", &["fencing-differs"]),
+        ("plug x", "plug w", &["fencing-differs"]),
+        ("password one", "password two", &["fencing-differs"]),
+        (" fs", " db", &["services-differ", "services-differ"]),
+    ];
+    let differences = |settings: &[NodeSettings; 2]| -> Vec<&'static str> {
+        let comparison = Comparison::new(&settings.each_ref().map(|settings| Node { name: "", settings }));
+        comparison.inconsistencies().iter().map(|one| one.code).filter(|code| code.contains("differ")).collect()
+    };
+    for (old, new, expected) in cases {
+        let models = [model(&first), model(&first.replace(old, new))];
+        let findings = lint_cluster(&models.each_ref().map(|model| Member { name: "node", model })).findings;
+        let codes = findings.iter().map(|(_, found)| found.code).filter(|code| code.contains("differ"));
+        assert_eq!(Vec::from_iter(codes), expected, "{old}");
+
+        let mut reported = models.each_ref().map(NodeSettings::of);
+        if old == "password one" {
+            assert_eq!(reported[0], reported[1]);
+        } else {
+            assert_eq!(differences(&reported), expected, "{old}");
+        }
+        reported[1].takeovers = None;
+        assert_eq!(differences(&reported), [""; 0], "an older version is not compared");
     }
 }
 
@@ -210,11 +250,13 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let elsewhere = [
         "checks-differ",
         "checksum-differs",
+        "fencing-differs",
         "lease-differs",
         "multicast-differs",
         "nodes-differ",
         "nothing-to-run",
         "readable-password",
+        "services-differ",
         "ttl-rejected",
         "unusable-regex",
         "vrid-differs",

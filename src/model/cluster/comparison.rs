@@ -7,7 +7,7 @@ use super::inconsistency::{Effect, Inconsistency};
 use super::routers::{self, ContestedVip, NodeInstance, Router};
 use super::settings::Node;
 use super::split_brain::{self, Mismatch, Side};
-use super::{allowed, checks, election, leases, node_wide, tolerated};
+use super::{allowed, checks, election, leases, node_wide, takeovers, tolerated};
 
 /// The virtual routers of a cluster, and the inconsistencies between its nodes.
 #[derive(Debug)]
@@ -44,6 +44,7 @@ impl<'s> Comparison<'s> {
                 election::check_priorities(nodes, &election::ranking(router), &mut found);
             }
         }
+        takeovers::compare(nodes, &routers, &mut found);
         node_wide::check_partners(nodes, &routers, &mut found);
         groups::compare(nodes, &mut found);
         node_wide::compare_servers(nodes, &mut found);

@@ -13,6 +13,7 @@ mod priority_range;
 mod routers;
 mod settings;
 mod split_brain;
+mod takeovers;
 mod tolerated;
 
 pub use comparison::Comparison;
@@ -24,3 +25,4 @@ pub use settings::{
     ServerSettings,
 };
 pub use split_brain::incompatible_keyword;
+pub use takeovers::TakeoverSettings;

@@ -8,6 +8,7 @@ use std::net::{IpAddr, SocketAddr};
 use serde::{Deserialize, Serialize};
 
 use super::priority_range::PriorityRange;
+use super::takeovers::TakeoverSettings;
 use crate::config::{
     AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, Transport, VirtualAddress,
     VirtualServer, VrrpInstance,
@@ -33,6 +34,8 @@ pub struct NodeSettings {
     pub sync_groups: Vec<GroupSettings>,
     /// The virtual servers, or `None` if they are not known and therefore not compared.
     pub virtual_servers: Option<Vec<ServerSettings>>,
+    /// The `vrrp_takeover` blocks; `None` from a version that does not report them.
+    pub takeovers: Option<Vec<TakeoverSettings>>,
     /// The addresses in the `nodes` line.
     pub nodes: Vec<SocketAddr>,
     /// The differences that the operator has marked as intended. The text is only compared, never shown.
@@ -159,6 +162,7 @@ impl NodeSettings {
                 .map(|group| GroupSettings { name: group.name.clone(), members: group.members.clone() })
                 .collect(),
             virtual_servers: Some(model.virtual_servers.iter().map(ServerSettings::of).collect()),
+            takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
             nodes: model.global.nodes.clone(),
             allowed_lints: model.allowed_lints.clone(),
         }
@@ -173,7 +177,8 @@ impl NodeSettings {
         let groups = self.sync_groups.iter_mut();
         let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
         let servers = self.virtual_servers.iter_mut().flatten().map(|server| &mut server.name);
-        instances.chain(groups).chain(servers)
+        let takeovers = self.takeovers.iter_mut().flatten().flat_map(TakeoverSettings::texts_mut);
+        instances.chain(groups).chain(servers).chain(takeovers)
     }
 
     pub(super) fn instances_by_name(&self) -> HashMap<&str, &InstanceSettings> {
