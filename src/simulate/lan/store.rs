@@ -67,7 +67,7 @@ impl Etcd {
         let holder = self.holders.iter().find(|(takeover, ..)| *takeover == query.takeover);
         let held_by = holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone()));
         match query.query {
-            Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::Probe(_)
+            Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::CreateRecord(_) | Query::Probe(_)
                 if self.is_full =>
             {
                 Response::Failed("etcd is full".to_owned())
@@ -94,10 +94,11 @@ impl Etcd {
                 self.challenges.retain(|(takeover, ..)| *takeover != query.takeover);
                 Response::Granted(query.etcd.ttl)
             }
-            Query::ListRecords | Query::WriteRecord(_) | Query::DeleteRecord(_) => {
+            Query::ListRecords | Query::WriteRecord(_) | Query::CreateRecord(_) | Query::DeleteRecord(_) => {
                 let held = holder.map(|(_, lease, _)| *lease);
                 match query.query {
                     Query::WriteRecord(id) if held == Some(id) => self.write_record(id, query),
+                    Query::CreateRecord(id) if !self.has_record(query) => self.write_record(id, query),
                     Query::DeleteRecord(id) => self.records.retain(|(_, record)| {
                         record.lease != id
                             || (held == Some(id) && query.fencing_name.as_ref() != Some(&record.node))
@@ -133,6 +134,12 @@ impl Etcd {
             | Query::Acquire(_)
             | Query::Renew(_) => held_by,
         }
+    }
+
+    fn has_record(&self, query: &EtcdQuery) -> bool {
+        self.records.iter().any(|(takeover, record)| {
+            *takeover == query.takeover && query.fencing_name.as_ref() == Some(&record.node)
+        })
     }
 
     fn write_record(&mut self, lease: LeaseId, query: &EtcdQuery) {

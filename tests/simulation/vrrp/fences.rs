@@ -267,6 +267,27 @@ fn a_failed_stop_causes_fencing_even_in_an_orderly_shutdown() {
 }
 
 #[test]
+fn a_backup_that_cannot_stop_a_service_is_fenced_before_the_next_start() {
+    for recovers in [false, true] {
+        let mut lan = nodes(1);
+        lan.crash(2).unwrap();
+        // The probe reports a running service, as after a start by hand.
+        lan.set_agent(2, "fs", takeover::Task::Probe, AgentBehavior::FalseSuccess).unwrap();
+        lan.set_agent(2, "fs", takeover::Task::Stop, AgentBehavior::Fails).unwrap();
+        lan.start(2).unwrap();
+        lan.run_for(secs(10));
+        if recovers {
+            lan.set_agent(2, "fs", takeover::Task::Stop, AgentBehavior::Works).unwrap();
+        }
+        lan.run_for(secs(70));
+        assert_eq!((active_node(&lan), lan.fence_count), (Some(0), 0));
+        lan.stop(0).unwrap();
+        let (host, _) = await_next_active(&mut lan, Some(0), secs(20));
+        assert_eq!((host, lan.fence_count == 0), (1, recovers));
+    }
+}
+
+#[test]
 fn a_failed_stop_survives_a_worker_crash() {
     for dies in [false, true] {
         let mut lan = nodes(1);

@@ -10,7 +10,7 @@ use vrrpd_model::units::{Instant, Priority, master_down, skew};
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::preemption::LeasePreemption;
 use super::saved::SavedTakeover;
-use super::session::{EtcdSession, SavedLease};
+use super::session::{EtcdSession, SavedLease, unique_lease_id};
 use super::view::{Context, InstanceView};
 use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
@@ -359,10 +359,12 @@ impl TakeoverEntry {
         let (now, node) = (cx.now, self.node_name(cx.view));
         let (Some(fencing), Some(session)) = (&mut self.fencing, &self.session) else { return false };
         let lease = session.lease().resume_state();
+        let new_id = || unique_lease_id("stop", &self.services.settings().name, &node, cx.view.unix_time());
         let node_state = NodeState {
             lease: lease.filter(|(_, until)| until.is_some()).map(|(id, _)| id),
             has_unconfirmed_lease: lease.is_some_and(|(_, until)| until.is_none()),
             is_clean: self.services.is_clean(),
+            failed_stop: self.services.has_failed_stop().then(new_id),
         };
         let before = (fencing.is_clear(), fencing.is_backing_off());
         let mut commands = Vec::new();

@@ -144,7 +144,7 @@ impl EtcdSession {
 
 /// Returns a new lease ID, which etcd requires to be positive. It is unique because no two nodes have the same address
 /// and no node requests two leases in one nanosecond.
-fn unique_lease_id(prefix: &str, takeover: &str, node: &str, unix_time: Duration) -> LeaseId {
+pub(super) fn unique_lease_id(prefix: &str, takeover: &str, node: &str, unix_time: Duration) -> LeaseId {
     let time = unix_time.as_nanos().to_ne_bytes();
     let hash = stable_hash([prefix.as_bytes(), takeover.as_bytes(), node.as_bytes(), &time].concat());
     LeaseId((hash >> 1).max(1))

@@ -40,6 +40,8 @@ pub struct NodeState {
     pub has_unconfirmed_lease: bool,
     /// No service of the `vrrp_takeover` block can be running on this node.
     pub is_clean: bool,
+    /// While a service may run here because its stop failed, an unused ID for this node's fencing record.
+    pub failed_stop: Option<LeaseId>,
 }
 
 /// The result of an operator's confirmation (`vrrpd fenced`) that a node is powered off.
@@ -388,12 +390,14 @@ impl Fencing {
         if let Some(record) = records.iter().find(is_confirmed).or_else(|| records.iter().find(is_fenced)) {
             return Some(Query::DeleteRecord(record.lease));
         }
-        let NodeState { lease, has_unconfirmed_lease, is_clean } = self.node_state;
+        let NodeState { lease, has_unconfirmed_lease, is_clean, failed_stop } = self.node_state;
         match (lease, self.own_record()) {
             (Some(lease), own) if own != Some(lease) => Some(Query::WriteRecord(lease)),
             // The other node may have deleted its record itself.
             (Some(_), _) => (!self.is_clear()).then_some(Query::ListRecords),
             (None, Some(own)) if is_clean && !has_unconfirmed_lease => Some(Query::DeleteRecord(own)),
+            // A service that was started outside vrrpd has no record from an acquisition of the lease.
+            (None, None) if !has_unconfirmed_lease => failed_stop.map(Query::CreateRecord),
             (None, _) => None,
         }
     }

@@ -8,8 +8,9 @@ use super::*;
 use crate::takeover::services::AgentSignal;
 
 const OURS: LeaseId = LeaseId(70);
-const HAS_LEASE: NodeState = NodeState { lease: Some(OURS), has_unconfirmed_lease: false, is_clean: true };
-const NO_LEASE: NodeState = NodeState { lease: None, has_unconfirmed_lease: false, is_clean: true };
+const HAS_LEASE: NodeState = NodeState { lease: Some(OURS), ..NO_LEASE };
+const NO_LEASE: NodeState =
+    NodeState { lease: None, has_unconfirmed_lease: false, is_clean: true, failed_stop: None };
 
 fn at(millis: u64) -> Instant {
     Instant::ZERO + Duration::from_millis(1_000_000 + millis)
@@ -108,7 +109,7 @@ impl Fixture {
 
     fn answer(&mut self, to: QueryId, query: Query) {
         match query {
-            Query::WriteRecord(id) => {
+            Query::WriteRecord(id) | Query::CreateRecord(id) => {
                 self.records.retain(|record| record.node != "a");
                 self.records.push(record("a", id.0));
             }
@@ -158,6 +159,19 @@ fn a_missing_own_record_is_written_before_services_start() {
     fixture.node_state = HAS_LEASE;
     fixture.wait(1);
     assert_eq!(fixture.take_trace(), "WriteRecord(LeaseId(70)), clear\n");
+}
+
+#[test]
+fn a_backup_has_a_record_only_from_a_failed_stop_until_its_services_have_stopped() {
+    let mut fixture = Fixture::new(NodeState { is_clean: false, ..NO_LEASE }, &[]);
+    assert!(fixture.records.is_empty(), "a probe or stop in progress is no reason for fencing");
+    for id in [5, 6] {
+        fixture.node_state.failed_stop = Some(LeaseId(id));
+        fixture.wait(1);
+    }
+    fixture.node_state = NO_LEASE;
+    fixture.wait(1);
+    assert_eq!(fixture.take_trace(), "CreateRecord(LeaseId(5))\n\nDeleteRecord(LeaseId(5))\n");
 }
 
 #[test]

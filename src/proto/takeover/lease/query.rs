@@ -21,7 +21,8 @@ impl QueryId {
     }
 }
 
-/// A record in etcd that a node may still be running services: it acquired the lease and has not released it cleanly.
+/// A record in etcd that a node may still be running services: it acquired the lease and has not released it cleanly,
+/// or it failed to stop a service.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FencingRecord {
     pub node: String,
@@ -65,6 +66,9 @@ pub enum Query {
     ListRecords,
     /// Records in etcd that this node may be running services, if it holds this lease.
     WriteRecord(LeaseId),
+    /// Records in etcd that this node may be running services without holding the lease, unless it has a record
+    /// already. The ID belongs to no lease.
+    CreateRecord(LeaseId),
     /// Deletes the etcd record that marks the holder of this lease as possibly running services.
     DeleteRecord(LeaseId),
     /// Reads which node holds the lease, and tests that it could be acquired by creating and revoking an etcd
@@ -75,7 +79,7 @@ pub enum Query {
 impl Query {
     /// Whether the etcd query reads or changes fencing records. Such queries never delay a lease renewal.
     pub fn is_about_records(self) -> bool {
-        matches!(self, Self::ListRecords | Self::WriteRecord(_) | Self::DeleteRecord(_))
+        matches!(self, Self::ListRecords | Self::WriteRecord(_) | Self::CreateRecord(_) | Self::DeleteRecord(_))
     }
 }
 

@@ -24,6 +24,14 @@ pub(super) fn write(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Res
     parse(&api.txn(&change(subject, vec![is_holder], put))?.into_range()?, subject)
 }
 
+/// Records in etcd that this node may run services although it holds no lease. Returns the records of all nodes.
+pub(super) fn create(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<FencingRecord>> {
+    let Some((node, put)) = subject.fence_name.zip(put_own(subject, id)) else { return list(api, subject) };
+    // A delayed request must not replace the record of a lease that this node has acquired since.
+    let is_absent = Compare::is_absent(&(subject.record_prefix() + node));
+    parse(&api.txn(&change(subject, vec![is_absent], put))?.into_range()?, subject)
+}
+
 /// Deletes the fencing record that was written under lease `id`. Returns the remaining records.
 pub(super) fn delete(api: &mut Api<'_>, subject: Subject<'_>, id: LeaseId) -> Result<Vec<FencingRecord>> {
     let records = list(api, subject)?;
@@ -122,6 +130,16 @@ mod tests {
             let (found, _) = run_with(Query::ListRecords, &[("/v3/kv/range", odd.clone())]);
             assert!(matches!(found, Response::Failed(_)), "{odd}");
         }
+    }
+
+    #[test]
+    fn a_record_without_a_lease_replaces_no_other() {
+        let kept = format!(r#"{{"responses":[{{"response_range":{}}}]}}"#, range(&[("node1", "7")]));
+        let (found, requests) = run_with(Query::CreateRecord(LeaseId(8)), &[("/v3/kv/txn", kept)]);
+        assert_eq!(found, Response::Records(vec![FencingRecord { node: "node1".into(), lease: LeaseId(7) }]));
+        let is_absent = serde_json::to_string(&Compare::is_absent("/vrrpd/web/mark/node1")).unwrap();
+        let txn: Value = serde_json::from_str(&requests[0]).unwrap();
+        assert_eq!(txn["compare"][0], serde_json::from_str::<Value>(&is_absent).unwrap());
     }
 
     #[test]

@@ -26,6 +26,7 @@ fn try_run(query: Query, subject: Subject<'_>, api: &mut Api<'_>) -> Result<Outc
         Query::Challenge(id, challenge) => challenges::write(api, subject, id, challenge)?,
         Query::ListRecords => Response::Records(fencing_records::list(api, subject)?),
         Query::WriteRecord(id) => Response::Records(fencing_records::write(api, subject, id)?),
+        Query::CreateRecord(id) => Response::Records(fencing_records::create(api, subject, id)?),
         Query::DeleteRecord(id) => Response::Records(fencing_records::delete(api, subject, id)?),
         Query::Probe(id) => probe(api, subject, id)?,
         Query::Release(id) => {
