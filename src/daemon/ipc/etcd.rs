@@ -28,7 +28,8 @@ pub(crate) struct Request {
     /// The password that etcd accepted last. It is the fallback while etcd rejects the password file's
     /// content, so that the file can be changed before etcd is.
     pub(crate) previous_password: Option<String>,
-    /// The content of the TLS files that worked last. It is the fallback while a file is missing or half-written.
+    /// The content of the TLS files that worked last. It is the fallback while a file is missing or half-written,
+    /// or does not match etcd's certificates.
     pub(crate) previous_tls_files: Option<Arc<TlsFiles>>,
 }
 

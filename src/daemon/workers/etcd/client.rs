@@ -70,7 +70,15 @@ impl Client {
         if request.cluster.is_none() {
             self.reports.extend(self.transport.cluster().map(FromClient::Cluster));
         }
+        if let Some(error) = self.transport.tls_mismatch() {
+            self.reports.push(FromClient::Warning(format!("Using the previous etcd TLS files: {error}")));
+        }
         outcome
+    }
+
+    /// Whether the TLS files are valid, but only their previous content works with etcd.
+    pub(super) fn has_tls_mismatch(&self) -> bool {
+        self.transport.tls_mismatch().is_some()
     }
 
     /// Whether the TLS certificates or the etcd password were rejected, so that rereading their files may help.

@@ -80,6 +80,10 @@ impl fmt::Display for Unreachable {
 pub(super) struct Transport {
     store: Arc<LeaseStore>,
     tls: Option<VerifyingClient>,
+    /// The TLS files that worked last. They are the fallback until a request has succeeded with the current ones.
+    previous_tls: Option<VerifyingClient>,
+    /// Why the latest response needed `previous_tls`, if it did.
+    tls_mismatch: Option<TlsError>,
     resolver: Resolver,
     /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
@@ -100,6 +104,8 @@ impl Transport {
             timeouts: Timeouts::for_ttl(store.ttl),
             store,
             tls,
+            previous_tls: None,
+            tls_mismatch: None,
             resolver,
             endpoints: VecDeque::new(),
             cluster: None,
@@ -107,6 +113,16 @@ impl Transport {
             is_renewal: false,
             has_tls_error: false,
         }
+    }
+
+    /// Sets the TLS files to use while the current ones do not match etcd's, as during the rotation of a CA.
+    pub(super) fn with_previous_tls(self, previous_tls: Option<VerifyingClient>) -> Self {
+        Self { previous_tls, ..self }
+    }
+
+    /// Returns why the current TLS files failed, if the latest response was received with the previous ones.
+    pub(super) fn tls_mismatch(&self) -> Option<&TlsError> {
+        self.tls_mismatch.as_ref()
     }
 
     /// Starts an etcd query, whose HTTP requests share one deadline.
@@ -235,8 +251,8 @@ impl Transport {
             _ => self.timeouts.read(),
         };
         let connect_timeout = if is_first_round { FAST_CONNECT_TIMEOUT } else { self.timeouts.read() };
-        let mut connection =
-            Connection::open(*address, connect_timeout, self.deadline.min(kernel::now() + timeout))?;
+        let deadline = self.deadline;
+        let connect = || Connection::open(*address, connect_timeout, deadline.min(kernel::now() + timeout));
         let host =
             name.as_ref().map_or_else(|| address.to_string(), |name| format!("{name}:{}", address.port()));
         let token = token.map(|token| format!("Authorization: {token}\r\n")).unwrap_or_default();
@@ -249,9 +265,28 @@ impl Transport {
         let response = match &self.tls {
             Some(tls) => {
                 let server = name.clone().unwrap_or_else(|| address.ip().to_string());
-                connection.request_over_tls(tls, &server, request.as_bytes())?
+                match (connect()?.request_over_tls(tls, &server, request.as_bytes()), &self.previous_tls) {
+                    // With TLS 1.3, a server may reject a client certificate by closing the connection.
+                    (Ok(response), _) if response.is_empty() => return Err(Failure::NotHttp),
+                    (Ok(response), _) => {
+                        self.previous_tls = None;
+                        self.tls_mismatch = None;
+                        response
+                    }
+                    (Err(Failure::Tls(error)), Some(previous)) => {
+                        match connect()?.request_over_tls(previous, &server, request.as_bytes()) {
+                            Ok(response) => {
+                                self.tls_mismatch = Some(error);
+                                response
+                            }
+                            // The operator can only correct the current files.
+                            Err(_) => return Err(Failure::Tls(error)),
+                        }
+                    }
+                    (Err(failure), _) => return Err(failure),
+                }
             }
-            None => connection.request(request.as_bytes())?,
+            None => connect()?.request(request.as_bytes())?,
         };
         parse_response(&response, &mut self.cluster)
     }

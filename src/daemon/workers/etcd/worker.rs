@@ -52,8 +52,10 @@ fn work(confinement: Confinement) -> io::Result<()> {
     confinement.apply(&CapsHashSet::new(), Profile::Etcd)?;
     let has_unusable_tls_file = tls.is_err();
     // The previous content comes from an unprivileged process, so it must not be parsed as root.
+    let previous_files = request.previous_tls_files.as_deref().filter(|old| Some(*old) != tls_files.as_ref());
+    let mut previous_tls = previous_files.and_then(|old| VerifyingClient::new(old).ok());
     if let Err(error) = &tls
-        && let Some(Ok(previous)) = request.previous_tls_files.as_deref().map(VerifyingClient::new)
+        && let Some(previous) = previous_tls.take()
     {
         channel::write(
             &mut worker,
@@ -62,8 +64,8 @@ fn work(confinement: Confinement) -> io::Result<()> {
         tls = Ok(Some(previous));
     }
     let password = request.previous_password.take();
-    let mut client =
-        tls.map(|tls| Client::new(Transport::new(store, tls, Resolver::new()), credentials, password));
+    let transport = tls.map(|tls| Transport::new(store, tls, Resolver::new()).with_previous_tls(previous_tls));
+    let mut client = transport.map(|transport| Client::new(transport, credentials, password));
     loop {
         let sent = kernel::now();
         let (response, token) = match &mut client {
@@ -74,7 +76,8 @@ fn work(confinement: Confinement) -> io::Result<()> {
         if let Ok(client) = &mut client {
             send_reports(client, &mut worker)?;
         }
-        if let Some(accepted) = tls_files.take_if(|_| succeeded) {
+        let has_wrong_tls_file = has_unusable_tls_file || client.as_ref().is_ok_and(Client::has_tls_mismatch);
+        if let Some(accepted) = tls_files.take_if(|_| succeeded && !has_wrong_tls_file) {
             channel::write(&mut worker, &FromClient::TlsAccepted(accepted.into()))?;
         }
         let reply = QueryReply { query_id: request.query.id, sent, response };
@@ -83,10 +86,10 @@ fn work(confinement: Confinement) -> io::Result<()> {
         let now = kernel::now();
         let is_urgent = !succeeded && matches!(request.query.query, Query::Renew(_));
         let interval = if is_urgent { URGENT_REREAD_INTERVAL } else { REREAD_INTERVAL };
-        let is_file_missing = has_unusable_tls_file || client.as_ref().is_ok_and(Client::is_password_missing);
+        let has_wrong_file = has_wrong_tls_file || client.as_ref().is_ok_and(Client::is_password_missing);
         let is_rejected = !succeeded && client.as_ref().is_ok_and(Client::is_rejected);
         if files.needs_reread(now, succeeded, is_rejected)
-            || (is_file_missing && now.since(started) >= interval)
+            || (has_wrong_file && now.since(started) >= interval)
         {
             // Only a new process has the privileges to read the files.
             return Ok(());

@@ -189,3 +189,15 @@ fn a_half_written_certificate_does_not_cost_the_lease() {
     secured.assert_keeps_vip(7);
     node.assert_logged("Using the previous etcd TLS files", 1);
 }
+
+#[test]
+fn a_ca_file_that_does_not_match_etcd_does_not_cost_the_lease() {
+    let secured = TlsSetup::new(Some("ca"));
+    let TlsSetup { lab, node, files, .. } = &secured;
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
+    // etcd reads this file only at startup.
+    fs::rename(files.path().join("other"), files.path().join("ca")).unwrap();
+    let warning = "Using the previous etcd TLS files: TLS: certificate verification failed";
+    lab.wait(LIMIT, "the file is read again", || node.count_log(warning) > 0);
+    secured.assert_keeps_vip(5);
+}
