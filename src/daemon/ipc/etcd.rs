@@ -36,8 +36,9 @@ pub(crate) struct Request {
 /// A message from an etcd client process to the VRRP process.
 #[derive(Serialize, Deserialize)]
 pub(crate) enum FromClient {
-    /// The response to a query, with the fencing token if this node holds the lease.
-    Reply(QueryReply, Option<u64>),
+    /// The response to a query, with the fencing token if this node holds the lease. `used_fallback` is set if the
+    /// query needed the previous password or TLS files.
+    Reply { reply: QueryReply, token: Option<u64>, used_fallback: bool },
     /// An etcd host name has been resolved to these addresses.
     Resolved(String, Vec<IpAddr>),
     /// The ID of the cluster that responded to a request which named none. It precedes the reply.

@@ -380,6 +380,8 @@ pub(crate) enum FromVrrp {
     /// Events of VRRP instances for which the supervisor sends email alerts.
     Notices(Vec<(InstanceId, Notice)>),
     QueuedScripts(QueuedScripts),
+    /// Whether a lease depends on a previous etcd password or TLS file, which only this process has.
+    EtcdFallback(bool),
     /// State changes of instances.
     Changes(Vec<InstanceTransition>),
     /// Rejected packets, for SNMP traps.

@@ -332,6 +332,7 @@ impl<'a> Supervisor<'a> {
                 | FromVrrp::Proven(_)
                 | FromVrrp::Notices(_)
                 | FromVrrp::QueuedScripts(_)
+                | FromVrrp::EtcdFallback(_)
                 | FromVrrp::Changes(_)
                 | FromVrrp::Rejections(_)
                 | FromVrrp::Instances { .. },
@@ -721,6 +722,7 @@ impl<'a> Supervisor<'a> {
         }
         match self.upgrade.next_step() {
             None => {}
+            Some(_) if self.children.vrrp().needs_etcd_fallback() => return Err(UpgradeError::EtcdFallback),
             Some(Step::Preflight) => self.upgrade.start_preflight(&self.handover())?,
             Some(Step::Preview) => self.previews.request(Recipient::Upgrade),
             // The preflight check has accepted the configuration.

@@ -83,6 +83,8 @@ pub(crate) struct VrrpProcess {
     has_been_ready: bool,
     /// The last [`FromVrrp::QueuedScripts`] of the running process.
     queued_scripts: QueuedScripts,
+    /// The last [`FromVrrp::EtcdFallback`] of the running process.
+    needs_etcd_fallback: bool,
 }
 
 /// What the supervisor must do after the VRRP process has exited or could not be started.
@@ -118,6 +120,7 @@ impl VrrpProcess {
             held_reload: None,
             has_been_ready: false,
             queued_scripts: QueuedScripts::None,
+            needs_etcd_fallback: false,
         })
     }
 
@@ -139,6 +142,7 @@ impl VrrpProcess {
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
         self.queued_scripts = QueuedScripts::None;
+        self.needs_etcd_fallback = false;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }
@@ -235,6 +239,11 @@ impl VrrpProcess {
             && self.queued_scripts <= resumable
     }
 
+    /// Whether a lease depends on etcd credentials that only the running VRRP process has.
+    pub(crate) fn needs_etcd_fallback(&self) -> bool {
+        self.needs_etcd_fallback
+    }
+
     pub(crate) fn condition(&self) -> Condition<'_> {
         self.process.condition()
     }
@@ -262,6 +271,9 @@ impl VrrpProcess {
         let event = self.process.next().await;
         if let Event::Message(FromVrrp::QueuedScripts(queued)) = event {
             self.queued_scripts = queued;
+        }
+        if let Event::Message(FromVrrp::EtcdFallback(is_needed)) = event {
+            self.needs_etcd_fallback = is_needed;
         }
         if matches!(event, Event::Message(FromVrrp::Ready)) {
             self.has_been_ready = true;

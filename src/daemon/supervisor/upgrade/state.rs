@@ -75,6 +75,11 @@ pub(crate) enum UpgradeError {
          apply it with `vrrpd reload`"
     )]
     Unchecked(Rejection),
+    #[error(
+        "etcd works only with the previous content of a password or TLS file, so an upgrade would lose the lease. \
+         Complete the change in etcd or restore the file, and then run `vrrpd upgrade` again"
+    )]
+    EtcdFallback,
     #[error("cannot execute {version}: {source}")]
     Execute { version: String, source: io::Error },
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use rustc_hash::FxHashMap;
+use rustc_hash::{FxHashMap, FxHashSet};
 use tracing::{info, warn};
 use vrrpd_model::config::{LeaseStore, TlsClient, VrrpTakeover};
 use vrrpd_model::units::Instant;
@@ -34,6 +34,8 @@ pub(crate) struct EtcdCache {
     passwords: FxHashMap<String, (Arc<LeaseStore>, String)>,
     /// The paths and content of the TLS files that worked last for each `vrrp_takeover` name.
     tls_files: FxHashMap<String, (TlsClient, Arc<TlsFiles>)>,
+    /// The `vrrp_takeover` names whose latest successful query needed the cached password or TLS files.
+    fallbacks: FxHashSet<String>,
     warnings: FxHashMap<String, Instant>,
 }
 
@@ -106,6 +108,20 @@ impl EtcdCache {
 
     pub(crate) fn record_tls_files(&mut self, takeover: &str, store: &LeaseStore, files: Arc<TlsFiles>) {
         self.tls_files.insert(takeover.to_owned(), (store.access.tls.clone(), files));
+    }
+
+    /// Records whether a successful query needed the cached password or TLS files.
+    pub(crate) fn record_fallback(&mut self, takeover: &str, is_used: bool) {
+        if is_used {
+            self.fallbacks.insert(takeover.to_owned());
+        } else {
+            self.fallbacks.remove(takeover);
+        }
+    }
+
+    /// Whether a lease of these `vrrp_takeover` blocks depends on credentials that another VRRP process would lack.
+    pub(crate) fn needs_fallback(&self, takeovers: &[VrrpTakeover]) -> bool {
+        self.fallbacks.iter().any(|name| takeovers.iter().any(|one| one.name == *name && one.lease.is_some()))
     }
 
     /// Logs a warning of a client process, unless it was logged recently.

@@ -86,6 +86,12 @@ impl Client {
         self.rejection.is_some() || self.transport.has_tls_error()
     }
 
+    /// Whether the client is logged in with a password that is no longer in the password file.
+    pub(super) fn uses_previous_password(&self) -> bool {
+        let from_file = self.credentials.as_ref().and_then(|credentials| credentials.password.as_ref().ok());
+        self.token.is_some() && self.passwords.front() != from_file
+    }
+
     /// Whether the password file could not be read.
     pub(super) fn is_password_missing(&self) -> bool {
         self.credentials.as_ref().is_some_and(|credentials| credentials.password.is_err())
@@ -200,9 +206,11 @@ mod tests {
         assert!(
             matches!(&client.take_reports()[..], [FromClient::Warning(text)] if text.contains("/password"))
         );
+        assert!(client.uses_previous_password());
         *password.lock().unwrap() = "new";
         assert_eq!(client.post(KEEPALIVE, "{}").unwrap().0, 200);
         assert!(matches!(&client.take_reports()[..], [FromClient::LoggedIn(password)] if password == "new"));
+        assert!(!client.uses_previous_password());
     }
 
     #[test]

@@ -81,7 +81,8 @@ fn work(confinement: Confinement) -> io::Result<()> {
             channel::write(&mut worker, &FromClient::TlsAccepted(accepted.into()))?;
         }
         let reply = QueryReply { query_id: request.query.id, sent, response };
-        channel::write(&mut worker, &FromClient::Reply(reply, token))?;
+        let used_fallback = has_wrong_tls_file || client.as_ref().is_ok_and(Client::uses_previous_password);
+        channel::write(&mut worker, &FromClient::Reply { reply, token, used_fallback })?;
 
         let now = kernel::now();
         let is_urgent = !succeeded && matches!(request.query.query, Query::Renew(_));

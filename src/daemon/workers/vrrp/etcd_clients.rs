@@ -268,7 +268,10 @@ impl EtcdClients {
     fn handle_report(&mut self, index: usize, report: FromClient) {
         let Client { takeover, store, unanswered, has_answered, .. } = &mut self.clients[index];
         match report {
-            FromClient::Reply(reply, token) => {
+            FromClient::Reply { reply, token, used_fallback } => {
+                if !matches!(reply.response, Response::Failed(_)) {
+                    self.cache.record_fallback(takeover, used_fallback);
+                }
                 if let Some(token) = token {
                     self.tokens.record(takeover, token);
                 }

@@ -119,6 +119,8 @@ struct Worker {
     is_retiring: bool,
     /// The last [`FromVrrp::QueuedScripts`].
     queued_scripts: QueuedScripts,
+    /// The last [`FromVrrp::EtcdFallback`].
+    needs_etcd_fallback: bool,
     /// When a termination signal takes effect, and its name.
     delayed_stop: Option<(Instant, &'static str)>,
     /// Whether log messages from the startup or an earlier event loop iteration are still waiting to be written.
@@ -197,6 +199,7 @@ impl Worker {
             is_orphaned: false,
             is_retiring: false,
             queued_scripts: QueuedScripts::None,
+            needs_etcd_fallback: false,
             delayed_stop: None,
             has_log_backlog: true,
             log_thread,
@@ -449,6 +452,7 @@ impl Worker {
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
         self.report_queued_scripts();
+        self.report_etcd_fallback();
         // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
@@ -514,6 +518,13 @@ impl Worker {
         };
         if std::mem::replace(&mut self.queued_scripts, queued) != queued {
             self.reporter.queue(FromVrrp::QueuedScripts(queued));
+        }
+    }
+
+    fn report_etcd_fallback(&mut self) {
+        let is_needed = self.executor.etcd().cache().needs_fallback(&self.driver.engine().model().takeovers);
+        if std::mem::replace(&mut self.needs_etcd_fallback, is_needed) != is_needed {
+            self.reporter.queue(FromVrrp::EtcdFallback(is_needed));
         }
     }
 

@@ -75,6 +75,8 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
     write_password(&files, "second");
     keeps_vip("with a password file that is ahead of etcd");
     lab.wait(TIMEOUT, "the rejection is logged", || node.count_log("rejected the login of user vrrpd") > 0);
+    let (status, output) = run_command(&node, &["upgrade"]);
+    assert!(status == Some(1) && output.contains("would lose the lease"), "{output}");
     etcd.post("auth/user/changepw", &json!({"name": "vrrpd", "password": "second"}));
     keeps_vip("after the password has changed");
     succeeds(&node, &["upgrade"]);
