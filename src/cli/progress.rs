@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use vrrpd_control::api::{ClusterStatus, Instance, Node};
 use vrrpd_control::client::{self, Reply};
 use vrrpd_model::text::visible;
+use vrrpd_proto::takeover::fence::describe_wait;
 
 use super::stream::Stream;
 
@@ -123,7 +124,7 @@ fn describe_instance(instance: &Instance) -> String {
             .waits_for
             .as_ref()
             .map(|pending| format!("waiting for service {} ({})", pending.service, pending.task)),
-        instance.waits_for_fence.as_ref().map(|fence| format!("waiting for {} to be fenced", fence.node)),
+        instance.waits_for_fence.as_ref().map(|fence| format!("waiting for {}", describe_wait(&fence.node))),
         instance.missing_lease.as_ref().map(|_| "waiting for the etcd lease".to_owned()),
     ];
     notes.into_iter().flatten().collect::<Vec<_>>().join(", ")

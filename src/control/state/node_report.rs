@@ -7,6 +7,7 @@ use chrono::{TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, Problem, Severity};
+use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
@@ -151,7 +152,7 @@ fn failure(problem: &Problem) -> Option<String> {
 fn waits_for(status: &InstanceStatus) -> Option<String> {
     let service =
         status.pending.as_ref().map(|pending| format!("service {} to {}", pending.service, pending.task));
-    let fence = || status.waits_for_fence.as_ref().map(|fence| format!("{} to be fenced", fence.node));
+    let fence = || status.waits_for_fence.as_ref().map(|fence| describe_wait(&fence.node));
     service.or_else(fence).or_else(|| status.lease_blocker.as_ref().map(|_| "the etcd lease".to_owned()))
 }
 

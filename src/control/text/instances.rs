@@ -2,6 +2,7 @@
 
 use chrono::{DateTime, Utc};
 use vrrpd_proto::engine::Tracked;
+use vrrpd_proto::takeover::fence::describe_wait;
 
 use super::format::duration;
 use super::style::Style;
@@ -60,7 +61,7 @@ pub(crate) fn notes(instance: &Instance) -> Vec<String> {
     notes.extend(lowered.map(|weight| format!("{}: {}", tracked(&weight.tracked), weight.weight)));
     notes.extend(admin::notes(instance));
     if let Some(fence) = &instance.waits_for_fence {
-        notes.push(format!("waiting for {} to be fenced", fence.node));
+        notes.push(format!("waiting for {}", describe_wait(&fence.node)));
     }
     if let Some(pending) = &instance.waits_for {
         notes.push(format!("waiting for service {} to {}", pending.service, pending.task));

@@ -4,6 +4,8 @@ use std::slice;
 
 use chrono::{DateTime, Utc};
 
+use vrrpd_proto::takeover::fence::describe_wait;
+
 use super::format::{self, cause, paragraphs, reason_text, time};
 use super::instances::{lease_state, master_address, tracked};
 use super::style::{Style, Tone};
@@ -102,7 +104,7 @@ fn instance_details(instance: &Instance) -> Vec<String> {
     lines.extend(admin::sentences(instance));
     lines.extend(services::sentences(instance));
     if let Some(fence) = &instance.waits_for_fence {
-        lines.push(format!("{name} is waiting for {} to be fenced: {}", fence.node, fence.detail));
+        lines.push(format!("{name} is waiting for {}: {}", describe_wait(&fence.node), fence.detail));
     }
     if let Some(pending) = &instance.waits_for {
         let (service, task, until) = (&pending.service, &pending.task, time(pending.until));

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use vrrpd_model::config::{FenceAction, FenceNode};
 
 use super::*;
+use crate::takeover::fence::describe_wait;
 use crate::takeover::services::AgentSignal;
 
 const OURS: LeaseId = LeaseId(70);
@@ -189,6 +190,7 @@ fn services_do_not_start_while_records_cannot_be_read() {
         .handle_reply(at(fixture.now), &QueryReply { query_id: to, sent: at(fixture.now), response });
     let detail = fixture.fencing.blocker().map(|problem| problem.detail.clone()).unwrap();
     assert_eq!(detail, "the fencing records cannot be read: no leader");
+    assert_eq!(describe_wait(&fixture.fencing.blocker().unwrap().node), "the fencing records in etcd");
 }
 
 #[test]

@@ -20,6 +20,11 @@ use crate::takeover::services::{AgentSignal, CallId};
 /// The [`FenceProblem::node`] when services wait for etcd instead of for a node.
 pub const ETCD: &str = "etcd";
 
+/// Completes the phrase "waiting for" for a [`FenceProblem::node`].
+pub fn describe_wait(node: &str) -> String {
+    if node == ETCD { "the fencing records in etcd".to_owned() } else { format!("{node} to be fenced") }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AgentAction {
     /// Power-cycle the node.
