@@ -299,7 +299,9 @@ impl Instance {
         };
         let is_consistent = check_consistency(from, &advert, cx);
         let has_our_addresses = self.codec.check_addresses(from, &advert, cx);
-        if !has_our_addresses {
+        if has_our_addresses {
+            self.monitor.end(|what, _| matches!(what, Conflict::Disagreement(peer, _) if peer == from), cx);
+        } else {
             self.monitor.record_other_addresses(datagram, advert.interval, cx);
         }
         if advert.priority == WirePriority::Release {

@@ -118,6 +118,17 @@ fn mismatched_settings_are_reported_in_time() {
 }
 
 #[test]
+fn a_mismatch_ends_with_the_first_matching_advert() {
+    let (mut lan, new_password) = (pair(1, PASSWORD), PASSWORD.replace("one", "two"));
+    lan.reload(1, node(100, &new_password)).unwrap();
+    lan.run_for(secs(15));
+    assert!(codes(&lan, 1).contains(&Code::ConfigMismatch));
+    lan.reload(0, node(150, &new_password)).unwrap();
+    lan.run_for(ms(1100));
+    assert!(!codes(&lan, 1).contains(&Code::ConfigMismatch));
+}
+
+#[test]
 fn dropped_adverts_that_the_instance_would_reject_do_not_count() {
     let mut lan = pair(1, PASSWORD);
     lan.network.firewalls = vec![0, 1];
