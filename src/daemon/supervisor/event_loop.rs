@@ -845,13 +845,12 @@ impl<'a> Supervisor<'a> {
         if !has_takeovers {
             self.children.stop_bfd_first().await;
         }
-        self.children.begin_stop(self.options.config.keep_ipvs);
         let is_clean =
             if has_takeovers { self.stop_with_services().await } else { self.stop_without_services().await };
         if !is_clean && !self.options.config.keep_at_stop {
             self.remove_vips();
         }
-        self.children.finish_stop(|alert| self.mailer.alert(&alert)).await;
+        self.children.stop(self.options.config.keep_ipvs, |alert| self.mailer.alert(&alert)).await;
     }
 
     /// Performs the shutdown that a killed daemon has missed (`--clean-up`).
@@ -865,8 +864,7 @@ impl<'a> Supervisor<'a> {
         self.children.vrrp_mut().discard().await;
         self.remove_vips();
         self.fifos.stop();
-        self.children.begin_stop(self.options.config.keep_ipvs);
-        self.children.finish_stop(|alert| self.mailer.alert(&alert)).await;
+        self.children.stop(self.options.config.keep_ipvs, |alert| self.mailer.alert(&alert)).await;
     }
 
     /// Stops the VRRP process and returns whether its VIPs are gone. If it crashes as MASTER, a new one is started to send

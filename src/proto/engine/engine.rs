@@ -277,6 +277,8 @@ impl Engine {
                 let affected = self.tracking.record_script_exit(now, id, outcome, output);
                 self.reassess_all(now, affected, out);
             }
+            // The probes of a service fail once the shutdown has stopped it, which is no reason to enter FAULT.
+            Event::Probed(_) if self.takeovers.is_shutting_down() => {}
             Event::Probed(results) => {
                 let affected = self.tracking.record_probe_results(now, results, out);
                 self.reassess_all(now, affected, out);

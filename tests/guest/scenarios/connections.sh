@@ -9,16 +9,22 @@ lan outer cl 10.0.0.9 eth0
 lan inner rs 10.1.0.11 eth0
 ip -n rs route add default via 10.1.0.100
 
+# `notify_stop` runs after the VIPs have been removed.
+printf '#!/bin/sh\ncat /proc/net/ip_vs > /tmp/%s.table\n' $name > /work/$name.stop
+chmod 755 /work/$name.stop
+
 # balancer HOST PRIORITY [SERVERS]
 balancer() {
     cat > /work/$name.$1.conf << END
 global_defs {
     lvs_sync_daemon eth1 inst clients
+    child_wait_time 30
 }
 vrrp_instance clients {
     interface eth0
     virtual_router_id 51
     priority $2
+    notify_stop /work/$name.stop
     virtual_ipaddress {
         10.0.0.100/24
         10.1.0.100/24 dev eth1
@@ -90,3 +96,4 @@ exec 3>&-
 kill $(cat $director_2.p)
 eventually "it stops" "is_gone $name.d2" gone
 check "no sync daemon is left" "$(sync_daemons d2 | wc -l)" "^0$"
+check "the IPVS table has outlasted the VIPs" "$(cat /tmp/$name.table)" "0A01000B:0007"

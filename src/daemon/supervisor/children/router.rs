@@ -342,14 +342,11 @@ impl Children {
         self.bfd.stop_and_settle().await;
     }
 
-    /// Begins the shutdown of the checker process, which proceeds while the VRRP process stops. `keep_table`
-    /// leaves the IPVS table in place (`-I`).
-    pub(crate) fn begin_stop(&mut self, keep_table: bool) {
+    /// Stops the checker process, and the BFD process if it still runs. `keep_table` leaves the IPVS table in place (`-I`).
+    ///
+    /// The VIPs must be gone first: a host that has a VIP without its IPVS service resets the clients' connections.
+    pub(crate) async fn stop(&mut self, keep_table: bool, send_mail: impl FnMut(Alert)) {
         self.checker.begin_stop(keep_table);
-    }
-
-    /// Stops the BFD process if it still runs, and waits for the checker process.
-    pub(crate) async fn finish_stop(&mut self, send_mail: impl FnMut(Alert)) {
         self.bfd.stop().await;
         if let Some(last_status) = self.checker.finish_stop(send_mail).await {
             self.control.send(&ToControl::ServersRemoved(last_status));

@@ -54,6 +54,9 @@ const SERVERS_PER_MESSAGE: usize = 128;
 const MAX_QUEUED_TRANSITIONS: usize = 1024;
 /// Maximum number of real server transitions in one message to the supervisor.
 const TRANSITIONS_PER_MESSAGE: usize = 64;
+/// How long the IPVS table stays after `killall` or the supervisor's death, which stop the VRRP process at the same time.
+/// A host that has a VIP without its IPVS service resets the clients' connections.
+const VIP_RELEASE_DELAY: Duration = Duration::from_millis(500);
 /// How long a shutdown waits for the supervisor and dumps in progress.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -316,10 +319,10 @@ impl Worker {
             biased;
             message = receiver.next() => match message.context("receive a message from the supervisor")? {
                 Some(message) => self.handle_message(message)?,
-                None => self.terminate()?,
+                None => self.terminate().await?,
             },
             signal = self.signals.next() => match signal {
-                Signalled::Terminate | Signalled::Interrupt => self.terminate()?,
+                Signalled::Terminate | Signalled::Interrupt => self.terminate().await?,
                 Signalled::Dump(dump) => self.dump(dump),
                 Signalled::Hangup => {}
             },
@@ -390,7 +393,10 @@ impl Worker {
     }
 
     /// Stops the checker process after a termination signal or the exit of the supervisor.
-    fn terminate(&mut self) -> io::Result<()> {
+    async fn terminate(&mut self) -> io::Result<()> {
+        if !self.leaves_table {
+            tokio::time::sleep(VIP_RELEASE_DELAY).await;
+        }
         self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop })
     }
 
