@@ -117,6 +117,7 @@ PREPARE = """set -e
 systemd-run --uid=nobody /usr/bin/tail -f /dev/null
 systemd-sysusers /dev/test/files/vrrpd.sysusers
 modprobe -d /dev/test -a ip_vs ip_vs_rr macvlan af_packet
+echo 1 > /proc/sys/net/ipv4/ip_forward
 touch /run/healthy
 install -d -m 700 -o daemon /run/private
 echo 0 > /run/private/weight

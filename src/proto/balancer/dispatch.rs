@@ -1,11 +1,11 @@
 //! The entry point of the load balancing logic, which routes each event to the components that it concerns.
 
 use std::borrow::Borrow;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 
 use tracing::{debug, info, warn};
 use vrrpd_model::config::{Model, TableAtStop, VirtualServer};
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Family, Instant};
 
 use super::check::{Check, CheckResult, cancel};
 use super::check_plan::Subject;
@@ -202,6 +202,13 @@ impl Balancer {
             cursor.advance(view.add_item(item, &mut problems));
         }
         (problems, Some(cursor))
+    }
+
+    /// Returns the names of the virtual servers whose replies this host must forward in `family`.
+    pub fn nat_servers(&self, family: Family) -> Vec<String> {
+        let is_remote = |address: IpAddr| Family::of(address) == family && !self.scheduler.is_local(address);
+        let pools = self.pools.iter().filter(|pool| pool.nat_addresses().any(is_remote));
+        pools.map(|pool| pool.plan.title()).collect()
     }
 
     /// Returns the problem of a failed notify script, unless its server is gone or has changed its state.

@@ -41,6 +41,11 @@ impl Scheduler {
         self.due.first().map(|(at, _)| *at)
     }
 
+    /// Whether `address` belongs to this host.
+    pub(super) fn is_local(&self, address: IpAddr) -> bool {
+        address.is_loopback() || self.held.contains(&address)
+    }
+
     pub(super) fn locate(&self, id: CheckId) -> Option<Location> {
         self.locations.get(&id).copied()
     }

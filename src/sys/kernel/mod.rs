@@ -55,7 +55,7 @@ pub use own_interface::{OwnInterfaces, Removal, choose_names};
 pub use owners::OwnerId;
 pub use process_watch::{ProcessCount, ProcessWatch};
 pub use routing::{AddressChange, RejectedRouting, RemovedRouting, RoutingError, RoutingTables};
-pub use sysctl::{ChangedSetting, UnmetSetting};
+pub use sysctl::{ChangedSetting, UnmetSetting, is_forwarding_off};
 pub use tcp_reset::{TcpReset, TcpResetError};
 pub(crate) use timer::or_pending;
 pub use timer::{DeadlineTimer, HangTimer, sleep_until};

@@ -39,6 +39,10 @@ control() {
 eventually "both are up" "control status" "^10.0.0.100:80/tcp +UP .* 2 of 2 .*rr nat"
 eventually "status shows a passed check" "control status 10.0.0.100:80" "^  10.1.1.2:80 +UP .*TCP_CHECK 10.1.1.2:80: passed, "
 eventually "status --check is OK" "control status --check" "^OK - 1 virtual server .*real_up=2 real_down=0"
+sysctl -qw net.ipv4.ip_forward=0
+eventually "NAT without forwarding is critical" "control status --check" "^CRITICAL - sysctl_failed .*ip_forward is 0"
+sysctl -qw net.ipv4.conf.rs1.forwarding=1 net.ipv4.conf.rs2.forwarding=1
+eventually "forwarding on single interfaces suffices" "control status --check" "^OK"
 daemon -r /tmp/$name.r watch > /tmp/$name.watched &
 watcher=$!
 eventually "watch prints the current states first" "cat /tmp/$name.watched" "^10.0.0.100:80/tcp +UP"

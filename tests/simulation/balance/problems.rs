@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{Event, Outcome, OverrideKind, RealServerOverride, StatusCursor};
 use vrrpd_proto::health::{Problem, merge};
 
@@ -159,4 +160,17 @@ fn many_failed_real_servers_are_reported_in_pages() {
     }
     harness.run(10);
     assert_eq!(pages(&mut harness).iter().map(Vec::len).collect::<Vec<_>>(), [128, 128, 45]);
+}
+
+#[test]
+fn only_nat_to_another_host_needs_forwarding() {
+    let text = config("lb_algo rr", 1, TCP_CHECK);
+    let mut harness = running(&text);
+    assert_eq!(harness.balancer.nat_servers(Family::V4), [SERVER]);
+    assert!(harness.balancer.nat_servers(Family::V6).is_empty());
+    harness.handle(Event::AddressHeld("10.1.0.1".parse().unwrap(), true));
+    assert!(harness.balancer.nat_servers(Family::V4).is_empty());
+    for text in [text.replace("NAT", "DR"), text.replace("10.1.0.1", "127.0.0.1")] {
+        assert!(running(&text).balancer.nat_servers(Family::V4).is_empty(), "{text}");
+    }
 }

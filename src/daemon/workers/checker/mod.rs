@@ -6,6 +6,7 @@
 
 mod client;
 mod executor;
+mod forwarding;
 mod lasting_error;
 mod namespace;
 mod notifier;

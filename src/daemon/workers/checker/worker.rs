@@ -20,6 +20,7 @@ use vrrpd_sys::log::{LogHandle, LogSettings};
 use vrrpd_sys::notify::Alert;
 use vrrpd_sys::{os, process_settings};
 
+use super::forwarding::ForwardingWatch;
 use super::lasting_error::LastingError;
 use super::namespace::{AccessError, within};
 use super::notifier::Notifier;
@@ -203,6 +204,7 @@ struct Worker {
     transitions: VecDeque<ServerTransition>,
     traffic: TrafficWatch,
     table_watch: TableWatch,
+    forwarding: Option<ForwardingWatch>,
     /// Why IPVS is no longer available.
     ipvs_error: LastingError,
     /// The virtual servers that IPVS has rejected, as last reported to the supervisor.
@@ -254,6 +256,7 @@ impl Worker {
             transitions: VecDeque::new(),
             traffic: TrafficWatch::default(),
             table_watch: TableWatch::new(kernel::now()),
+            forwarding: ForwardingWatch::new(&model.global),
             ipvs_error: LastingError::default(),
             refused: None,
             table_changed: false,
@@ -440,6 +443,7 @@ impl Worker {
         if is_first_page {
             problems.extend(self.probes.problem(now).into_iter().chain(self.prober.problem(now)));
             problems.extend(ipvs_unavailable(&self.ipvs_error).into_iter().chain(self.settings.problems()));
+            problems.extend(self.forwarding.as_mut().and_then(|watch| watch.problem(&self.balancer)));
             problems.extend(self.notifier.scripts().problems(&self.balancer));
         }
         self.sender.report(&FromChecker::Problems { first, problems, next });

@@ -1,7 +1,9 @@
 //! The health problems of virtual servers, real servers and their health checks.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
+use vrrpd_model::config::virtual_server::Forwarding;
 use vrrpd_model::units::Instant;
 
 use super::status::{SERVICE_MISSING, SORRY_SERVER_MISSING};
@@ -19,6 +21,11 @@ use crate::notify::ScriptFailure;
 const FIRST_CHECK_GRACE: Duration = Duration::from_secs(10);
 
 impl Pool {
+    /// Returns the addresses of the real and sorry servers that use NAT.
+    pub(in crate::balancer) fn nat_addresses(&self) -> impl Iterator<Item = IpAddr> {
+        self.members().filter(|member| member.forwarding == Forwarding::Nat).map(|member| member.address)
+    }
+
     /// Returns the problem of a failed `script`, if that reports the current state of this virtual server or of one of its
     /// real servers.
     pub(in crate::balancer) fn script_problem(

@@ -16,7 +16,7 @@ pub(super) use notifications::RpFilterWatch;
 use schedule::Schedule;
 use serde::{Deserialize, Serialize};
 use tracing::warn;
-use vrrpd_model::units::{Instant, LogLimit};
+use vrrpd_model::units::{Family, Instant, LogLimit};
 
 use crate::kernel::now;
 
@@ -260,6 +260,21 @@ pub(crate) fn read(path: &str) -> Result<String, SettingError> {
     let text = fs::read_to_string(file(path));
     text.map(|text| text.trim_end().to_owned())
         .map_err(|source| SettingError::Io { path: path.to_owned(), source })
+}
+
+/// Whether no interface forwards packets of `family`. Returns `false` if the sysctls cannot be read.
+pub fn is_forwarding_off(family: Family) -> bool {
+    let directory = file(match family {
+        Family::V4 => "net/ipv4/conf",
+        Family::V6 => "net/ipv6/conf",
+    });
+    let is_zero = |path: PathBuf| fs::read_to_string(path).ok().map(|text| text.trim_end() == "0");
+    // Forwarding can be enabled for single interfaces, with IPv6 through `force_forwarding`.
+    let forwards = |interface: fs::DirEntry| {
+        ["forwarding", "force_forwarding"].iter().any(|name| is_zero(interface.path().join(name)) == Some(false))
+    };
+    is_zero(directory.join("all/forwarding")) == Some(true)
+        && fs::read_dir(directory).is_ok_and(|interfaces| !interfaces.flatten().any(forwards))
 }
 
 /// Writes a sysctl without verifying the result. Uses netlink if the file cannot be written.

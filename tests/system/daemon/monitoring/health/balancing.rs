@@ -9,6 +9,7 @@ mod exclusive {
     use super::super::site::{Site, configuration, critical, warning};
     use crate::harness::guest;
     use crate::harness::lab::Lab;
+    use crate::harness::namespace::write_sysctl;
     use crate::harness::script::executable;
 
     const VIRTUAL_SERVER: &str = "10.0.0.100:80/tcp";
@@ -19,6 +20,7 @@ mod exclusive {
             return guest::rerun_in_uml();
         }
         let (lab, directory) = (Lab::new(2), TempDir::new().unwrap());
+        lab.host(1).namespace().inside(|| write_sysctl("net/ipv4/ip_forward", "1"));
         let check = executable(directory.path(), "check", "[ ! -e \"$0.$1\" ]");
         let real_server = |host: u8| {
             // The default timeout is `delay_loop`, in which a busy guest may not even start the script.
