@@ -76,7 +76,7 @@ pub struct InstanceReport {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second_holder: Option<String>,
     /// Whether a check, tracked process or service has been failing for longer than a failover takes, or a virtual
-    /// server on a VIP of this master has no quorum.
+    /// server on a VIP of this master has no quorum or lacks IP forwarding.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub service_down: bool,
     /// What is failing, with or without a weight, such as `check haproxy` or `service db`. Nodes compare these strings.

@@ -1,5 +1,7 @@
 //! Tests of the state cache.
 
+use vrrpd_proto::health::{Code, ObjectKind};
+
 use super::*;
 use crate::test_support::{at, cache_for, instance_status};
 
@@ -78,5 +80,30 @@ fn a_worker_restart_keeps_the_time_and_reason_of_the_last_change() {
         cache.set_statuses(vec![("web".into(), status(reason), Vec::new())]);
         let node = cache.node(Some("web")).unwrap();
         assert_eq!((node.instances[0].since, &*node.instances[0].reason), (cache.clock.at(at(since)), why));
+    }
+}
+
+/// Returns a cache in which `web` is in `state`, and each of the virtual `servers` has the problem `code`.
+fn director(state: State, code: Code, servers: &[&str]) -> StateCache {
+    let mut cache = cache_for(TWO);
+    cache.set_statuses(vec![("web".into(), instance_status(state), Vec::new())]);
+    let problem = |name: &&str| Problem::new(code, ObjectKind::VirtualServer, name, at(1), "").affecting([*name]);
+    cache.set_problems(servers.iter().map(problem).collect());
+    cache
+}
+
+#[test]
+fn masters_and_backups_report_the_failed_virtual_servers_of_their_vips() {
+    for state in [State::Master, State::Backup] {
+        for (code, expected) in [
+            (Code::QuorumLost, "virtual server 10.0.0.100:80/tcp, virtual server 10.0.0.100:81/tcp"),
+            (Code::SysctlFailed, "IP forwarding"),
+            (Code::RealServerDown, ""),
+        ] {
+            let servers = ["10.0.0.100:81/tcp", "10.0.0.100:80/tcp", "10.0.0.101:80/tcp"];
+            let web = director(state, code, &servers).node_report().instances.remove(0);
+            assert_eq!(web.failing.join(", "), expected);
+            assert_eq!(web.service_down, state == State::Master && !expected.is_empty());
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Builds the report that this node gives to the other nodes.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 
 use chrono::{TimeDelta, Utc};
@@ -30,15 +30,20 @@ pub(crate) fn node_report<'a>(
 ) -> NodeReport {
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
     let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
-    let mut without_quorum: HashMap<String, &str> = HashMap::new();
+    let mut server_failures: HashMap<String, Vec<String>> = HashMap::new();
     let mut failed_services = Vec::new();
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
             incomplete.extend(instances);
         } else if problem.code() == Code::QuorumLost {
-            let server = problem.object().name.as_str();
-            without_quorum.extend(split_server_name(server).map(|(vip, _)| (vip.ip().to_string(), server)));
+            for vip in server_vips(problem).flatten() {
+                server_failures.entry(vip).or_default().push(format!("virtual server {}", problem.object().name));
+            }
+        } else if problem.code() == Code::SysctlFailed {
+            for vip in server_vips(problem).flatten() {
+                server_failures.entry(vip).or_default().push("IP forwarding".to_owned());
+            }
         } else if let Some(failure) = failure(problem) {
             match problem.code() {
                 _ if now - cache.clock().at(problem.since()).0 < FAILOVER_GRACE => {}
@@ -57,8 +62,10 @@ pub(crate) fn node_report<'a>(
             failing.extend(status.faults.iter().map(ToString::to_string));
         }
         let (is_master, master) = (status.state == State::Master, other_master(status));
-        let failed_server = described.vips().find_map(|vip| without_quorum.get(vip)).filter(|_| is_master);
-        failing.extend(failed_server.map(|server| format!("virtual server {server}")));
+        // All are listed, because a failure that the master shares does not count against a backup.
+        let of_servers: BTreeSet<&String> =
+            described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
+        failing.extend(of_servers.iter().copied().cloned());
         let services: Vec<_> = services(status).collect();
         // The problem outlasts the recovery of a service for as long as it lowers the priority.
         let is_down =
@@ -85,7 +92,7 @@ pub(crate) fn node_report<'a>(
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
             service_down: service_down.contains(name)
-                || failed_server.is_some()
+                || (is_master && !of_servers.is_empty())
                 || services.iter().any(is_down),
             failing,
             waits_for: waits_for(status),
@@ -105,6 +112,11 @@ pub(crate) fn node_report<'a>(
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.
     report.escaped()
+}
+
+/// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
+pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<String>> {
+    problem.affects().iter().map(|name| split_server_name(name).map(|(address, _)| address.ip().to_string()))
 }
 
 /// Whether adverts are absent, and nothing suggests that there is a master nevertheless.

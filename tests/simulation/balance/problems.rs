@@ -174,3 +174,14 @@ fn only_nat_to_another_host_needs_forwarding() {
         assert!(running(&text).balancer.nat_servers(Family::V4).is_empty(), "{text}");
     }
 }
+
+#[test]
+fn a_suspended_virtual_server_needs_no_quorum() {
+    let mut harness = Harness::new(&config("lb_algo rr\nalpha\nha_suspend", 1, TCP_CHECK));
+    harness.fails("10.1.0.1:80");
+    for is_held in [false, true] {
+        harness.handle(Event::AddressHeld("10.0.0.1".parse().unwrap(), is_held));
+        harness.run(30);
+        assert_eq!(names(&mut harness).contains(&format!("quorum_lost {SERVER}")), is_held);
+    }
+}

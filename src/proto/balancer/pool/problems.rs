@@ -78,7 +78,8 @@ impl ProblemView<'_> {
         let since = pool.history.quorum.since();
         let is_starting =
             || self.now < since + FIRST_CHECK_GRACE && pool.reals.iter().any(|real| self.is_starting(real));
-        if pool.has_quorum || is_starting() {
+        // `ha_suspend` stops the checks on a backup, which could therefore never regain the quorum.
+        if pool.has_quorum || pool.is_suspended || is_starting() {
             return None;
         }
         let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
