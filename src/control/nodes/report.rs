@@ -15,6 +15,8 @@ use crate::api::{Timestamp, service_state_name, state_name};
 const MAX_TEXT_LEN: usize = 200;
 /// Limit on the failures of one instance. Comparing them with those of another takes quadratic time.
 const MAX_FAILURES: usize = 64;
+/// Precedes the name of a virtual server in [`InstanceReport::failing`].
+const LOST_QUORUM_PREFIX: &str = "virtual server ";
 
 /// What a node tells the other nodes about itself. It has no password, password digest or command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -134,6 +136,16 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 impl InstanceReport {
+    /// Returns the entry in `failing` for a virtual server without quorum.
+    pub(crate) fn lost_quorum(server: &str) -> String {
+        format!("{LOST_QUORUM_PREFIX}{server}")
+    }
+
+    /// Whether anything is failing besides real servers, which all nodes share.
+    pub(super) fn has_local_failure(&self) -> bool {
+        self.failing.iter().any(|failure| !failure.starts_with(LOST_QUORUM_PREFIX))
+    }
+
     pub fn is(&self, state: State) -> bool {
         self.state == state_name(state)
     }

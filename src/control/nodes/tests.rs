@@ -562,3 +562,13 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
         assert!(text.contains(expected), "{expected}: {text}");
     }
 }
+
+#[test]
+fn failed_real_servers_are_no_reason_for_a_switchover() {
+    let [mut master, backup] =
+        [(1, "master +lasting"), (2, "backup")].map(|(number, state)| report(number, &block(WEB, ""), state));
+    master.instances[0].failing.push(InstanceReport::lost_quorum("192.0.2.100:80/tcp"));
+    let views = views([Some(master), Some(backup)]);
+    let vip = Assessment::of(&views).vips.remove(0);
+    assert_eq!(vip.remedy.unwrap(), "Repair what `vrrpd status` reports on lb1.");
+}

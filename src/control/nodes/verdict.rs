@@ -180,8 +180,10 @@ impl<'a> VerdictBuilder<'a> {
                 None => standbys.push(member),
             }
         }
+        // A standby may notice failed real servers a `delay_loop` later, and with `ha_suspend` not at all.
         if let (VipVerdict::MasterFailing, Some(remedy), Some(report)) =
             (self.status.verdict, &mut self.status.remedy, report)
+            && report.has_local_failure()
             && standbys.iter().any(|(_, standby)| standby.failing.is_empty())
         {
             remedy.insert_str(
