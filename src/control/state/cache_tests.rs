@@ -1,6 +1,6 @@
 //! Tests of the state cache.
 
-use vrrpd_proto::health::{Code, ObjectKind};
+use vrrpd_proto::health::{Code, ObjectKind, Severity};
 
 use super::*;
 use crate::test_support::{at, cache_for, instance_status};
@@ -105,5 +105,18 @@ fn masters_and_backups_report_the_failed_virtual_servers_of_their_vips() {
             assert_eq!(web.failing.join(", "), expected);
             assert_eq!(web.service_down, state == State::Master && !expected.is_empty());
         }
+    }
+}
+
+#[test]
+fn a_lost_quorum_is_a_warning_only_on_the_backup_of_its_vip() {
+    for (state, server, severity) in [
+        (State::Backup, "10.0.0.100:80/tcp", Severity::Warning),
+        (State::Master, "10.0.0.100:80/tcp", Severity::Critical),
+        (State::Backup, "10.0.0.200:80/tcp", Severity::Critical),
+        (State::Backup, "fwmark:3", Severity::Critical),
+    ] {
+        let health = director(state, Code::QuorumLost, &[server]).health(&[]);
+        assert_eq!(health.problems[0].severity, severity, "{server}");
     }
 }

@@ -1,17 +1,20 @@
 //! Builds the replies to `vrrpd status` and `vrrpd why` from the cached state.
 
+use std::cell::LazyCell;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
+use vrrpd_proto::health::{self, Code, Severity};
+use vrrpd_proto::vrrp::State;
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::history::MAX_CHANGES;
 use super::monitors;
-use super::node_report::node_report;
+use super::node_report::{node_report, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
     Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
@@ -147,8 +150,7 @@ impl StateCache {
 
     /// Returns the node's verdict and all its problems.
     pub(crate) fn health(&self, vips: &[VipStatus]) -> Health {
-        Health::new(self.problems().iter().map(|one| Problem::of(one, self.clock())).collect())
-            .with_outages(vips)
+        self.graded(self.problems().iter()).with_outages(vips)
     }
 
     /// Returns the problems that affect one of `names` or the whole node.
@@ -157,7 +159,27 @@ impl StateCache {
         let problems = problems.filter(|one| {
             one.affects().is_empty() || one.affects().iter().any(|name| names.contains(&**name))
         });
-        Health::new(problems.map(|one| Problem::of(one, self.clock())).collect())
+        self.graded(problems)
+    }
+
+    /// Converts `problems` to their API form. A virtual server that cannot balance is only a warning while this node is
+    /// BACKUP for its VIP, because it gets no traffic.
+    fn graded<'a>(&self, problems: impl Iterator<Item = &'a health::Problem>) -> Health {
+        let idle_vips = LazyCell::new(|| {
+            let [backup, master] = [State::Backup, State::Master].map(|state| {
+                let instances = self.instances().filter(|(_, status)| status.state == state);
+                instances.flat_map(|(described, _)| described.vips()).collect::<HashSet<&str>>()
+            });
+            &backup - &master
+        });
+        let problems = problems.map(|one| {
+            let is_idle = matches!(one.code(), Code::QuorumLost | Code::SysctlFailed)
+                && !one.affects().is_empty()
+                && server_vips(one).all(|vip| vip.is_some_and(|vip| idle_vips.contains(vip.as_str())));
+            let severity = if is_idle { Severity::Warning } else { one.severity() };
+            Problem { severity, ..Problem::of(one, self.clock()) }
+        });
+        Health::new(problems.collect())
     }
 
     /// Returns what is known while the VRRP process does not respond.
