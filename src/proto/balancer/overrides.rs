@@ -70,10 +70,14 @@ impl Overrides {
             }
             for index in &changed {
                 pool.update_weight(*index);
-                pool.claim_real(*index, table);
             }
+            // The quorum comes first, so that the end of a drain does not remove a server only to add it again.
+            let change = pool.assess();
+            pool.claim_members(table);
             table.emit_changes(out);
-            pool.apply_quorum(table, out);
+            if let Some(change) = change {
+                pool.notify_quorum(change, out);
+            }
             pool.record_transitions(now, changed, Cause::Override, out);
         }
     }

@@ -121,3 +121,22 @@ fn a_drained_server_that_fails_leaves_and_comes_back_drained() {
     harness.run(60);
     assert_eq!(first(&mut harness), "add 10.0.0.1:tcp:80 > 10.1.0.1:80 0");
 }
+
+#[test]
+fn a_drain_below_the_quorum_keeps_the_connections_of_the_other_servers() {
+    let mut harness = running(&pool("quorum 2\nsorry_server 10.1.0.9 80", "", ""));
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Drain, &harness)]));
+    harness.expect(&[
+        "set 10.0.0.1:tcp:80 > 10.1.0.1:80 0",
+        "set 10.0.0.1:tcp:80 > 10.1.0.2:80 0",
+        "add 10.0.0.1:tcp:80 > 10.1.0.9:80 1",
+        "VS [10.0.0.1]:tcp:80 DOWN",
+    ]);
+    harness.handle(Event::Overrides(Vec::new()));
+    harness.expect(&[
+        "remove 10.0.0.1:tcp:80 > 10.1.0.9:80",
+        "set 10.0.0.1:tcp:80 > 10.1.0.1:80 1",
+        "set 10.0.0.1:tcp:80 > 10.1.0.2:80 1",
+        "VS [10.0.0.1]:tcp:80 UP",
+    ]);
+}

@@ -259,9 +259,9 @@ impl Pool {
     /// The weight that a real server should have in the IPVS table; `None` if it should be absent.
     fn table_weight(&self, real: &Real) -> Option<u32> {
         let weight = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
-        // A drained server would lose its connections if it were removed from the table.
-        let stays = real.plan.member.inhibit || (real.is_alive && real.plan.is_drained());
-        weight.or(stays.then_some(0))
+        // Removal from the table interrupts connections, which a drain must not do even if it activates the sorry server.
+        let has_drain = || self.reals.iter().any(|one| one.plan.is_drained());
+        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && has_drain())).then_some(0))
     }
 
     fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
@@ -290,7 +290,7 @@ impl Pool {
         self.claim_members(table);
     }
 
-    fn claim_members(&self, table: &mut Table) {
+    pub(super) fn claim_members(&self, table: &mut Table) {
         for index in 0..self.reals.len() {
             self.claim_real(index, table);
         }
