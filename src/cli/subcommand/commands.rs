@@ -154,9 +154,10 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Drain a real server or override its weight
     ///
-    /// `drain` sends the real server no new connections, while existing ones continue. `weight N` overrides its configured
-    /// weight. `ready` removes the override, so that the configuration and the health checks apply again. An override survives a
-    /// reload and a restart of the daemon, but not a reboot.
+    /// `drain` sends the real server no new connections, while existing ones continue. With `persistence_timeout`, its known
+    /// clients keep connecting to it unless the sysctl `net.ipv4.vs.expire_quiescent_template` is 1. `weight N` overrides its
+    /// configured weight. `ready` removes the override, so that the configuration and the health checks apply again. An override
+    /// survives a reload and a restart of the daemon, but not a reboot.
     Server {
         /// The virtual server: 10.0.0.100:80/tcp, fwmark:3 or group:NAME
         virtual_server: String,

@@ -140,3 +140,11 @@ fn a_drain_below_the_quorum_keeps_the_connections_of_the_other_servers() {
         "VS [10.0.0.1]:tcp:80 UP",
     ]);
 }
+
+#[test]
+fn the_reply_to_a_drain_mentions_persistent_clients() {
+    let mut harness = running(&pool("persistence_timeout 300", "", ""));
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Drain, &harness)]));
+    let reply = harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap();
+    assert!(reply.contains("expire_quiescent_template"), "{reply}");
+}
