@@ -20,6 +20,7 @@ for host in rs1 rs2 sorry; do
 done
 
 director d1 directors-dr.conf node1
+eventually "the first director holds the VIP" "ip -n d1 -o address" "10.0.0.100/24"
 director d2 directors-dr.conf node2
 eventually "both real servers get traffic" answers "rs1 rs2"
 kill $(ip netns pids rs1) $(ip netns pids rs2)

@@ -17,8 +17,8 @@ done
 serve rs1
 serve rs2
 director d1 directors-nat.conf node1
+eventually "the first director holds the VIP" "ip -n d1 -o address" "10.0.0.100/24"
 director d2 directors-nat.conf node2
-eventually "the higher-priority director holds the VIP" "ip -n d1 -o address" "10.0.0.100/24"
 eventually "both real servers get traffic" answers "rs1 rs2"
 kill $(ip netns pids rs1)
 eventually "a failed real server gets no traffic" answers "^rs2 $"
