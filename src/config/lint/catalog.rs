@@ -310,6 +310,13 @@ pub static ALL: &[Lint] = &[
               traffic to this node.",
     },
     Lint {
+        code: "sync-daemon-differs",
+        title: "nodes do not synchronize their IPVS connections",
+        why: "The backup ignores the master's connections, so a failover can break them.",
+        example: "a.conf: lvs_sync_daemon eth0 id 7\nb.conf: lvs_sync_daemon eth0 id 8",
+        remedy: "Use the same `id`, `port` and `group` on all nodes. The default `id` is the VRID of `inst`.",
+    },
+    Lint {
         code: "ttl-rejected",
         title: "split brain: a node rejects the TTL of its peer's adverts",
         why: "A node drops unicast adverts whose TTL is outside the `min_ttl` and `max_ttl` of that peer, so both \

@@ -248,3 +248,19 @@ fn nodes_lines_must_list_the_same_addresses_in_any_order() {
         ["1 nodes-differ: `nodes` lists 10.0.0.1:1 on a but not on b; use the same line on all nodes"]
     );
 }
+
+#[test]
+fn sync_daemons_must_have_the_same_id_port_and_group() {
+    let text = |priority, options: &str| {
+        format!("global_defs {{\nlvs_sync_daemon {options}\n}}\n{}", node(priority, ""))
+    };
+    for (options, differs) in [
+        ("eth1 id 51 port 8848 group 224.0.0.81 ttl 2", false),
+        ("eth0 inst web id 7", true),
+        ("eth0 inst web port 8849", true),
+        ("eth0 inst web group 224.0.0.82", true),
+    ] {
+        let found = cluster(&[text(150, "eth0 inst web"), text(100, options)]).findings;
+        assert_eq!(found.iter().any(|(_, one)| one.code == "sync-daemon-differs"), differs, "{options}");
+    }
+}

@@ -257,6 +257,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "nothing-to-run",
         "readable-password",
         "services-differ",
+        "sync-daemon-differs",
         "ttl-rejected",
         "unusable-regex",
         "vrid-differs",

@@ -48,6 +48,7 @@ impl<'s> Comparison<'s> {
         node_wide::check_partners(nodes, &routers, &mut found);
         groups::compare(nodes, &mut found);
         node_wide::compare_servers(nodes, &mut found);
+        node_wide::compare_sync_daemons(nodes, &mut found);
         node_wide::compare_node_lists(nodes, &mut found);
         allowed::mark(nodes, &routers, &mut found);
         Self { nodes: nodes.to_vec(), routers, contested, found, split_groups, split_brains }

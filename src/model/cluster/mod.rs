@@ -22,7 +22,7 @@ pub use priority_range::PriorityRange;
 pub use routers::{ContestedVip, NodeInstance, Router};
 pub use settings::{
     AuthSettings, GroupSettings, HmacSettings, InstanceSettings, LeaseSettings, Node, NodeSettings,
-    ServerSettings,
+    ServerSettings, SyncSettings,
 };
 pub use split_brain::incompatible_keyword;
 pub use takeovers::TakeoverSettings;

@@ -1,4 +1,4 @@
-//! Compares the settings that belong to no instance: the virtual servers and the `nodes` line.
+//! Compares the settings that belong to no instance: the virtual servers, the IPVS sync daemon and the `nodes` line.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -66,6 +66,21 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
                 ..Inconsistency::new(node, Some(first), code, Block::VirtualServer, name, "real_server", text)
             });
         }
+    }
+}
+
+/// Checks that the nodes that have an IPVS sync daemon receive each other's connections.
+pub(super) fn compare_sync_daemons(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
+    let mut daemons = nodes.iter().enumerate().filter_map(|(node, one)| Some((node, one.settings.sync_daemon?)));
+    let Some((first, theirs)) = daemons.next() else { return };
+    for (node, ours) in daemons.filter(|(_, ours)| *ours != theirs) {
+        let (a, b) = (nodes[first].name, nodes[node].name);
+        let text = format!(
+            "`lvs_sync_daemon` has `{theirs}` on {a} but `{ours}` on {b}, so a failover can break established \
+             connections"
+        );
+        let code = "sync-daemon-differs";
+        found.push(Inconsistency::new(node, Some(first), code, Block::Global, "", "lvs_sync_daemon", text));
     }
 }
 

@@ -3,6 +3,7 @@
 //! Nodes exchange these types as JSON, also between versions, so fields may only be added and need a default.
 
 use std::collections::{BTreeSet, HashMap};
+use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
@@ -10,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use super::priority_range::PriorityRange;
 use super::takeovers::TakeoverSettings;
 use crate::config::{
-    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, Transport, VirtualAddress,
+    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, SyncDaemon, Transport, VirtualAddress,
     VirtualServer, VrrpInstance,
 };
 use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, stable_hash};
@@ -36,6 +37,9 @@ pub struct NodeSettings {
     pub virtual_servers: Option<Vec<ServerSettings>>,
     /// The `vrrp_takeover` blocks; `None` from a version that does not report them.
     pub takeovers: Option<Vec<TakeoverSettings>>,
+    /// `lvs_sync_daemon`; `None` without one, and from a version that does not report it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sync_daemon: Option<SyncSettings>,
     /// The addresses in the `nodes` line.
     pub nodes: Vec<SocketAddr>,
     /// The differences that the operator has marked as intended. The text is only compared, never shown.
@@ -137,6 +141,17 @@ pub struct ServerSettings {
     pub(super) real_servers: u64,
 }
 
+/// The options of `lvs_sync_daemon` that must be equal for two nodes to exchange connections in both directions.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SyncSettings {
+    /// The sync ID.
+    id: u8,
+    /// The UDP port.
+    port: u16,
+    /// The multicast group.
+    group: IpAddr,
+}
+
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
 }
@@ -163,6 +178,7 @@ impl NodeSettings {
                 .collect(),
             virtual_servers: Some(model.virtual_servers.iter().map(ServerSettings::of).collect()),
             takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
+            sync_daemon: model.global.balancing.sync_daemon.as_ref().map(SyncSettings::of),
             nodes: model.global.nodes.clone(),
             allowed_lints: model.allowed_lints.clone(),
         }
@@ -250,5 +266,22 @@ impl ServerSettings {
             server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
         let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
         Self { name: server.service.block_name(), real_servers: stable_hash(bytes) }
+    }
+}
+
+impl SyncSettings {
+    /// Fills in the kernel's defaults, which another node may spell out.
+    fn of(daemon: &SyncDaemon) -> Self {
+        Self {
+            id: daemon.id.unwrap_or(0),
+            port: daemon.port.unwrap_or(8848),
+            group: daemon.group.unwrap_or(IpAddr::from([224, 0, 0, 81])),
+        }
+    }
+}
+
+impl fmt::Display for SyncSettings {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "id {} port {} group {}", self.id, self.port, self.group)
     }
 }
