@@ -96,7 +96,7 @@ pub(in crate::cli) enum CommandArgs {
     ///
     /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script. The new binary reads the configuration
     /// again. The exit status is 0 if it is running; 1 if it cannot run, in which case the old one continues; and 2 if the
-    /// running daemon is too old to support upgrades and must be restarted. Only root may run this.
+    /// running daemon is too old to support upgrades and must be restarted. Only root and the daemon's user may run this.
     Upgrade {
         /// Print JSON
         #[arg(long)]

@@ -20,8 +20,8 @@ pub static ALL: &[Lint] = &[
     Lint {
         code: "address-twice",
         title: "two instances have the same VIP",
-        why: "Each instance adds and removes the VIP independently. When one of them leaves MASTER, it removes the \
-              VIP although the other still needs it.",
+        why: "The instances elect their masters independently, and a node keeps the VIP until the last of them leaves \
+              MASTER. The VIP can therefore be on two nodes at once.",
         example: "vrrp_instance a { virtual_ipaddress { 10.0.0.100/24 } ... }\nvrrp_instance b { virtual_ipaddress { 10.0.0.100/24 } ... }",
         remedy: "Keep the VIP in only one instance.",
     },

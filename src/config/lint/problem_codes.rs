@@ -295,7 +295,8 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "tls-file",
         title: "a certificate or key file is unusable",
-        why: "Every `SSL_GET` health check would fail and take its real server down, so the daemon does not start.",
+        why: "`SSL_GET` health checks could not run, and their real servers would keep their state even after a \
+              failure. The daemon therefore does not start.",
         example: "SSL { ca /etc/ssl/missing.pem }",
         remedy: "Correct the path, or convert the file to PEM format.",
     },

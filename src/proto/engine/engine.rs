@@ -315,7 +315,7 @@ impl Engine {
                 self.elections.instances_mut().iter_mut().for_each(Instance::clear_counters)
             }
             Event::Stop if !self.model.global.process.keep_at_stop && self.takeovers.begin_shutdown() => {
-                // The checker process exits while the services are still stopping.
+                // Probe results are ignored while the services are stopping.
                 self.tracking.probe_deadlines().suspend();
             }
             Event::Stop => self.stop(now, out),
