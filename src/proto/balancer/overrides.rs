@@ -73,7 +73,13 @@ impl Overrides {
             }
             // The quorum comes first, so that the end of a drain does not remove a server only to add it again.
             let change = pool.assess();
-            pool.claim_members(table);
+            if pool.plan.sorry.is_some() && (change.is_some() || !pool.has_quorum()) {
+                pool.claim_members(table);
+            } else {
+                for index in &changed {
+                    pool.claim_real(*index, table);
+                }
+            }
             table.emit_changes(out);
             if let Some(change) = change {
                 pool.notify_quorum(change, out);
