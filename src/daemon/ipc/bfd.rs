@@ -43,7 +43,7 @@ pub(crate) enum ToBfd {
     Run(Box<Config>),
     /// Requests a dump. The response is [`FromBfd::Dump`].
     Dump(Dump),
-    /// Tells the BFD process to send AdminDown to all neighbours and exit.
+    /// Tells the BFD process to send Down to all neighbours and exit.
     Stop,
     /// Like [`Self::Stop`], for the shutdown of the daemon. The sessions are not published as down, which would change
     /// the state of instances and real servers, and run their notify scripts.

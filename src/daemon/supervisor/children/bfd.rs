@@ -32,7 +32,7 @@ use crate::dump::Dump;
 
 /// Time that the BFD process gets to notify its neighbors and exit.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
-/// Time that a neighbor gets to pass AdminDown from its BFD process to its VRRP process.
+/// Time that a neighbor gets to pass Down from its BFD process to its VRRP process.
 const NEIGHBOR_DELAY: Duration = Duration::from_millis(100);
 /// Interval between checks whether a newly started BFD process is ready.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
