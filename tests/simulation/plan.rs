@@ -152,8 +152,7 @@ fn other_etcd_credentials_need_force_on_a_master_with_fencing() {
 
 #[test]
 fn the_plan_names_a_new_instance_that_starts_in_maintenance() {
-    let added =
-        "vrrp_instance api {;interface eth0;virtual_router_id 53;virtual_ipaddress {;10.0.0.103/24;};};virtual_server";
+    let added = "vrrp_instance api {;interface eth0;virtual_router_id 53;virtual_ipaddress {;10.0.0.103/24;};};virtual_server";
     for node_maintenance in [0, 2] {
         let facts = Facts { node_maintenance, ..Facts::default() };
         let text = plan_of(PLAIN, "virtual_server", added, facts).full_text();
@@ -171,7 +170,9 @@ fn a_vip_that_moves_to_an_instance_with_another_master_is_a_split_brain() {
         let mut facts = Facts::default();
         facts.cluster.compatible.extend(peers_have_edit.then(|| "web".to_owned()));
         let text = plan(&old, &new, &facts).full_text();
-        for part in ["split brain: VIP 10.0.0.102 moves from mail to web", "maintenance on mail web", "all but one"] {
+        for part in
+            ["split brain: VIP 10.0.0.102 moves from mail to web", "maintenance on mail web", "all but one"]
+        {
             assert_eq!(text.contains(part), warns, "{text}");
         }
     }

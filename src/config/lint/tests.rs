@@ -61,7 +61,9 @@ fn a_node_that_does_not_share_the_lease_is_named() {
 #[test]
 fn services_and_fence_blocks_are_compared_without_reporting_credentials() {
     let fence = |node: &str| {
-        format!("\nfence {node} {{\n agent fence_x\n params {{\n plug {node}\n password one\n delay 1\n }}\n}}")
+        format!(
+            "\nfence {node} {{\n agent fence_x\n params {{\n plug {node}\n password one\n delay 1\n }}\n}}"
+        )
     };
     let (two, third) = (fence("x") + &fence("y"), fence("z"));
     let all = format!("{two}{third}");
@@ -77,7 +79,12 @@ fn services_and_fence_blocks_are_compared_without_reporting_credentials() {
     ];
     let differences = |settings: &[NodeSettings; 2]| -> Vec<&'static str> {
         let comparison = Comparison::new(&settings.each_ref().map(|settings| Node { name: "", settings }));
-        comparison.inconsistencies().iter().map(|one| one.code).filter(|code| code.contains("differ")).collect()
+        comparison
+            .inconsistencies()
+            .iter()
+            .map(|one| one.code)
+            .filter(|code| code.contains("differ"))
+            .collect()
     };
     for (old, new, expected) in cases {
         let models = [model(&first), model(&first.replace(old, new))];

@@ -85,8 +85,11 @@ impl<'a> Assessment<'a> {
                 {
                     let is_electable =
                         |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
-                    let peer =
-                        if cluster.is_local(node) { Some(other) } else { cluster.is_local(other).then_some(node) };
+                    let peer = if cluster.is_local(node) {
+                        Some(other)
+                    } else {
+                        cluster.is_local(other).then_some(node)
+                    };
                     if peer.is_some() || (is_electable(node) && is_electable(other)) {
                         latent_splits.entry((router.name, peer)).or_insert_with(|| finding.text.clone());
                     }

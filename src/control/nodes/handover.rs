@@ -153,7 +153,11 @@ fn select<'a>(units: &'a [Unit<'a>], names: &[String]) -> Vec<&'a Unit<'a>> {
 }
 
 /// Combines the forecasts for `units`. One refusal stops the whole command.
-fn conclude(units: &[&Unit<'_>], mut is_verified: bool, forecast: impl Fn(&Unit<'_>) -> Forecast) -> HandoverAnswer {
+fn conclude(
+    units: &[&Unit<'_>],
+    mut is_verified: bool,
+    forecast: impl Fn(&Unit<'_>) -> Forecast,
+) -> HandoverAnswer {
     let (mut lines, mut first_remedy) = (Vec::new(), None);
     for unit in units {
         match forecast(unit) {

@@ -58,7 +58,9 @@ impl<'a> Succession<'a> {
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
     pub(super) fn forecast(&self, routers: &Routers<'_>, target: Option<usize>) -> Forecast {
-        if let Some(difference) = routers.iter().find_map(|router| self.latent_splits.get(&(router.name, None)).cloned()) {
+        if let Some(difference) =
+            routers.iter().find_map(|router| self.latent_splits.get(&(router.name, None)).cloned())
+        {
             return Forecast::Refused {
                 reason: format!("two nodes could take over, because {difference}"),
                 remedy: "Correct their configurations, or put one of them into maintenance",
@@ -74,7 +76,8 @@ impl<'a> Succession<'a> {
         if matches!(forecast, Forecast::Refused { .. }) {
             return forecast;
         }
-        let refusal = |node: usize| routers.iter().find_map(|router| self.check_move(router, self.local, node));
+        let refusal =
+            |node: usize| routers.iter().find_map(|router| self.check_move(router, self.local, node));
         self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
     }
 
@@ -87,7 +90,9 @@ impl<'a> Succession<'a> {
                 let verb = if own.rejects_master { "rejects" } else { "does not receive" };
                 let master = self.cluster.label(node);
                 return Some(Forecast::Refused {
-                    reason: format!("{master} is MASTER, but this node {verb} its adverts and would become MASTER too"),
+                    reason: format!(
+                        "{master} is MASTER, but this node {verb} its adverts and would become MASTER too"
+                    ),
                     remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
                 });
             }

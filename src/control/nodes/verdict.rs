@@ -142,8 +142,10 @@ impl<'a> VerdictBuilder<'a> {
     /// Judges a master that is known only from its adverts, which come from `address`.
     fn check_advertiser(&mut self, address: IpAddr) {
         let router = self.router;
-        let unserved: Vec<Member<'_>> =
-            router.members().filter(|(_, one)| one.master == Some(address) && one.master_lacks_vips).collect();
+        let unserved: Vec<Member<'_>> = router
+            .members()
+            .filter(|(_, one)| one.master == Some(address) && one.master_lacks_vips)
+            .collect();
         if unserved.is_empty() {
             return self.check_standbys(&address.to_string(), None);
         }

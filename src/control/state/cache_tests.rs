@@ -87,7 +87,8 @@ fn a_worker_restart_keeps_the_time_and_reason_of_the_last_change() {
 fn director(state: State, code: Code, servers: &[&str]) -> StateCache {
     let mut cache = cache_for(TWO);
     cache.set_statuses(vec![("web".into(), instance_status(state), Vec::new())]);
-    let problem = |name: &&str| Problem::new(code, ObjectKind::VirtualServer, name, at(1), "").affecting([*name]);
+    let problem =
+        |name: &&str| Problem::new(code, ObjectKind::VirtualServer, name, at(1), "").affecting([*name]);
     cache.set_problems(servers.iter().map(problem).collect());
     cache
 }

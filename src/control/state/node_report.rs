@@ -38,7 +38,10 @@ pub(crate) fn node_report<'a>(
             incomplete.extend(instances);
         } else if problem.code() == Code::QuorumLost {
             for vip in server_vips(problem).flatten() {
-                server_failures.entry(vip).or_default().push(InstanceReport::lost_quorum(&problem.object().name));
+                server_failures
+                    .entry(vip)
+                    .or_default()
+                    .push(InstanceReport::lost_quorum(&problem.object().name));
             }
         } else if problem.code() == Code::SysctlFailed {
             for vip in server_vips(problem).flatten() {

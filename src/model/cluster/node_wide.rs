@@ -71,7 +71,8 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
 
 /// Checks that the nodes that have an IPVS sync daemon receive each other's connections.
 pub(super) fn compare_sync_daemons(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let mut daemons = nodes.iter().enumerate().filter_map(|(node, one)| Some((node, one.settings.sync_daemon?)));
+    let mut daemons =
+        nodes.iter().enumerate().filter_map(|(node, one)| Some((node, one.settings.sync_daemon?)));
     let Some((first, theirs)) = daemons.next() else { return };
     for (node, ours) in daemons.filter(|(_, ours)| *ours != theirs) {
         let (a, b) = (nodes[first].name, nodes[node].name);

@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 use super::priority_range::PriorityRange;
 use super::takeovers::TakeoverSettings;
 use crate::config::{
-    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, SyncDaemon, Transport, VirtualAddress,
-    VirtualServer, VrrpInstance,
+    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, SyncDaemon, Transport,
+    VirtualAddress, VirtualServer, VrrpInstance,
 };
 use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, stable_hash};
 

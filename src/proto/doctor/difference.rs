@@ -43,7 +43,13 @@ impl Difference {
 
     /// Whether this is still a fault on a node that already runs vrrpd.
     pub fn outlasts_migration(self) -> bool {
-        matches!(self, Self::ScriptNamesKeepalived | Self::BothUnitsEnabled | Self::ScriptCannotRun | Self::CheckCountsAfterRestart)
+        matches!(
+            self,
+            Self::ScriptNamesKeepalived
+                | Self::BothUnitsEnabled
+                | Self::ScriptCannotRun
+                | Self::CheckCountsAfterRestart
+        )
     }
 
     pub(super) fn definition(self) -> Definition {

@@ -185,7 +185,8 @@ impl<'a> Examination<'a> {
 
         if is_withheld && is_captured {
             let reason = if is_unreachable {
-                "this node lacks the address at which it receives unicast adverts; restore that address".to_owned()
+                "this node lacks the address at which it receives unicast adverts; restore that address"
+                    .to_owned()
             } else {
                 format!("the run was too short for its advert interval; use --for {}s", needed.as_secs() + 1)
             };

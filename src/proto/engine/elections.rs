@@ -125,8 +125,11 @@ impl Elections {
                 cx.operator.admin_mut().end_hold(id);
             }
             // After a priority 0 advert, there is no other master yet.
-            if (before.1, after.0) == (State::Master, State::Backup) && !self.instance_actions.iter().any(is_release) {
-                let probes = claims::probes_after_yielding(&self.instances[slot], cx.host.interfaces(), cx.index);
+            if (before.1, after.0) == (State::Master, State::Backup)
+                && !self.instance_actions.iter().any(is_release)
+            {
+                let probes =
+                    claims::probes_after_yielding(&self.instances[slot], cx.host.interfaces(), cx.index);
                 self.instance_actions.extend(probes.map(vrrp::Action::Probe));
             }
         }

@@ -116,7 +116,11 @@ impl Risks<'_> {
             let warning = format!("{} releases its VIPs {condition}", self.name);
             self.add(ImpactKind::Interruption, warning, None);
             for name in new.services().map(|one| &one.name) {
-                self.plan.add_impact(ImpactKind::ServiceStop, name, format!("service {name} stops {condition}"));
+                self.plan.add_impact(
+                    ImpactKind::ServiceStop,
+                    name,
+                    format!("service {name} stops {condition}"),
+                );
             }
         }
     }

@@ -56,7 +56,8 @@ impl Bursts {
     /// Returns when the next announcement burst is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let (defence, claims, probes) = (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
+        let (defence, claims, probes) =
+            (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
         Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims, probes])
     }
 

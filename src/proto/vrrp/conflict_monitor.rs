@@ -9,9 +9,9 @@ use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 
 use super::action::{Action, NoticeKind};
 use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
+use super::announce::Bursts;
 use super::conflict::{Claimant, Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
-use super::announce::Bursts;
 use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;

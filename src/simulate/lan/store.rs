@@ -67,7 +67,11 @@ impl Etcd {
         let holder = self.holders.iter().find(|(takeover, ..)| *takeover == query.takeover);
         let held_by = holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone()));
         match query.query {
-            Query::Acquire(_) | Query::Challenge(..) | Query::WriteRecord(_) | Query::CreateRecord(_) | Query::Probe(_)
+            Query::Acquire(_)
+            | Query::Challenge(..)
+            | Query::WriteRecord(_)
+            | Query::CreateRecord(_)
+            | Query::Probe(_)
                 if self.is_full =>
             {
                 Response::Failed("etcd is full".to_owned())

@@ -114,7 +114,8 @@ fn maintenance_follows_an_instance_through_a_reload_and_a_restart() {
 
 #[test]
 fn a_new_instance_starts_in_maintenance_only_if_the_whole_node_is_in_it() {
-    let (on, off) = (OperatorAction::EnterMaintenance { release: false, force: true }, OperatorAction::LeaveMaintenance);
+    let (on, off) =
+        (OperatorAction::EnterMaintenance { release: false, force: true }, OperatorAction::LeaveMaintenance);
     let extended = "a:1:1,3 b:2:2 c:9:9";
     for (commands, edited, expected) in [
         (vec![(on, "")], extended, "abc"),

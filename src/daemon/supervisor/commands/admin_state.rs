@@ -340,8 +340,9 @@ mod tests {
     #[test]
     fn maintenance_covers_the_node_after_a_reboot_only_if_none_has_ended() {
         for until_boot in [false, true] {
-            let all = [admin(1, AdminState::Maintenance, false), admin(2, AdminState::Maintenance, until_boot)]
-                .map(|(key, state)| (key, AdminOverride { covers_node: true, ..state }));
+            let all =
+                [admin(1, AdminState::Maintenance, false), admin(2, AdminState::Maintenance, until_boot)]
+                    .map(|(key, state)| (key, AdminOverride { covers_node: true, ..state }));
             let (states, _) = parse(&serialize(&all, &Unmanaged::new()).unwrap(), "another").unwrap();
             assert_eq!(states[0].1.covers_node, !until_boot);
         }

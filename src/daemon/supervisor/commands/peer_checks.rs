@@ -87,7 +87,8 @@ impl PeerChecks {
         if !self.is_enabled && to.is_some() {
             return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
-        let is_checked = command.action == OperatorAction::LeaveMaintenance || verified(command.action).is_some();
+        let is_checked =
+            command.action == OperatorAction::LeaveMaintenance || verified(command.action).is_some();
         if !self.is_enabled || !is_checked {
             return Some(Step::Execute(command));
         }

@@ -186,7 +186,8 @@ impl AdminStates {
 
     /// Returns the state to save for each instance, if it has one.
     fn lasting(&self, instances: &Instances) -> impl Iterator<Item = Option<AdminOverride>> {
-        let covers_node = self.by_id.values().any(|one| one.covers_node) && instances.ids().all(|id| self.state(id) == AdminState::Maintenance);
+        let covers_node = self.by_id.values().any(|one| one.covers_node)
+            && instances.ids().all(|id| self.state(id) == AdminState::Maintenance);
         instances.ids().map(move |id| {
             self.get(id).filter(|one| is_lasting(one)).map(|one| AdminOverride { covers_node, ..one.clone() })
         })

@@ -521,7 +521,14 @@ impl Lease {
             | (Query::ReadHolder | Query::Challenge(..) | Query::Release(_), Response::Granted(_))
             | (_, Response::Challenged(..) | Response::Records(_)) => {}
             // The lease never sends these queries.
-            (Query::ListRecords | Query::WriteRecord(_) | Query::CreateRecord(_) | Query::DeleteRecord(_) | Query::Probe(_), _) => {}
+            (
+                Query::ListRecords
+                | Query::WriteRecord(_)
+                | Query::CreateRecord(_)
+                | Query::DeleteRecord(_)
+                | Query::Probe(_),
+                _,
+            ) => {}
         }
         self.has_rival = false;
     }

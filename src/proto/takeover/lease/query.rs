@@ -79,7 +79,10 @@ pub enum Query {
 impl Query {
     /// Whether the etcd query reads or changes fencing records. Such queries never delay a lease renewal.
     pub fn is_about_records(self) -> bool {
-        matches!(self, Self::ListRecords | Self::WriteRecord(_) | Self::CreateRecord(_) | Self::DeleteRecord(_))
+        matches!(
+            self,
+            Self::ListRecords | Self::WriteRecord(_) | Self::CreateRecord(_) | Self::DeleteRecord(_)
+        )
     }
 }
 

@@ -271,7 +271,9 @@ pub fn is_forwarding_off(family: Family) -> bool {
     let is_zero = |path: PathBuf| fs::read_to_string(path).ok().map(|text| text.trim_end() == "0");
     // Forwarding can be enabled for single interfaces, with IPv6 through `force_forwarding`.
     let forwards = |interface: fs::DirEntry| {
-        ["forwarding", "force_forwarding"].iter().any(|name| is_zero(interface.path().join(name)) == Some(false))
+        ["forwarding", "force_forwarding"]
+            .iter()
+            .any(|name| is_zero(interface.path().join(name)) == Some(false))
     };
     is_zero(directory.join("all/forwarding")) == Some(true)
         && fs::read_dir(directory).is_ok_and(|interfaces| !interfaces.flatten().any(forwards))
