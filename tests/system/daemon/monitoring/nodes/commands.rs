@@ -81,7 +81,10 @@ fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
         "vrrp_service db {{\nagent {}\non_fail retry\n}}\nvrrp_takeover web {{\nservices {{\naddress\ndb\n}}\n}}\n",
         agent.display()
     );
-    start_pair(site, |number, text| if number == 2 { text + &service } else { text })
+    start_pair(site, |number, text| {
+        let text = text.replace("vrrp_instance", "# vrrpd: allow services-differ\nvrrp_instance");
+        if number == 2 { text + &service } else { text }
+    })
 }
 
 #[test]
