@@ -124,9 +124,13 @@ fn a_new_instance_starts_in_maintenance_only_if_the_whole_node_is_in_it() {
         (vec![(on, "")], "c:9:9", ""),
     ] {
         let mut reloaded = Node::start(FIRST, &Resume::default());
+        reloaded.now = reloaded.now + Duration::from_secs(4);
+        reloaded.handle(Event::Due);
         for (action, names) in commands {
             let names = names.split_whitespace().map(str::to_owned).collect();
             reloaded.handle(Event::Command(OperatorCommand { id: 1, names, action, info: Arc::default() }));
+            reloaded.now = reloaded.now + Duration::from_secs(10);
+            reloaded.handle(Event::Due);
         }
         let saved = reloaded.engine.view().save();
         reloaded.reload(edited);

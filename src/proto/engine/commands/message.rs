@@ -29,7 +29,12 @@ pub struct OperatorCommand {
 impl OperatorCommand {
     /// Returns the administrative state `state` with this command's author, reason and time limit.
     pub(super) fn with(&self, state: AdminState) -> AdminOverride {
-        let covers_node = state == AdminState::Maintenance && self.names.is_empty();
+        let covers_node = self.names.is_empty()
+            && matches!(
+                self.action,
+                OperatorAction::EnterMaintenance { .. }
+                    | OperatorAction::VerifiedHandover { maintenance: true, .. }
+            );
         AdminOverride { state, info: self.info.clone(), master_priority: None, covers_node }
     }
 }
