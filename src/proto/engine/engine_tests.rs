@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
-    AnnounceSchedule, Authentication, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
+    AnnounceSchedule, Authentication, Command, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
     UnicastPeer, UnicastPeers, VirtualAddress, VrrpInstance,
 };
-use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority, Vrid, Weight};
+use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority, Seconds, Vrid, Weight};
 
 use super::*;
 use crate::engine::ListenTo;
@@ -533,5 +533,56 @@ fn after_a_fault_the_unicast_source_is_announced_only_if_this_host_has_it() {
         let actions = handle(&mut engine, 3, eth0(true));
         let announces = |action: &Action| matches!(action, Action::Vrrp(_, VrrpAction::Announce { .. }));
         assert_eq!(actions.iter().any(announces), is_announced, "{source}");
+    }
+}
+
+/// Returns a VRRPv2 instance for 10.0.0.100 whose master down interval is 3.41 s.
+fn backup() -> VrrpInstance {
+    VrrpInstance {
+        initial_state: InitialState::Backup,
+        priority: Priority::clamped(150),
+        advert_interval: AdvertInterval::V2(Seconds::new(1).unwrap()),
+        ..multicast(51, &["10.0.0.100"])
+    }
+}
+
+/// Delivers a valid advert for [`backup`].
+fn receive_advert(engine: &mut Engine, milliseconds: u64, priority: u8) {
+    let (group, interface) = (ip("224.0.0.18"), IfIndex::new(2));
+    let listen = Listen { family: Family::V4, uses_ah: false, interface, to: ListenTo::Group(group) };
+    let checksum: u16 = !(0x2133 + u16::from_be_bytes([priority, 1]) + 1 + 0x0a00 + 100);
+    let [high, low] = checksum.to_be_bytes();
+    let payload = [0x21, 51, priority, 1, 0, 1, high, low, 10, 0, 0, 100, 0, 0, 0, 0, 0, 0, 0, 0];
+    let datagram = Datagram { hop_limit: Some(255), ..Datagram::new(ip("10.0.0.2"), group, &payload) };
+    handle(engine, milliseconds, Event::Packet(listen, datagram));
+}
+
+#[test]
+fn a_slow_notify_script_postpones_only_the_preemption_of_a_working_master() {
+    // The master advertises priority 100 every second, and `later` from 5 s on.
+    for (case, has_master_script, script_ends, later, expected) in [
+        ("working master", true, 7_500, Some(100), 8_500),
+        ("endless script", true, u64::MAX, Some(100), 10_500),
+        ("short script", true, 1_500, Some(100), 3_500),
+        ("no notify_master", false, 7_500, Some(100), 3_500),
+        ("dead master", true, 7_500, None, 5_500),
+        ("resigning master", true, 7_500, Some(0), 5_500),
+        ("failing master", true, 7_500, Some(80), 5_500),
+    ] {
+        let mut settings = backup();
+        let script = Box::new(Command { argv: vec!["/bin/true".to_owned()], account: None });
+        Arc::make_mut(&mut settings.notify).master = has_master_script.then_some(script);
+        let mut engine = started([settings]);
+        let id = engine.ids().next().unwrap();
+        let took_over = (0..20_000_u64).step_by(100).find(|&now| {
+            engine.set_notify_wait(id, (now < script_ends).then_some(at(10_000)));
+            let priority = if now < 5_000 { Some(100) } else { later };
+            if let Some(priority) = priority.filter(|_| now.is_multiple_of(1_000)) {
+                receive_advert(&mut engine, now, priority);
+            }
+            handle(&mut engine, now, Event::Due);
+            states(&engine) == [State::Master]
+        });
+        assert_eq!(took_over, Some(expected), "{case}");
     }
 }

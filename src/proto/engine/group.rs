@@ -208,6 +208,12 @@ impl SyncGroups {
         self.members.get(slot)?.group
     }
 
+    /// Returns the ID and the notify scripts of the instance's group.
+    pub(super) fn notify_scripts(&self, slot: usize) -> Option<(InstanceId, &NotifyScripts)> {
+        let group = &self.groups[self.index_of(slot)?];
+        Some((group.id, &*group.scripts))
+    }
+
     /// Returns all members of the instance's group, or none if it has no group.
     #[inline]
     pub(super) fn with_siblings(&self, slot: usize) -> &[usize] {

@@ -113,6 +113,11 @@ impl<H> InstanceQueue<H> {
         Some(self.started + wait)
     }
 
+    /// Until when the running scripts delay those of the next state change, unless they exit earlier.
+    pub(super) fn blocked_until(&self) -> Option<Instant> {
+        (self.of_state > 0).then(|| self.started + Self::WAIT_TIMEOUT)
+    }
+
     /// Adds a notify script to the running batch. Returns `false` if another batch is queued or too many
     /// scripts are running.
     pub(super) fn join(&mut self) -> bool {

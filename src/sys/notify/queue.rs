@@ -43,6 +43,8 @@ pub(super) struct Queue<H> {
     /// Running notify scripts that started after the shutdown began.
     stops: HashSet<RunId>,
     steps: Vec<Step<H>>,
+    /// The changes for [`Self::take_waits`].
+    waits: HashMap<InstanceId, Option<Instant>>,
 }
 
 impl<H> Default for Queue<H> {
@@ -55,6 +57,7 @@ impl<H> Default for Queue<H> {
             lower_priority_scripts: HashMap::new(),
             stops: HashSet::new(),
             steps: Vec::new(),
+            waits: HashMap::new(),
         }
     }
 }
@@ -113,6 +116,7 @@ impl<H> Queue<H> {
     pub(super) fn adopt(&mut self, instance: InstanceId, started: Instant) -> RunId {
         let queue = self.instances.entry(instance).or_default();
         queue.adopt(started);
+        self.waits.insert(instance, queue.blocked_until());
         let state = queue.state();
         self.start(instance, state)
     }
@@ -184,6 +188,11 @@ impl<H> Queue<H> {
         std::mem::take(&mut self.steps)
     }
 
+    /// Takes the [`InstanceQueue::blocked_until`] of each instance whose scripts have changed since the last call.
+    pub(super) fn take_waits(&mut self) -> HashMap<InstanceId, Option<Instant>> {
+        std::mem::take(&mut self.waits)
+    }
+
     /// Whether no notify script of any instance is queued or running.
     #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
@@ -222,6 +231,7 @@ impl<H> Queue<H> {
 
     fn schedule(&mut self, instance: InstanceId) {
         let Some(queue) = self.instances.get_mut(&instance) else { return };
+        self.waits.insert(instance, queue.blocked_until());
         if queue.is_empty() {
             self.instances.remove(&instance);
             return;

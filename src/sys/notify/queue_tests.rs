@@ -200,3 +200,13 @@ fn a_shutdown_also_starts_scripts_of_queues_without_a_stop_notice() {
     lab.ended(1_003, "deleted");
     assert!(!lab.queue.is_stopping());
 }
+
+#[test]
+fn the_start_and_the_end_of_a_wait_are_reported_once() {
+    let mut lab = Fixture::default();
+    lab.state(5, A, &["backup"]);
+    assert_eq!(lab.queue.take_waits(), HashMap::from([(A, Some(at(10_005)))]));
+    assert!(lab.queue.take_waits().is_empty());
+    lab.ended(20, "backup");
+    assert_eq!(lab.queue.take_waits(), HashMap::from([(A, None)]));
+}

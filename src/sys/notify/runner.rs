@@ -162,6 +162,12 @@ impl NotifyRunner {
         self.queue.has_scripts(instance)
     }
 
+    /// Returns until when a new script would wait, for each instance or sync group whose scripts have started or exited
+    /// since the last call.
+    pub fn take_waits(&mut self) -> HashMap<InstanceId, Option<Instant>> {
+        self.queue.take_waits()
+    }
+
     /// When notify scripts are next due to be started by [`Self::due`]; in the past while some are ready.
     pub fn deadline(&self) -> Option<Instant> {
         let ready = self.ready.front().map(|(since, ..)| *since).filter(|_| self.has_room());

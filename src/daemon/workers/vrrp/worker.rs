@@ -451,6 +451,9 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
+        for (id, until) in self.executor.notify_scripts().take_waits() {
+            self.driver.engine_mut().set_notify_wait(id, until);
+        }
         self.report_queued_scripts();
         self.report_etcd_fallback();
         // The log must show the changes of a reload before the supervisor logs its end.
