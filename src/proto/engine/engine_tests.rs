@@ -586,3 +586,26 @@ fn a_slow_notify_script_postpones_only_the_preemption_of_a_working_master() {
         assert_eq!(took_over, Some(expected), "{case}");
     }
 }
+
+#[test]
+fn a_vip_is_stray_only_on_the_interface_of_a_settled_backup() {
+    let vip = on_eth0("10.0.0.100");
+    let elsewhere = LinkAddress { interface: IfIndex::new(3).unwrap(), ..vip };
+    let untracked = VirtualAddress { no_track: true, ..VirtualAddress::plain(Prefix::host(vip.address)) };
+    let untracked = VrrpInstance { addresses: std::iter::once(untracked).collect(), ..backup() };
+    let other = || multicast(52, &["10.0.0.100"]);
+    for (case, instances, address, now, count) in [
+        ("stray", vec![backup()], vip, 3_000, 1),
+        ("being removed", vec![backup()], vip, 1_000, 0),
+        ("other interface", vec![backup()], elsewhere, 3_000, 0),
+        ("no_track", vec![untracked], vip, 3_000, 0),
+        ("master", vec![other()], vip, 3_000, 0),
+        ("held by another instance", vec![backup(), other()], vip, 3_000, 0),
+    ] {
+        let mut engine = started(instances);
+        let eth0 = Link { mac: Some(MacAddr([2, 0, 0, 0, 0, 1])), ..link(2, "eth0", true) };
+        handle(&mut engine, 0, Event::Link(eth0));
+        receive_advert(&mut engine, now, 200);
+        assert_eq!(engine.view().stray_vips(at(now), std::iter::once(address)).len(), count, "{case}");
+    }
+}

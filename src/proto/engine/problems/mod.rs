@@ -3,6 +3,7 @@
 mod impairments;
 mod page;
 mod services;
+mod stray_vips;
 mod tracked;
 
 pub(super) use impairments::Impairments;
