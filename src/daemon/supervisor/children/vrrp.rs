@@ -10,7 +10,8 @@ use std::{io, thread};
 use tracing::{debug, error, info};
 use vrrpd_host::resources::shortage;
 use vrrpd_model::units::Instant;
-use vrrpd_sys::kernel::DeadlineTimer;
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
+use vrrpd_sys::kernel::{self, DeadlineTimer};
 use vrrpd_sys::log::LogSettings;
 
 use super::needs;
@@ -83,8 +84,8 @@ pub(crate) struct VrrpProcess {
     has_been_ready: bool,
     /// The last [`FromVrrp::QueuedScripts`] of the running process.
     queued_scripts: QueuedScripts,
-    /// The last [`FromVrrp::EtcdFallback`] of the running process.
-    needs_etcd_fallback: bool,
+    /// Since when the running process has reported [`FromVrrp::EtcdFallback`].
+    etcd_fallback_since: Option<Instant>,
 }
 
 /// What the supervisor must do after the VRRP process has exited or could not be started.
@@ -120,7 +121,7 @@ impl VrrpProcess {
             held_reload: None,
             has_been_ready: false,
             queued_scripts: QueuedScripts::None,
-            needs_etcd_fallback: false,
+            etcd_fallback_since: None,
         })
     }
 
@@ -142,7 +143,7 @@ impl VrrpProcess {
     pub(crate) fn handle_exit(&mut self, exit: ChildExit, may_restart: bool) -> AfterExit {
         let ChildExit { status, lifetime } = exit;
         self.queued_scripts = QueuedScripts::None;
-        self.needs_etcd_fallback = false;
+        self.etcd_fallback_since = None;
         if std::mem::take(&mut self.is_being_replaced) {
             return AfterExit::Resume;
         }
@@ -241,7 +242,15 @@ impl VrrpProcess {
 
     /// Whether a lease depends on etcd credentials that only the running VRRP process has.
     pub(crate) fn needs_etcd_fallback(&self) -> bool {
-        self.needs_etcd_fallback
+        self.etcd_fallback_since.is_some()
+    }
+
+    /// Returns the warning for [`Self::needs_etcd_fallback`]. It names no instance, because a master that counted as
+    /// failing could hand over to a backup without access to etcd.
+    pub(crate) fn etcd_problem(&self) -> Option<Problem> {
+        let cause = "etcd works only with the previous content of a password or TLS file, which a restart would lose";
+        let problem = Problem::new(Code::EtcdUnavailable, ObjectKind::Process, "etcd", self.etcd_fallback_since?, cause);
+        Some(problem.with_remedy("Complete the change in etcd, or restore the file. The log has the error."))
     }
 
     pub(crate) fn condition(&self) -> Condition<'_> {
@@ -273,7 +282,7 @@ impl VrrpProcess {
             self.queued_scripts = queued;
         }
         if let Event::Message(FromVrrp::EtcdFallback(is_needed)) = event {
-            self.needs_etcd_fallback = is_needed;
+            self.etcd_fallback_since = is_needed.then(kernel::now);
         }
         if matches!(event, Event::Message(FromVrrp::Ready)) {
             self.has_been_ready = true;

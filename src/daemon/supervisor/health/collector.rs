@@ -103,6 +103,7 @@ impl Collector {
         children.control_mut().set_config_edited(self.edits.is_edited());
         let mut problems = self.process_problems(children, reload.applying().is_some(), now);
         problems.extend(self.vrrp.problems().iter().chain(self.checker.problems()).cloned());
+        problems.extend(children.vrrp().etcd_problem());
         problems.extend(children.control().problems(now));
         problems.extend(children.node_alerts().problems());
         problems.extend(children.seccomp().problems());

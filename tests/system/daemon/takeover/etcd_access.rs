@@ -77,8 +77,11 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
     lab.wait(TIMEOUT, "the rejection is logged", || node.count_log("rejected the login of user vrrpd") > 0);
     let (status, output) = run_command(&node, &["upgrade"]);
     assert!(status == Some(1) && output.contains("would lose the lease"), "{output}");
+    let warns = || run_command(&node, &["status"]).1.contains("only with the previous");
+    lab.wait(TIMEOUT, "the status has a warning", warns);
     etcd.post("auth/user/changepw", &json!({"name": "vrrpd", "password": "second"}));
     keeps_vip("after the password has changed");
+    lab.wait(TIMEOUT, "the warning ends", || !warns());
     succeeds(&node, &["upgrade"]);
     keeps_vip("after an upgrade");
     assert_eq!((etcd.lease(), node.host().count_removals(ADDRESS)), (lease, 0));
