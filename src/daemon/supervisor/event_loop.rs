@@ -436,7 +436,7 @@ impl<'a> Supervisor<'a> {
     /// Advances the collection of health problems, and delivers each complete one.
     fn report_health(&mut self) {
         while let Some((readers, problems)) =
-            self.health.advance(&mut self.children, &self.config, &self.reload)
+            self.health.advance(&mut self.children, &self.config, &self.reload, self.commands.admin_state())
         {
             if readers.systemd {
                 self.service.show(&self.recovery.summary(), &problems);

@@ -16,8 +16,11 @@ use vrrpd_control::Outcome;
 use vrrpd_host::resources::blocking;
 use vrrpd_host::{AtomicFile, sync_parent};
 use vrrpd_model::config::{InstanceKey, Model};
+use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{AdminOverride, InstanceRef, OperatorCommand, Unmanaged};
+use vrrpd_proto::health::{Code, ObjectKind, Problem};
 use vrrpd_proto::vrrp::AdminState;
+use vrrpd_sys::kernel;
 
 use super::socket::CommandId;
 use crate::daemon::process::directory::create_directory;
@@ -64,6 +67,8 @@ pub(crate) enum AfterWrite {
 /// The administrative state in memory, and the writes of its file that are in progress.
 pub(crate) struct AdminStore {
     file: PathBuf,
+    /// When the file was ignored, because it could not be read.
+    ignored_at: Option<Instant>,
     instances: Vec<(InstanceRef, AdminOverride)>,
     unmanaged: Unmanaged,
     /// Version number of the administrative state, which keeps an older write from overwriting a newer one.
@@ -76,14 +81,28 @@ pub(crate) struct AdminStore {
 impl AdminStore {
     /// Loads the maintenance file of the daemon with these pid files.
     pub(crate) fn load(paths: &PidPaths) -> Self {
-        let file = maintenance_path(&paths.worker);
+        Self::load_file(maintenance_path(&paths.worker))
+    }
+
+    fn load_file(file: PathBuf) -> Self {
+        let mut ignored_at = None;
         // A node that wrongly leaves maintenance is better than a VIP that no node holds.
         let (instances, unmanaged) = read(&file, &boot_id()).unwrap_or_else(|error| {
             let file = file.display();
             warn!("ignoring {file}, no instance is in maintenance and no service is unmanaged: {error}");
+            ignored_at = Some(kernel::now());
             Default::default()
         });
-        Self { file, instances, unmanaged, version: 0, saved_version: Arc::default(), writes: JoinSet::new() }
+        Self { file, ignored_at, instances, unmanaged, version: 0, saved_version: Arc::default(), writes: JoinSet::new() }
+    }
+
+    /// Returns the warning for an ignored file, until the operator deletes it or sets a new state.
+    pub(crate) fn problem(&self) -> Option<Problem> {
+        let since = self.ignored_at.filter(|_| self.version == 0 && self.file.exists())?;
+        let file = self.file.display();
+        let cause = format!("{file} is damaged or unreadable, so any maintenance or `unmanage` has ended");
+        let remedy = "Repeat `vrrpd maintenance on` or `unmanage` if the work continues. Otherwise delete the file.";
+        Some(Problem::new(Code::ConfigError, ObjectKind::File, file, since, cause).with_remedy(remedy))
     }
 
     /// Returns the administrative states of instances and the unmanaged services, for a new VRRP process.
@@ -296,7 +315,7 @@ fn write_temporary<'a>(file: &'a Path, bytes: &[u8]) -> io::Result<AtomicFile<'a
 #[cfg(test)]
 mod tests {
     use vrrpd_model::config::VrrpInstance;
-    use vrrpd_model::units::{AdvertInterval, Instant, Seconds, Vrid};
+    use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
     use vrrpd_proto::engine::CommandInfo;
 
     use super::*;
@@ -335,6 +354,19 @@ mod tests {
         replace(&file, &[]).unwrap();
         replace(&file, &[]).unwrap();
         assert_eq!(fs::read_dir(directory.path().join("deeper")).unwrap().count(), 0);
+    }
+
+    #[test]
+    fn a_damaged_file_is_a_problem_until_it_is_deleted() {
+        let directory = tempfile::tempdir().unwrap();
+        let file = directory.path().join("maintenance");
+        for (content, is_damaged) in [("{", true), (r#"{"form":1,"boot":"","instances":[]}"#, false)] {
+            fs::write(&file, content).unwrap();
+            let store = AdminStore::load_file(file.clone());
+            assert_eq!(store.problem().is_some(), is_damaged);
+            fs::remove_file(&file).unwrap();
+            assert_eq!(store.problem(), None);
+        }
     }
 
     #[test]

@@ -13,6 +13,7 @@ use super::processes::Process;
 use crate::daemon::ipc::vrrp::{StoredConfig, ToVrrp};
 use crate::daemon::process::supervised::sleep_until;
 use crate::daemon::supervisor::children::Children;
+use crate::daemon::supervisor::commands::AdminStore;
 use crate::daemon::supervisor::reload::Reload;
 
 /// The recipients of one collection of problems.
@@ -78,6 +79,7 @@ impl Collector {
         children: &mut Children,
         config: &StoredConfig,
         reload: &Reload,
+        admin: &AdminStore,
     ) -> Option<(Readers, Vec<Problem>)> {
         if self.current.is_none() {
             if self.next == Readers::default() {
@@ -109,6 +111,7 @@ impl Collector {
         problems.extend(children.seccomp().problems());
         problems.extend(config.errors.problems());
         problems.extend(reload.problem());
+        problems.extend(admin.problem());
         Some((self.current.take()?, merge(problems)))
     }
 
