@@ -121,3 +121,19 @@ fn a_lost_quorum_is_a_warning_only_on_the_backup_of_its_vip() {
         assert_eq!(health.problems[0].severity, severity, "{server}");
     }
 }
+
+#[test]
+fn a_failed_firewall_mark_or_group_counts_against_every_instance_but_proves_no_outage() {
+    for state in [State::Master, State::Backup] {
+        for (code, affected, expected) in [
+            (Code::QuorumLost, "fwmark:3", "virtual server fwmark:3"),
+            (Code::SysctlFailed, "group:site", "IP forwarding"),
+            (Code::SysctlFailed, "db", ""),
+            (Code::RealServerDown, "fwmark:3", ""),
+        ] {
+            let web = director(state, code, &[affected]).node_report().instances.remove(0);
+            assert_eq!(web.failing.join(", "), expected);
+            assert!(!web.service_down);
+        }
+    }
+}

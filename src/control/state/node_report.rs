@@ -31,21 +31,19 @@ pub(crate) fn node_report<'a>(
     let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
     let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
     let mut server_failures: HashMap<String, Vec<String>> = HashMap::new();
+    // The name of a firewall mark or group has no address, so its failures may concern any instance.
+    let mut of_any_vip: BTreeSet<String> = BTreeSet::new();
     let mut failed_services = Vec::new();
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
             incomplete.extend(instances);
-        } else if problem.code() == Code::QuorumLost {
+        } else if let Some(failure) = server_failure(problem) {
             for vip in server_vips(problem).flatten() {
-                server_failures
-                    .entry(vip)
-                    .or_default()
-                    .push(InstanceReport::lost_quorum(&problem.object().name));
+                server_failures.entry(vip).or_default().push(failure.clone());
             }
-        } else if problem.code() == Code::SysctlFailed {
-            for vip in server_vips(problem).flatten() {
-                server_failures.entry(vip).or_default().push("IP forwarding".to_owned());
+            if problem.affects().iter().any(|name| name.starts_with("fwmark:") || name.starts_with("group:")) {
+                of_any_vip.insert(failure);
             }
         } else if let Some(failure) = failure(problem) {
             match problem.code() {
@@ -69,6 +67,7 @@ pub(crate) fn node_report<'a>(
         let of_servers: BTreeSet<&String> =
             described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
         failing.extend(of_servers.iter().copied().cloned());
+        failing.extend(of_any_vip.iter().filter(|failure| !of_servers.contains(failure)).cloned());
         let services: Vec<_> = services(status).collect();
         // The problem outlasts the recovery of a service for as long as it lowers the priority.
         let is_down =
@@ -115,6 +114,15 @@ pub(crate) fn node_report<'a>(
     };
     // Names are compared with those in other nodes' reports, which are escaped on receipt.
     report.escaped()
+}
+
+/// Names what is failing, if the problem can keep a virtual server from balancing.
+fn server_failure(problem: &Problem) -> Option<String> {
+    match problem.code() {
+        Code::QuorumLost => Some(InstanceReport::lost_quorum(&problem.object().name)),
+        Code::SysctlFailed => Some("IP forwarding".to_owned()),
+        _ => None,
+    }
 }
 
 /// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
