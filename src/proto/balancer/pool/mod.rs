@@ -4,6 +4,8 @@ pub(super) mod problems;
 pub(super) mod snapshot;
 pub(super) mod status;
 
+use std::cell::Cell;
+
 use tracing::info;
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
@@ -32,6 +34,9 @@ pub(super) struct Pool {
     /// The weights of `reals` when the quorum was last evaluated. A probe's result updates them without a recount, which
     /// would make a round of probes take quadratic time.
     weights: Weights,
+    /// Whether a real server was drained at the last [`Self::claim_members`]. That runs when the sorry server becomes
+    /// active and at each override or reload while it is, the only time that this matters.
+    has_drain: Cell<bool>,
     /// The quorum was derived from an existing IPVS table. Its notification waits until the health checks
     /// with `alpha` have passed.
     is_unconfirmed: bool,
@@ -222,6 +227,7 @@ impl Pool {
             index,
             plan,
             weights: Weights::of(&reals),
+            has_drain: Cell::new(false),
             reals,
             has_quorum: false,
             is_unconfirmed: false,
@@ -260,8 +266,7 @@ impl Pool {
     fn table_weight(&self, real: &Real) -> Option<u32> {
         let weight = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
         // Removal from the table interrupts connections, which a drain must not do even if it activates the sorry server.
-        let has_drain = || self.reals.iter().any(|one| one.plan.is_drained());
-        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && has_drain())).then_some(0))
+        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && self.has_drain.get())).then_some(0))
     }
 
     fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
@@ -291,6 +296,7 @@ impl Pool {
     }
 
     pub(super) fn claim_members(&self, table: &mut Table) {
+        self.has_drain.set(self.reals.iter().any(|real| real.plan.is_drained()));
         for index in 0..self.reals.len() {
             self.claim_real(index, table);
         }
