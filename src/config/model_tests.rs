@@ -259,3 +259,11 @@ fn a_fifo_for_both_instances_and_virtual_servers_gets_all_events_and_one_reader(
         assert_eq!(problems.contains("reads the same FIFO"), !line.is_empty(), "{problems}");
     }
 }
+
+#[test]
+fn an_ignored_preempt_delay_names_the_line_that_overrides_it() {
+    for (line, cause) in [("priority 255", "has priority 255"), ("state MASTER", "has `state MASTER`")] {
+        let problems = check(&VALID.replace("@@", &format!("{line}\npreempt_delay 5")));
+        assert!(problems.contains(cause), "{problems}");
+    }
+}
