@@ -286,6 +286,9 @@ impl RealServerCommand {
         if self.seconds == Some(0) {
             return Err(InvalidCommand::ZeroDuration);
         }
+        if self.seconds.is_some_and(|seconds| seconds > MAX_COMMAND_SECONDS) {
+            return Err(InvalidCommand::DurationOutOfRange);
+        }
         let reason = self.reason.as_deref().unwrap_or_default();
         if reason.len() > MAX_OVERRIDE_REASON_LEN || reason.contains(char::is_control) {
             return Err(InvalidCommand::ReasonNotOneLine(MAX_OVERRIDE_REASON_LEN));
@@ -341,6 +344,14 @@ mod tests {
         let command = ControlCommand::from_request("switchover", br#"{"all":true,"for":1.5}"#).unwrap();
         let body: Value = serde_json::from_str(&command.to_request().1).unwrap();
         assert_eq!(body["for"].as_u64(), Some(2));
+    }
+
+    #[test]
+    fn a_server_override_lasts_at_most_366_days() {
+        for (seconds, is_valid) in [(MAX_COMMAND_SECONDS, true), (MAX_COMMAND_SECONDS + 1, false)] {
+            let body = format!(r#"{{"virtual_server":"a","real_server":"b","task":"drain","seconds":{seconds}}}"#);
+            assert_eq!(ControlCommand::from_request("server", body.as_bytes()).is_ok(), is_valid);
+        }
     }
 
     #[test]
