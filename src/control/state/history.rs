@@ -45,8 +45,7 @@ impl History {
     pub fn new(changes: &[InstanceTransition], instances: &[Arc<VrrpInstance>]) -> Self {
         let mut history = Self::default();
         history.append(changes);
-        history.apply_reload(instances);
-        history.compact(history.changes().collect());
+        history.adapt(instances, true);
         history
     }
 
@@ -89,6 +88,10 @@ impl History {
     /// Adapts the history to a reloaded configuration: drops the state changes of removed instances, and
     /// updates the names of renamed ones.
     pub fn apply_reload(&mut self, instances: &[Arc<VrrpInstance>]) {
+        self.adapt(instances, false);
+    }
+
+    fn adapt(&mut self, instances: &[Arc<VrrpInstance>], must_compact: bool) {
         let names = instances.iter().map(|instance| instance.name.as_str());
         let names: HashMap<Identity, &str> = Identity::of_all(instances).into_iter().zip(names).collect();
         let identities: HashMap<&str, Identity> =
@@ -101,7 +104,7 @@ impl History {
         self.instance_count = instances.len();
         self.dropped = pack(self.dropped().filter_map(|(change, count)| Some((update(change)?, count))));
         // A compaction needs several times the memory of the history, and most reloads change no name.
-        if self.changes().any(|change| update(change.clone()) != Some(change)) {
+        if must_compact || self.changes().any(|change| update(change.clone()) != Some(change)) {
             self.compact(self.changes().filter_map(update).collect());
         }
     }
