@@ -186,6 +186,14 @@ impl Search<'_> {
             return self.add(Difference::ScriptCannotRun, setting.place(), format!("{program} {header}"));
         }
         let skipped = self.host.skipped_by_keepalived(program, user);
+        // Unlike a redirection, these operators decide the result. The model's list excludes quoted ones.
+        if let Some(operator) = command.argv.iter().find(|word| matches!(word.as_str(), "|" | "||" | "&&"))
+            && is_check
+            && self.model.formerly_ignored_checks.contains(block.argument())
+        {
+            let text = format!("the command after `{operator}` never runs, because the check has no shell");
+            self.add(Difference::ScriptCannotRun, setting.place(), text);
+        }
         // Without a host, the model lists only the checks with shell syntax.
         let was_ignored = skipped.as_ref().map_or_else(
             || self.model.formerly_ignored_checks.contains(block.argument()),

@@ -91,8 +91,9 @@ impl Difference {
                 title: "a script has no usable interpreter",
                 explanation: "keepalived counts a health check that it cannot execute as passed. vrrpd gives it no \
                               effect, so a positive weight is not added. With either, the VIP stays on a node whose \
-                              service is down.",
-                remedy: "Correct the script's first line or its line ends, or install the interpreter.",
+                              service is down. Neither runs a command line in a shell, so a pipe has no effect.",
+                remedy: "Correct the script's first line or its line ends, or install the interpreter. Move a command \
+                         line with shell operators into a script.",
             },
             Self::CheckCountsAfterRestart => Definition {
                 name: "check-counts-after-restart",

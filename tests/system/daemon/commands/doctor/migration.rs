@@ -44,6 +44,9 @@ vrrp_script bare {
 vrrp_script crlf {
     script DIR/crlf => script-cannot-run
 }
+vrrp_script piped {
+    script "DIR/check | grep Tr0ub4dor" => script-cannot-run
+}
 vrrp_script unused {
     script "killall keepalived"
 }
@@ -57,6 +60,7 @@ vrrp_instance web {
         stops
         bare
         crlf
+        piped
     }
     notify_master DIR/notify
     notify_backup DIR/headless => script-starts-to-run
