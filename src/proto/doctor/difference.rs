@@ -129,7 +129,8 @@ impl Difference {
                 name: "notify-waits",
                 title: "a slow notify script delays the next one",
                 explanation: "The notify scripts of a state change wait until those of the previous one have exited \
-                              or have run for 10 s. keepalived starts them at once. The VIP moves without waiting.",
+                              or have run for 10 s. keepalived starts them at once. Preemption waits too, but a failover \
+                              does not.",
                 remedy: "Test a start and a failover. Run the slow part in the background only if it may finish after \
                          the next script.",
             },
