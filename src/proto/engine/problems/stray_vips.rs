@@ -11,7 +11,7 @@ use crate::health::{Code, ObjectKind, Problem, Severity, merge};
 use crate::track::LinkAddress;
 use crate::vrrp::{Adverts, InterfaceAddress};
 
-/// How long after a state change the kernel's report of the removed VIPs may be outstanding.
+/// How long after a state change the removal of the VIPs may still be verified and repeated.
 const REMOVAL_GRACE: Duration = Duration::from_secs(2);
 
 const REMEDY: &str = "Remove the address from this node; `vrrpd doctor` prints the command. Right afterwards, run \
