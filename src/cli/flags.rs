@@ -51,7 +51,7 @@ pub(super) struct Flags {
     /// Run all processes, even without configuration for them; cancels an earlier -P, -C or -B
     #[arg(help_heading = DAEMON, long)]
     pub(super) all: bool,
-    /// At shutdown, keep VIPs, routes and rules, and send no priority 0 advert
+    /// At shutdown, keep VIPs, routes and rules even if a backup takes over, and send no priority 0 advert
     #[arg(help_heading = DAEMON, short = 'V', long)]
     pub(super) dont_release_vrrp: bool,
     /// At shutdown, keep the IPVS table

@@ -76,13 +76,13 @@ pub(in crate::cli) enum CommandArgs {
     /// Reload the configuration and report the result
     ///
     /// Prints the problems in the configuration and a summary of the changes, and waits until it has been applied (exit
-    /// status 0) or rejected (1). A rejected reload changes nothing. The causes are new errors, a changed probe that would
-    /// leave a VIP on no node, and edits that need maintenance mode because of services or a lease.
+    /// status 0) or rejected (1). A rejected reload changes nothing.
     Reload {
         /// Change nothing, and list what the reload would change, interrupt or reject
         #[arg(long, conflicts_with = "main_pid")]
         dry_run: bool,
-        /// Apply the configuration despite new errors or failing probes, ignoring the invalid lines as SIGHUP does
+        /// Apply the configuration despite new errors, failing probes or risky edits, ignoring invalid lines
+        /// as SIGHUP does
         #[arg(long)]
         force: bool,
         /// For service managers: reload the daemon with this PID, by SIGHUP if its control socket is disabled
@@ -94,9 +94,10 @@ pub(in crate::cli) enum CommandArgs {
     },
     /// Switch to the installed binary without a failover
     ///
-    /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script. The new binary reads the configuration
-    /// again. The exit status is 0 if it is running; 1 if it cannot run, in which case the old one continues; and 2 if the
-    /// running daemon is too old to support upgrades and must be restarted. Only root and the daemon's user may run this.
+    /// The daemon keeps its PID and its VIPs, misses no advert and runs no notify script, but pending edits take effect
+    /// as in a reload and can move a VIP. The exit status is 0 if the new binary is running; 1 if the old one
+    /// continues; and 2 if the running daemon is too old to support upgrades and must be restarted. Only root and the
+    /// daemon's user may run this.
     Upgrade {
         /// Print JSON
         #[arg(long)]

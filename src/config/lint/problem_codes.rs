@@ -90,10 +90,9 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "include-without-match",
         title: "an `include` pattern matches no file",
-        why: "An empty directory may be intended. If the pattern is misspelled, the content of those files is \
-              missing from the configuration.",
-        example: "include conf.d/*.conf",
-        remedy: "Correct the pattern. Use `includem` or `includew` if a file must exist.",
+        why: "The configuration is rejected. Plain `include` ignores such a pattern without a message.",
+        example: "includew conf.d/*.conf",
+        remedy: "Correct the pattern, or restore the files.",
     },
     Lint {
         code: "line-too-long",
@@ -235,7 +234,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "repeated",
         title: "a keyword or option is set more than once",
-        why: "Only the first value is used.",
+        why: "Where this is reported, the first value is used. A second `priority` silently replaces the first.",
         example: "static_ipaddress {\n    10.0.0.1/24 dev eth0 dev eth1\n}",
         remedy: "Remove one of them.",
     },
@@ -304,7 +303,7 @@ pub static READING: &[Lint] = &[
         code: "too-many-alternatives",
         title: "an `include` pattern expands to too many file names",
         why: "The configuration is rejected.",
-        example: "include {a,b,c}{a,b,c}{a,b,c}{a,b,c}.conf",
+        example: "include {a,b,c,d,e,f}{a,b,c,d,e,f}{a,b,c,d,e,f}{a,b,c,d,e,f}{a,b,c,d,e,f}.conf",
         remedy: "Use a `*` wildcard instead of `{a,b}` alternatives.",
     },
     Lint {
