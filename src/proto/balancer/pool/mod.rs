@@ -4,8 +4,6 @@ pub(super) mod problems;
 pub(super) mod snapshot;
 pub(super) mod status;
 
-use std::cell::Cell;
-
 use tracing::info;
 use vrrpd_model::config::Command;
 use vrrpd_model::units::Instant;
@@ -34,9 +32,6 @@ pub(super) struct Pool {
     /// The weights of `reals` when the quorum was last evaluated. A probe's result updates them without a recount, which
     /// would make a round of probes take quadratic time.
     weights: Weights,
-    /// Whether a real server was drained at the last [`Self::claim_members`]. That runs when the sorry server becomes
-    /// active and at each override or reload while it is, the only time that this matters.
-    has_drain: Cell<bool>,
     /// The quorum was derived from an existing IPVS table. Its notification waits until the health checks
     /// with `alpha` have passed.
     is_unconfirmed: bool,
@@ -51,13 +46,16 @@ struct Weights {
     /// The weight of the real servers that are up.
     alive: u64,
     total: u64,
+    /// Whether a real server is drained. A probe's result cannot change that.
+    has_drain: bool,
 }
 
 impl Weights {
     fn of(reals: &[Real]) -> Self {
         let weight = |real: &Real| u64::from(real.weight);
         let alive = reals.iter().filter(|real| real.is_alive).map(weight).sum();
-        Self { alive, total: reals.iter().map(weight).sum() }
+        let has_drain = reals.iter().any(|real| real.plan.is_drained());
+        Self { alive, total: reals.iter().map(weight).sum(), has_drain }
     }
 
     /// The hysteresis above the quorum, capped at the total weight so that it can be reached.
@@ -227,7 +225,6 @@ impl Pool {
             index,
             plan,
             weights: Weights::of(&reals),
-            has_drain: Cell::new(false),
             reals,
             has_quorum: false,
             is_unconfirmed: false,
@@ -266,7 +263,7 @@ impl Pool {
     fn table_weight(&self, real: &Real) -> Option<u32> {
         let weight = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
         // Removal from the table interrupts connections, which a drain must not do even if it activates the sorry server.
-        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && self.has_drain.get())).then_some(0))
+        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && self.weights.has_drain)).then_some(0))
     }
 
     fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
@@ -296,7 +293,6 @@ impl Pool {
     }
 
     pub(super) fn claim_members(&self, table: &mut Table) {
-        self.has_drain.set(self.reals.iter().any(|real| real.plan.is_drained()));
         for index in 0..self.reals.len() {
             self.claim_real(index, table);
         }
