@@ -89,6 +89,10 @@ class Node:
     def wait_for(self, command):
         wait_for(f"`{command}` succeeds on {self.name}", lambda: self.call(command).returncode == 0)
 
+    def copy(self, source, path):
+        with open(source, "rb") as file:
+            subprocess.run([*self.shell, f"cat > {path}"], env=ENVIRONMENT, stdin=file, timeout=TIMEOUT, check=True)
+
     def write(self, path, text):
         self.run(f"cat > {path}", text)
 

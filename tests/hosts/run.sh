@@ -1,12 +1,13 @@
 #!/bin/bash
 # Runs a pair under Debian 13's systemd-networkd, NetworkManager, firewalld and Podman; see scenarios.py. Needs root.
 #
-#   [SCENARIO=REGEX] tests/hosts/run.sh [PATH_TO_VRRPD]
+#   [SCENARIO=REGEX] [IMAGE=OCI_ARCHIVE] tests/hosts/run.sh [PATH_TO_VRRPD]
 #
 # Without an argument it builds vrrpd. Those programs are installed in target/downloads/hosts, not on the host. That
 # directory also has usr/sbin/keepalived, which can be the argument as a control.
 set -euo pipefail
 vrrpd=${1:+$(realpath "$1")}
+export IMAGE=${IMAGE:+$(realpath "$IMAGE")}
 cd "$(dirname "$0")/../.."
 . tests/setup/common.sh
 

@@ -146,9 +146,14 @@ def firewalld_vmac(nodes):
 
 
 def start_container(node):
-    """Runs the manual's command, with the node's /usr instead of the image, so that the binary need not be static."""
-    command = from_manual("guides/containers-and-clouds.md", r"^# (podman run .*) \S+$")
-    node.run(f"{command} --ulimit host --cgroups disabled -v /usr:/usr:ro --rootfs /image /usr/sbin/vrrpd -n -l -G")
+    """Runs the manual's command. Without IMAGE, the node's /usr replaces the image, so the binary need not be static."""
+    command, image = from_manual("guides/containers-and-clouds.md", r"^# (podman run .*)$").rsplit(maxsplit=1)
+    if archive := os.environ.get("IMAGE"):
+        node.copy(archive, "/image.tar")
+        node.run("podman load -i /image.tar")
+    else:
+        image = "-v /usr:/usr:ro --rootfs /image /usr/sbin/vrrpd -n -l -G"
+    node.run(f"{command} --ulimit host --cgroups disabled --pull never {image}")
     node.start("vrrpd", "podman logs --follow vrrpd")
 
 
