@@ -349,7 +349,8 @@ mod tests {
     #[test]
     fn a_server_override_lasts_at_most_366_days() {
         for (seconds, is_valid) in [(MAX_COMMAND_SECONDS, true), (MAX_COMMAND_SECONDS + 1, false)] {
-            let body = format!(r#"{{"virtual_server":"a","real_server":"b","task":"drain","seconds":{seconds}}}"#);
+            let body =
+                format!(r#"{{"virtual_server":"a","real_server":"b","task":"drain","seconds":{seconds}}}"#);
             assert_eq!(ControlCommand::from_request("server", body.as_bytes()).is_ok(), is_valid);
         }
     }

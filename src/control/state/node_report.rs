@@ -42,7 +42,8 @@ pub(crate) fn node_report<'a>(
             for vip in server_vips(problem).flatten() {
                 server_failures.entry(vip).or_default().push(failure.clone());
             }
-            if problem.affects().iter().any(|name| name.starts_with("fwmark:") || name.starts_with("group:")) {
+            if problem.affects().iter().any(|name| name.starts_with("fwmark:") || name.starts_with("group:"))
+            {
                 of_any_vip.insert(failure);
             }
         } else if let Some(failure) = failure(problem) {

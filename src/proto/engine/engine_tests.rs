@@ -9,7 +9,9 @@ use vrrpd_model::config::{
     AnnounceSchedule, Authentication, Command, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
     UnicastPeer, UnicastPeers, VirtualAddress, VrrpInstance,
 };
-use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority, Seconds, Vrid, Weight};
+use vrrpd_model::units::{
+    AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority, Seconds, Vrid, Weight,
+};
 
 use super::*;
 use crate::engine::ListenTo;

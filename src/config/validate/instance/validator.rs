@@ -274,7 +274,8 @@ impl InstanceValidator<'_, '_> {
         let Some((delay, position)) = delay.filter(|(delay, _)| !delay.is_zero()) else {
             return if never.is_some() { Preemption::Never } else { Preemption::Immediate };
         };
-        let has_state_master = self.draft.state.as_ref().is_some_and(|state| state.value == InitialState::Master);
+        let has_state_master =
+            self.draft.state.as_ref().is_some_and(|state| state.value == InitialState::Master);
         let why = match (basics.state, self.basics.strict, never) {
             (InitialState::Master, _, _) if has_state_master => "`state MASTER`",
             (InitialState::Master, _, _) => "priority 255",

@@ -248,8 +248,15 @@ impl VrrpProcess {
     /// Returns the warning for [`Self::needs_etcd_fallback`]. It names no instance, because a master that counted as
     /// failing could hand over to a backup without access to etcd.
     pub(crate) fn etcd_problem(&self) -> Option<Problem> {
-        let cause = "etcd works only with the previous content of a password or TLS file, which a restart would lose";
-        let problem = Problem::new(Code::EtcdUnavailable, ObjectKind::Process, "etcd", self.etcd_fallback_since?, cause);
+        let cause =
+            "etcd works only with the previous content of a password or TLS file, which a restart would lose";
+        let problem = Problem::new(
+            Code::EtcdUnavailable,
+            ObjectKind::Process,
+            "etcd",
+            self.etcd_fallback_since?,
+            cause,
+        );
         Some(problem.with_remedy("Complete the change in etcd, or restore the file. The log has the error."))
     }
 

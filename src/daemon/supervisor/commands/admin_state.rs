@@ -93,7 +93,15 @@ impl AdminStore {
             ignored_at = Some(kernel::now());
             Default::default()
         });
-        Self { file, ignored_at, instances, unmanaged, version: 0, saved_version: Arc::default(), writes: JoinSet::new() }
+        Self {
+            file,
+            ignored_at,
+            instances,
+            unmanaged,
+            version: 0,
+            saved_version: Arc::default(),
+            writes: JoinSet::new(),
+        }
     }
 
     /// Returns the warning for an ignored file, until the operator deletes it or sets a new state.
@@ -101,7 +109,8 @@ impl AdminStore {
         let since = self.ignored_at.filter(|_| self.version == 0 && self.file.exists())?;
         let file = self.file.display();
         let cause = format!("{file} is damaged or unreadable, so any maintenance or `unmanage` has ended");
-        let remedy = "Repeat `vrrpd maintenance on` or `unmanage` if the work continues. Otherwise delete the file.";
+        let remedy =
+            "Repeat `vrrpd maintenance on` or `unmanage` if the work continues. Otherwise delete the file.";
         Some(Problem::new(Code::ConfigError, ObjectKind::File, file, since, cause).with_remedy(remedy))
     }
 

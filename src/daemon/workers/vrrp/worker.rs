@@ -372,7 +372,8 @@ impl Worker {
                     problems.extend(self.executor.problems(now, self.driver.engine()));
                     // The backlog may be about to remove them.
                     if self.executor.is_backlog_empty() {
-                        problems.extend(self.driver.engine().view().stray_vips(now, self.monitor.addresses()));
+                        problems
+                            .extend(self.driver.engine().view().stray_vips(now, self.monitor.addresses()));
                     }
                 }
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });

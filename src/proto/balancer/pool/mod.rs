@@ -263,7 +263,8 @@ impl Pool {
     fn table_weight(&self, real: &Real) -> Option<u32> {
         let weight = (real.is_alive && !self.is_sorry_active()).then_some(real.weight);
         // Removal from the table interrupts connections, which a drain must not do even if it activates the sorry server.
-        weight.or_else(|| (real.plan.member.inhibit || (real.is_alive && self.weights.has_drain)).then_some(0))
+        weight
+            .or_else(|| (real.plan.member.inhibit || (real.is_alive && self.weights.has_drain)).then_some(0))
     }
 
     fn sorry_table_weight(&self, sorry: &Member) -> Option<u32> {
