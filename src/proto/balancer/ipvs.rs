@@ -52,6 +52,11 @@ pub struct ServiceSettings {
 }
 
 impl ServiceSettings {
+    /// Whether the scheduler refuses the clients of a real server with weight 0, and `flag-1` would prevent that.
+    pub(super) fn lacks_fallback(&self) -> bool {
+        matches!(self.scheduler.as_str(), "sh" | "mh") && !self.scheduler_flags[0]
+    }
+
     /// Normalizes IPVS service settings for comparison with the kernel's: a full-length persistence mask becomes
     /// `None`.
     pub(super) fn normalized(self, family: Family) -> Self {

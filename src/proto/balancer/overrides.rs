@@ -73,7 +73,9 @@ impl Overrides {
             }
             // The quorum comes first, so that the end of a drain does not remove a server only to add it again.
             let change = pool.assess();
-            if pool.plan.sorry.is_some() && (change.is_some() || !pool.has_quorum()) {
+            if pool.plan.settings.lacks_fallback() {
+                pool.claim_all(table);
+            } else if pool.plan.sorry.is_some() && (change.is_some() || !pool.has_quorum()) {
                 pool.claim_members(table);
             } else {
                 for index in &changed {

@@ -107,6 +107,11 @@ impl RealPlan {
         self.active_override.as_ref().is_some_and(|active| active.task == OverrideKind::Drain)
     }
 
+    /// Whether an operator has drained the real server or set its weight to 0.
+    pub(super) fn is_quiesced(&self) -> bool {
+        self.is_drained() || (self.active_override.is_some() && self.weight() == 0)
+    }
+
     /// Returns the real server's weight before health checks adjust it: the operator's override, or else the
     /// configured weight.
     pub(super) fn weight(&self) -> u32 {

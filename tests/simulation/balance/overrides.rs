@@ -148,3 +148,28 @@ fn the_reply_to_a_drain_mentions_persistent_clients() {
     let reply = harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap();
     assert!(reply.contains("expire_quiescent_template"), "{reply}");
 }
+
+#[test]
+fn a_hashing_scheduler_falls_back_to_other_servers_during_a_drain() {
+    let falls_back = |harness: &Harness| harness.kernel.entries()[0].settings.scheduler_flags[0];
+    for (scheduler, task, configured, during) in [
+        ("mh", OverrideKind::Drain, false, true),
+        ("sh", OverrideKind::Weight(0), false, true),
+        ("mh", OverrideKind::Weight(2), false, false),
+        ("mh\nmh-fallback", OverrideKind::Drain, true, true),
+        ("rr", OverrideKind::Drain, false, false),
+        ("dh", OverrideKind::Drain, false, false),
+    ] {
+        let text = pool("", "", "").replace("lb_algo rr", &format!("lb_algo {scheduler}"));
+        let mut harness = running(&text);
+        assert_eq!(falls_back(&harness), configured, "{scheduler}");
+        harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", task, &harness)]));
+        assert_eq!(falls_back(&harness), during, "{scheduler}");
+        harness.reload(&text);
+        assert_eq!(falls_back(&harness), during, "{scheduler}");
+        let reply = harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap();
+        assert_eq!(reply.contains("REFUSES"), scheduler == "dh", "{reply}");
+        harness.handle(Event::Overrides(Vec::new()));
+        assert_eq!(falls_back(&harness), configured, "{scheduler}");
+    }
+}

@@ -286,9 +286,14 @@ impl Pool {
 
     /// Adds the virtual server's services and all their destinations to the desired IPVS table.
     pub(super) fn claim_all(&self, table: &mut Table) {
+        let mut settings = self.plan.settings.clone();
+        if settings.lacks_fallback() && self.reals.iter().any(|real| real.plan.is_quiesced()) {
+            // The clients that hash to a drained server must go to another one. No other client moves.
+            settings.scheduler_flags[0] = true;
+        }
         for service in &self.plan.services {
             table.reserve(service, self.reals.len());
-            table.claim_service((self.index, SORRY), service, Some(self.plan.settings.clone()));
+            table.claim_service((self.index, SORRY), service, Some(settings.clone()));
         }
         self.claim_members(table);
     }

@@ -237,7 +237,12 @@ impl StatusView<'_> {
 /// Describes the state of a real server and of the quorum, in reply to an operator's drain or weight override.
 pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
     let (server, name) = (pool.plan.title(), real.title());
-    let state = if real.plan.is_drained() && pool.plan.settings.persistence.is_some() {
+    let state = if real.plan.is_quiesced() && pool.plan.settings.scheduler == "dh" {
+        format!(
+            "{name} has weight 0 in {server}, and `lb_algo dh` REFUSES the new connections that hash to it. To send \
+             them to another real server, remove this one from the configuration"
+        )
+    } else if real.plan.is_drained() && pool.plan.settings.persistence.is_some() {
         format!(
             "{name} is drained in {server}: it gets no new clients, but persistent clients keep connecting to it \
              unless the sysctl net.ipv4.vs.expire_quiescent_template is 1"
