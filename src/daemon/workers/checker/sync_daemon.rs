@@ -4,7 +4,7 @@
 use super::lasting_error::LastingError;
 use super::namespace::within;
 use nix::ifaddrs::getifaddrs;
-use nix::net::if_::if_nametoindex;
+use nix::net::if_::{InterfaceFlags, if_nametoindex};
 use std::net::Ipv4Addr;
 use tracing::{error, info};
 use vrrpd_model::config as model;
@@ -31,7 +31,7 @@ pub(super) struct SyncDaemons {
     /// Whether running IPVS sync daemons may be kept without a restart, because the previous checker process started
     /// them. Those left by an earlier run of vrrpd may be bound to an interface that has been recreated since.
     adopts: bool,
-    /// Why the sync daemons could not be started or stopped.
+    /// Why the sync daemons could not be started or stopped, or cannot reach the other node.
     error: LastingError,
 }
 
@@ -85,7 +85,7 @@ impl SyncDaemons {
         self.is_master = is_master;
     }
 
-    /// Starts and stops sync daemons to match the configuration. Returns whether that succeeded.
+    /// Starts and stops sync daemons to match the configuration. Returns whether they work.
     pub(super) fn reconcile(&mut self, ipvs: &mut Ipvs) -> bool {
         let wanted = self.wanted();
         let mut errors = Vec::new();
@@ -110,6 +110,7 @@ impl SyncDaemons {
                 }
             }
         }
+        errors.extend(self.link_error());
         let message = errors.join("; ");
         if message.is_empty() {
             self.error.clear();
@@ -119,7 +120,15 @@ impl SyncDaemons {
         message.is_empty()
     }
 
-    /// Returns the health problem of a configured sync daemon that the kernel has rejected.
+    /// Describes a link that is down. The kernel keeps the sync daemons running on it without reporting an error.
+    fn link_error(&self) -> Option<String> {
+        let name = &self.settings.as_ref()?.interface;
+        self.link?.is_down.then(|| {
+            format!("Interface {name} is down or has no carrier, so IPVS connections are not synchronized")
+        })
+    }
+
+    /// Returns the health problem of a configured sync daemon that the kernel has rejected, or whose link is down.
     pub(super) fn problem(&self) -> Option<Problem> {
         self.error.problem(Code::SyncDaemonFailed, ObjectKind::Interface, &self.settings.as_ref()?.interface)
     }
@@ -131,7 +140,7 @@ impl SyncDaemons {
             SyncLink::find(self.namespace.as_deref(), &settings.interface, self.link)
         };
         let link = self.settings.as_ref().and_then(find);
-        let has_changed = std::mem::replace(&mut self.link, link) != link;
+        let has_changed = std::mem::replace(&mut self.link, link).map(SyncLink::binding) != link.map(SyncLink::binding);
         !std::mem::take(&mut self.adopts) && has_changed
     }
 
@@ -174,11 +183,17 @@ fn read_running(ipvs: &mut Ipvs, wanted: &[RunningDaemon]) -> Vec<RunningDaemon>
 struct SyncLink {
     index: IfIndex,
     source: Option<Ipv4Addr>,
+    is_down: bool,
 }
 
 impl SyncLink {
-    /// Looks up the IPVS sync daemon's interface in `namespace`; `None` if it does not exist. Returns `previous`
-    /// unchanged if sockets bound to that interface and address would still work.
+    /// Returns what the sockets are bound to. They survive a link flap.
+    fn binding(self) -> (IfIndex, Option<Ipv4Addr>) {
+        (self.index, self.source)
+    }
+
+    /// Looks up the IPVS sync daemon's interface in `namespace`; `None` if it does not exist. Keeps the binding of
+    /// `previous` if sockets bound to that interface and address would still work.
     fn find(namespace: Option<&str>, name: &IfName, previous: Option<Self>) -> Option<Self> {
         let name = name.clone();
         within(namespace, move || Ok(Self::find_here(&name, previous))).unwrap_or(previous)
@@ -187,12 +202,31 @@ impl SyncLink {
     fn find_here(name: &IfName, previous: Option<Self>) -> Option<Self> {
         let index = IfIndex::new(if_nametoindex(name.as_str()).ok()?)?;
         let source = previous.and_then(|previous| previous.source);
-        let Ok(all) = getifaddrs() else { return Some(Self { index, source }) };
-        let addresses: Vec<Ipv4Addr> = all
-            .filter(|entry| entry.interface_name == name.as_str())
+        let Ok(all) = getifaddrs() else { return Some(Self { index, source, is_down: false }) };
+        let entries: Vec<_> = all.filter(|entry| entry.interface_name == name.as_str()).collect();
+        let is_down = entries.iter().any(|entry| !entry.flags.contains(InterfaceFlags::IFF_RUNNING));
+        let addresses: Vec<Ipv4Addr> = entries
+            .into_iter()
             .filter_map(|entry| Some(entry.address?.as_sockaddr_in()?.ip()))
             .collect();
         let source = source.filter(|source| addresses.contains(source)).or(addresses.first().copied());
-        Some(Self { index, source })
+        Some(Self { index, source, is_down })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_link_that_is_down_is_an_error_but_needs_no_restart() {
+        let settings = serde_json::from_str(r#"{"interface": "sync0"}"#).unwrap();
+        let up = SyncLink { index: IfIndex::new(2).unwrap(), source: None, is_down: false };
+        let down = SyncLink { is_down: true, ..up };
+        let mut daemons = SyncDaemons { settings, link: Some(up), ..SyncDaemons::default() };
+        assert_eq!(daemons.link_error(), None);
+        daemons.link = Some(down);
+        assert!(daemons.link_error().unwrap().contains("sync0 is down"));
+        assert_eq!(up.binding(), down.binding());
     }
 }
