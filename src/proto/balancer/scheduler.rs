@@ -149,7 +149,10 @@ impl Scheduler {
         let is_suspended = !pool.plan.ha_suspend_ranges.as_ref().is_none_or(holds_one);
         match (std::mem::replace(&mut pool.is_suspended, is_suspended), is_suspended) {
             (false, true) => self.suspend(pool, out),
-            (true, false) => self.activate(now, pool),
+            (true, false) => {
+                pool.resumed_at = now;
+                self.activate(now, pool);
+            }
             (false, false) | (true, true) => {}
         }
     }

@@ -185,3 +185,26 @@ fn a_suspended_virtual_server_needs_no_quorum() {
         assert_eq!(names(&mut harness).contains(&format!("quorum_lost {SERVER}")), is_held);
     }
 }
+
+#[test]
+fn suspended_checks_report_no_real_server_as_down() {
+    let held = |is_held| Event::AddressHeld("10.0.0.1".parse().unwrap(), is_held);
+    let mut harness = running(&config("lb_algo rr\nalpha\nha_suspend", 2, TCP_CHECK));
+    harness.handle(held(true));
+    assert_eq!(problems(&mut harness), [], "the first checks are pending");
+    harness.fails("10.1.0.1:80");
+    harness.run(30);
+    assert_eq!(names(&mut harness), ["real_server_down 10.1.0.1:80"]);
+    harness.handle(held(false));
+    assert_eq!(problems(&mut harness), []);
+}
+
+#[test]
+fn the_problem_of_a_recovering_server_explains_why_it_is_still_down() {
+    let mut harness = running(&config("lb_algo rr", 2, "HTTP_GET {\nurl {\npath /\n}\n}"));
+    harness.fails("10.1.0.1:80/");
+    harness.run(30);
+    harness.results.clear();
+    harness.run(5);
+    assert!(problems(&mut harness)[0].cause().ends_with("further probes must pass too"));
+}

@@ -37,6 +37,8 @@ pub(super) struct Pool {
     is_unconfirmed: bool,
     /// The health checks are suspended by `ha_suspend`, because this host has none of the virtual IPs.
     pub(super) is_suspended: bool,
+    /// When the last suspension of the health checks ended.
+    pub(super) resumed_at: Instant,
     history: History,
 }
 
@@ -229,6 +231,7 @@ impl Pool {
             has_quorum: false,
             is_unconfirmed: false,
             is_suspended: false,
+            resumed_at: Instant::ZERO,
             history: History::default(),
         }
     }

@@ -76,10 +76,10 @@ impl ProblemView<'_> {
     fn quorum(&self) -> Option<Problem> {
         let pool = self.pool;
         let since = pool.history.quorum.since();
-        let is_starting =
-            || self.now < since + FIRST_CHECK_GRACE && pool.reals.iter().any(|real| self.is_starting(real));
+        let awaits_check =
+            || self.is_in_grace(since) && pool.reals.iter().any(|real| self.awaits_check(real));
         // `ha_suspend` stops the checks on a backup, which could therefore never regain the quorum.
-        if pool.has_quorum || pool.is_suspended || is_starting() {
+        if pool.has_quorum || pool.is_suspended || awaits_check() {
             return None;
         }
         let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
@@ -132,7 +132,7 @@ impl ProblemView<'_> {
 
     fn real_server(&self, real: &Real) -> Option<Problem> {
         let (code, since, condition) = match (real.state(), &real.plan.active_override) {
-            (ServerState::Down, _) if self.is_starting(real) => return None,
+            (ServerState::Down, _) if self.awaits_check(real) => return None,
             (ServerState::Down, _) => {
                 (Code::RealServerDown, real.last_state.since(), format!("down: {}", real.reason()))
             }
@@ -155,17 +155,21 @@ impl ProblemView<'_> {
         Some(Problem::new(code, ObjectKind::RealServer, name, since, cause))
     }
 
-    /// Whether a real server is down only because it is new: its health checks have not run yet, or their BFD sessions
-    /// are still coming up.
-    fn is_starting(&self, real: &Real) -> bool {
+    /// Whether a server that has been down `since` that time may still wait for its first health check.
+    fn is_in_grace(&self, since: Instant) -> bool {
+        self.now < since.max(self.pool.resumed_at) + FIRST_CHECK_GRACE
+    }
+
+    /// Whether a real server is down only for lack of a current result: its health checks are suspended or have not run
+    /// yet, or their BFD sessions are still coming up.
+    fn awaits_check(&self, real: &Real) -> bool {
         let since = real.last_state.since();
-        let is_starting = |check: &Check| match check.plan.subject {
+        let awaits_check = |check: &Check| match check.plan.subject {
             Subject::Session(_) => self.now < since.min(self.configured_at) + STARTUP_GRACE,
-            Subject::Probes { .. } | Subject::File { .. } => {
-                !check.has_result && self.now < since + FIRST_CHECK_GRACE
-            }
+            Subject::Probes { .. } if self.pool.is_suspended => true,
+            Subject::Probes { .. } | Subject::File { .. } => !check.has_result && self.is_in_grace(since),
         };
-        !real.is_alive && real.checks.iter().filter(|check| !check.is_up).all(is_starting)
+        !real.is_alive && real.checks.iter().filter(|check| !check.is_up).all(awaits_check)
     }
 
     fn disabled_check(&self, check: &Check) -> Option<Problem> {
