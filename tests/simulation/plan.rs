@@ -50,6 +50,8 @@ fn each_edit_is_listed_and_only_disruptive_ones_have_a_warning() {
         ("interval 1", "interval 2", "~ change check check: interval", ""),
         ("interval 1", "interval 1;timeout 0.5", "~ change check check: timeout", "VipMove web"),
         ("virtual_server", group, "+ add sync group both", "VipMove mail, VipMove web"),
+        ("server 10.0.0.100 80", "server_group g {;10.0.0.100 80;};virtual_server group g", "group:g", ""),
+        ("100 80", "100 81", "- remove virtual server", "Interruption 10.0.0.100:80/tcp"),
         ("weight 1", "weight 2", "real server 10.1.0.1:80 of 10.0.0.100:80/tcp: weight 1 -> 2", ""),
         ("10.1.0.1", "10.1.0.2", "- remove real server 10.1.0.1:80", "Interruption 10.0.0.100:80/tcp"),
     ] {

@@ -26,6 +26,7 @@ mod reload;
 mod scheduler;
 mod server_override;
 mod start;
+mod successors;
 mod table;
 
 pub use action::Action;
@@ -46,4 +47,6 @@ pub use pool::snapshot::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnap
 pub use pool::status::{RealStatus, ServerStatus, StatusCursor, StatusItem, StatusPage};
 pub use probe::{CheckId, Outcome, ProbeKind, ServerProbe, Target, UrlProbe};
 pub use server_override::{OverrideKind, RealServerOverride};
+pub(crate) use successors::Successors;
+pub use successors::renamed_overrides;
 pub use table::Outage;

@@ -211,7 +211,7 @@ fn settings(server: &VirtualServer) -> ServiceSettings {
 
 /// Returns the addresses and firewall marks of a virtual server as `virtual_server_group` entries, whether or
 /// not it uses a group.
-fn entries(model: &Model, server: &VirtualServer) -> Vec<GroupEntry> {
+pub(super) fn entries(model: &Model, server: &VirtualServer) -> Vec<GroupEntry> {
     match &server.service {
         Service::Address { address, port } => {
             vec![GroupEntry::Range { first: *address, last: *address, port: *port }]

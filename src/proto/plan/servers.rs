@@ -8,7 +8,7 @@ use vrrpd_model::config::{Model, VirtualServer};
 use super::keywords;
 use super::pair::Pair;
 use super::report::{ImpactKind, Plan};
-use crate::balancer::title;
+use crate::balancer::{Successors, title};
 
 pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
     for pair in models.children(|all| &all.virtual_server_groups, |one| &one.name) {
@@ -20,6 +20,13 @@ pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
             plan.add_impact(ImpactKind::Interruption, name, message);
         }
     }
+    let successors = Successors::new(models.latest());
+    let renamed = |server: &VirtualServer| {
+        // With `nftables_ipvs`, another group name can mean another firewall mark, and thus another IPVS service.
+        let has_no_marks = |model: &Model| model.global.balancing.marks.given.is_empty();
+        let old = models.before().filter(|old| has_no_marks(old) && has_no_marks(models.latest()))?;
+        successors.complete(old, server)
+    };
     for pair in models.children(|all| &all.virtual_servers, |one| (title(one), one.protocol, one.family)) {
         let name = title(pair.latest());
         plan.changes.extend(pair.change("virtual_server", &name, None, keywords::virtual_server));
@@ -32,7 +39,11 @@ pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
                 keywords::real_server,
             ));
         }
-        for effect in interruptions(pair, &reals) {
+        let pair = match pair {
+            Pair::Removed(old) => renamed(old).map_or(pair, |new| Pair::Kept(old, new)),
+            Pair::Kept(..) | Pair::Added(_) => pair,
+        };
+        for effect in interruptions(pair, &pair.children(|one| &one.real_servers, endpoint)) {
             plan.add_impact(ImpactKind::Interruption, &name, format!("virtual server {name}: {effect}"));
         }
     }

@@ -171,6 +171,7 @@ impl CheckerProcess {
 
     /// Stores a new configuration. Returns whether server overrides were dropped because their servers are gone.
     fn set_config(&mut self, config: &WorkerConfig) -> bool {
+        let overridden = (!self.overrides.all().is_empty()).then(|| self.model());
         let Model { global, instances, .. } = config.model.without_servers();
         let Balancing { sync_daemon, marks, .. } = &global.balancing;
         self.probes = ProbeChecks::of(config);
@@ -192,7 +193,13 @@ impl CheckerProcess {
                 model.virtual_servers.iter().flat_map(|server| server.commands()).collect();
             self.proven.retain(|command| configured.contains(command));
         }
-        !self.overrides.all().is_empty() && self.overrides.retain_configured(&self.model())
+        let Some(old) = overridden else { return false };
+        let new = self.model();
+        if self.overrides.follow_renames(&old, &new) {
+            // Sent with both names before the reload, so that a drained server gets no connections in between.
+            self.send_overrides();
+        }
+        self.overrides.retain_configured(&new)
     }
 
     /// Writes the IPVS undo log. The log names the configured `nftables_ipvs` table in advance, so that the

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 use vrrpd_control::matches_server_name;
 use vrrpd_model::config::Model;
 use vrrpd_model::units::Instant;
-use vrrpd_proto::balancer::{RealServerOverride, titles};
+use vrrpd_proto::balancer::{RealServerOverride, renamed_overrides, titles};
 
 use crate::daemon::process::run_files::RunFile;
 
@@ -102,6 +102,17 @@ impl ServerOverrides {
         self.write(&overrides).map_err(|error| OverrideError::WriteFailed(error.to_string()))?;
         self.overrides = overrides;
         Ok(())
+    }
+
+    /// Copies the overrides of servers that a reload renames to their new names. Returns whether there were any.
+    /// [`Self::retain_configured`] must follow, which drops the old names and writes the file.
+    pub(crate) fn follow_renames(&mut self, old: &Model, new: &Model) -> bool {
+        let copies = renamed_overrides(&self.overrides, old, new);
+        for entry in &copies {
+            info!("Real server {} keeps its override in {}: {entry}", entry.real, entry.server);
+        }
+        self.overrides.extend_from_slice(&copies);
+        !copies.is_empty()
     }
 
     /// Drops the operator's overrides for real servers that are not in `model`. Returns whether any were dropped.

@@ -119,3 +119,28 @@ fn a_fwmark_used_by_both_families_accepts_the_real_servers_of_either() {
     }
     assert!(!overrides.retain_configured(&model));
 }
+
+#[test]
+fn an_override_follows_its_virtual_server_into_and_out_of_a_group() {
+    let plain = |address: &str| server(address, "TCP", &["10.0.0.5"]);
+    let group = |name: &str| {
+        format!("virtual_server_group {name} {{\n10.0.0.100-101 80\n}}\n") + &plain(&format!("group {name}"))
+    };
+    let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+    let mut overrides = ServerOverrides::load(file(directory.path()));
+    overrides.set(NOW, (SERVER, "10.0.0.5:80"), Some(drained("10.0.0.5:80", None))).unwrap();
+    let mut old = model(&plain("10.0.0.100 80"));
+    for (text, expected) in [
+        (group("web"), "group:web"),
+        (group("www"), "group:www"),
+        (plain("10.0.0.100 80") + &server("10.0.0.100 80", "UDP", &["10.0.0.5"]), SERVER),
+        (plain("10.0.0.100 81"), ""),
+    ] {
+        let new = model(&text);
+        overrides.follow_renames(&old, &new);
+        overrides.retain_configured(&new);
+        let saved = ServerOverrides::load(file(directory.path()));
+        assert_eq!(saved.all().iter().map(|entry| entry.server.as_str()).collect::<String>(), expected);
+        old = new;
+    }
+}
