@@ -173,3 +173,15 @@ fn a_hashing_scheduler_falls_back_to_other_servers_during_a_drain() {
         assert_eq!(falls_back(&harness), configured, "{scheduler}");
     }
 }
+
+#[test]
+fn the_reply_to_a_weight_override_names_a_check_that_replaces_it() {
+    let mut harness = running(&pool("", "MISC_CHECK {\nmisc_path /bin/load\nmisc_dynamic\n}", ""));
+    harness.handle(Event::Overrides(vec![server_override("10.1.0.1:80", OverrideKind::Weight(5), &harness)]));
+    for weight in [5, 3] {
+        harness.reports_weight("/bin/load", weight);
+        harness.run(30);
+        let reply = harness.balancer.describe_real_server(SERVER, "10.1.0.1:80").unwrap();
+        assert_eq!(reply.contains("not 5: `misc_dynamic`"), weight != 5, "{reply}");
+    }
+}

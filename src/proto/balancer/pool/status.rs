@@ -249,6 +249,12 @@ pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
         )
     } else if real.plan.is_drained() {
         format!("{name} is drained in {server}: it gets no new connections, and existing ones continue")
+    } else if real.is_alive && real.weight != real.plan.weight() {
+        format!(
+            "{name} is up with weight {} in {server}, not {}: `misc_dynamic` or a `FILE_CHECK` changes its weight",
+            real.weight,
+            real.plan.weight()
+        )
     } else if real.is_alive {
         format!("{name} is up with weight {} in {server}", real.weight)
     } else {
