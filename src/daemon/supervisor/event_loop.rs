@@ -5,6 +5,8 @@ use std::future::pending;
 use std::io;
 use std::os::unix::net::UnixDatagram;
 use std::path::PathBuf;
+use std::process::ExitStatus;
+use std::time::Duration;
 
 use tracing::{error, info};
 use vrrpd_control::nodes::HandoverAnswer;
@@ -283,6 +285,7 @@ impl<'a> Supervisor<'a> {
         match event {
             ChildrenEvent::VrrpMessage(message) => self.handle_vrrp_message(message),
             ChildrenEvent::StatesChanged => self.service.update_soon(),
+            ChildrenEvent::VrrpHung => {}
             ChildrenEvent::VrrpExited(exit) => return self.vrrp_exited(exit).await,
             ChildrenEvent::VrrpRestartDue => return self.restart_vrrp(Vec::new(), false),
             ChildrenEvent::ControlNeeded => {
@@ -907,14 +910,51 @@ impl<'a> Supervisor<'a> {
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
         let scripts = NotifyRunner::longest_stop(self.config.global.child_wait_time);
+        if has_services && let Some(status) = self.stop_unless_hung(scripts + self.config.longest_stop).await {
+            return self.children.vrrp().check_exit(status);
+        }
         let on_message =
             |message| drop(record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer));
         let vrrp = self.children.vrrp_mut();
         if has_services {
-            vrrp.stop_unless_hung(scripts + self.config.longest_stop, on_message).await
+            vrrp.kill(on_message).await;
+            false
         } else {
             vrrp.stop(scripts, on_message).await
         }
+    }
+
+    /// Tells the VRRP process to stop, and returns its exit status, or `None` if it hangs. Services can take minutes to
+    /// stop, so status queries are answered and the other children are supervised meanwhile.
+    ///
+    /// No fixed timeout would cover a service start in progress, probes, and services that a reload has
+    /// removed. The process enforces the timeout of each action itself.
+    async fn stop_unless_hung(&mut self, expected: Duration) -> Option<ExitStatus> {
+        self.children.vrrp_mut().begin_stop();
+        while self.children.vrrp().is_running() && !self.children.vrrp_mut().kill_if_hung() {
+            let next_check = self.children.vrrp().extend_stop_timeout(expected);
+            let event = tokio::select! {
+                biased;
+                event = self.children.next() => event,
+                () = self.health.wait() => None,
+                () = tokio::time::sleep(next_check) => None,
+            };
+            match event {
+                Some(ChildrenEvent::VrrpExited(exit)) => return Some(exit.status),
+                Some(ChildrenEvent::VrrpHung) => break,
+                // No message may complete a startup or begin a reload now.
+                Some(ChildrenEvent::VrrpMessage(message)) => {
+                    let other = record(message, &mut self.recovery, &mut self.alerts, &mut self.mailer);
+                    if let Some(FromVrrp::Problems { problems, next, .. }) = other {
+                        self.health.record_vrrp(problems, next);
+                    }
+                }
+                Some(ChildrenEvent::BusCommands(_) | ChildrenEvent::VrrpRestartDue) | None => {}
+                Some(event) => self.handle_child(event).await.ok()?,
+            }
+            self.report_health();
+        }
+        None
     }
 }
 

@@ -45,6 +45,8 @@ pub(crate) enum ChildrenEvent {
     VrrpMessage(FromVrrp),
     /// VRRP instances have changed their state.
     StatesChanged,
+    /// The VRRP process has missed its heartbeat and has been killed.
+    VrrpHung,
     VrrpExited(ChildExit),
     /// The delay before the restart of the VRRP process has passed.
     VrrpRestartDue,
@@ -193,7 +195,7 @@ impl Children {
             biased;
             event = self.vrrp.next() => match event {
                 Event::Message(message) => self.route_vrrp(message),
-                Event::Hung => None,
+                Event::Hung => Some(ChildrenEvent::VrrpHung),
                 Event::Exited(exit) => Some(ChildrenEvent::VrrpExited(exit)),
                 Event::RestartDue => Some(ChildrenEvent::VrrpRestartDue),
             },

@@ -321,30 +321,29 @@ impl VrrpProcess {
         false
     }
 
-    /// Tells the VRRP process to stop, and waits for as long as it sends heartbeats. Returns whether it
-    /// stopped cleanly.
-    ///
-    /// No fixed timeout would cover a service start in progress, probes, and services that a reload has
-    /// removed. The process enforces the timeout of each action itself.
-    pub(crate) async fn stop_unless_hung(
-        &mut self,
-        expected: Duration,
-        mut on_message: impl FnMut(FromVrrp),
-    ) -> bool {
-        self.process.send(&ToVrrp::Stop);
-        while self.is_running() && !self.process.kill_if_hung() {
-            let next_check = self.process.time_to_next_check();
-            systemd::extend_timeout(next_check + expected + STOP_GRACE);
-            if let Some(status) = self.process.wait_for_exit(next_check, &mut on_message).await {
-                return self.check_exit(status);
-            }
+    /// Tells the VRRP process to stop, without waiting for its exit.
+    pub(crate) fn begin_stop(&mut self) {
+        // A replacement that is still starting must not be sent a reload after this.
+        if !self.is_being_replaced {
+            self.held_reload = None;
         }
+        self.process.send(&ToVrrp::Stop);
+    }
+
+    /// Extends systemd's timeout for a stop that may take `expected`, and returns the time until that must be repeated.
+    pub(crate) fn extend_stop_timeout(&self, expected: Duration) -> Duration {
+        let next_check = self.process.time_to_next_check();
+        systemd::extend_timeout(next_check + expected + STOP_GRACE);
+        next_check
+    }
+
+    /// Kills the VRRP process and waits briefly for its exit, passing its last messages to `on_message`.
+    pub(crate) async fn kill(&mut self, on_message: impl FnMut(FromVrrp)) {
         self.process.kill_and_wait(on_message).await;
-        false
     }
 
     /// Returns whether the VRRP process exited successfully, and logs its status if that is unexpected.
-    fn check_exit(&self, status: ExitStatus) -> bool {
+    pub(crate) fn check_exit(&self, status: ExitStatus) -> bool {
         // A process that is being replaced kills itself.
         if !status.success() && !self.is_being_replaced {
             Supervised::<Kind>::log_unexpected_exit(status);

@@ -1,6 +1,7 @@
 #!/bin/sh
 # A resource agent for the network tests. It logs each call, and whether the node held the VIP at that moment.
 # The flag files SERVICE.fail-ACTION and SERVICE.hang-ACTION make an action fail or hang.
+# SERVICE.pause-ACTION delays an action until the file is removed.
 case $1 in
 meta-data)
     cat <<END
@@ -30,6 +31,7 @@ if $hangs; then
     trap '' TERM
     while :; do sleep 0.1; done
 fi
+while [ -e "$own.pause-$1" ]; do sleep 0.1; done
 if [ -e "$own.fail-$1" ]; then
     echo "cannot $1" >&2
     exit 1

@@ -130,6 +130,24 @@ fn services_start_before_the_vip_is_added_and_stop_before_a_takeover() {
 }
 
 #[test]
+fn status_is_answered_while_a_shutdown_waits_for_a_service() {
+    let (lab, agents) = (Lab::new(2), Agents::new());
+    let configuration = agents.configuration(1, 150, "").replace("stop_timeout 2", "stop_timeout 60");
+    let node = lab.host(1).start(Program::Subject, &configuration);
+    lab.wait(LIMIT, "the node holds the VIP", || agents.is_active(&node, 1));
+    agents.set_flag(1, "fs.pause-stop");
+    node.signal(Signal::SIGTERM);
+    lab.wait(LIMIT, "the status names the service", || {
+        let (_, output) = run_command(&node, &["status"]);
+        output.contains("waiting for service fs to stop") && !output.contains("process_unresponsive")
+    });
+    agents.remove_file(1, "fs.pause-stop");
+    lab.wait(LIMIT, "the daemon has exited", || node.exit_status().is_some());
+    assert_eq!(node.exit_status().unwrap().code(), Some(0));
+    assert!(!agents.runs(1, "fs"));
+}
+
+#[test]
 fn a_removed_vip_is_restored_while_the_services_keep_running() {
     let (lab, agents) = (Lab::new(2), Agents::new());
     let [first, second] = agents.pair(&lab, "nopreempt");
