@@ -27,6 +27,10 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// the protocol's own delay is too short for a busy peer to take over.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
 
+/// Replaces [`MIN_HANDOVER_TIME`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
+/// member, or to take over without etcd (`on_store_loss vrrp`).
+const MIN_LEASED_HANDOVER_TIME: Duration = Duration::from_secs(3);
+
 /// The priority from which a node computes its skew time when the peer that it switched over to has failed. Healthy
 /// backups then take over before this node, and backups with failed services (priority 1) after it.
 const DEFERRED_PRIORITY: i64 = 5;
@@ -952,16 +956,16 @@ impl Election {
     /// time of the lowest priority.
     pub(crate) fn handover_time(&self) -> Duration {
         let time = skew(Priority::clamped(1), self.settings.advert_interval).max(MIN_HANDOVER_TIME);
-        if !self.is_withheld {
-            time
-        } else if self.lease == LeaseStatus::Unneeded {
+        if self.lease != LeaseStatus::Unneeded {
+            // A peer that finds the lease still held waits its skew time again, and must then acquire the
+            // lease.
+            (time * 2 + LEASE_ACQUIRE_TIME).max(MIN_LEASED_HANDOVER_TIME)
+        } else if self.is_withheld {
             // Without a margin, this node and a peer at priority 1 would become MASTER together and both
             // start their services.
             time + MIN_HANDOVER_TIME
         } else {
-            // A peer that finds the lease still held waits its skew time again, and must then acquire the
-            // lease.
-            time * 2 + LEASE_ACQUIRE_TIME
+            time
         }
     }
 

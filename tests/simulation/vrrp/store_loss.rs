@@ -12,7 +12,7 @@ use vrrpd_simulate::lan::{HostState, Random};
 
 use super::harness::conf::{ms, secs};
 use super::harness::faults::{inject_fault, repair_all};
-use super::harness::models::{leased_with, preempting};
+use super::harness::models::{instance, leased_with, model, preempting};
 use super::harness::seeds::{seeds, single_seed};
 use super::leases::{RECOVERY_LIMIT, await_one_holder, holders, nodes_of, nodes_with};
 
@@ -273,6 +273,24 @@ fn the_lease_is_handed_over_only_if_a_peer_can_take_over() {
             "{on_loss:?} {task:?} {endings:?}"
         );
         assert_eq!(holders(&lan) == [0], is_refused, "{on_loss:?} {task:?}");
+    }
+}
+
+#[test]
+fn a_handover_without_services_waits_for_a_peer_that_takes_over_without_etcd() {
+    for interval in ["advert_int 1", "version 3\n advert_int 0.1"] {
+        let mut lan = nodes_of(1, &|_, priority| {
+            let mut node = model(&instance("VI", 51, "eth0", priority, "").replace("advert_int 1", interval));
+            node.takeovers = leased_with(StoreLoss::Vrrp, priority, "").takeovers;
+            node
+        });
+        lan.etcd.is_down = true;
+        lan.run_for(secs(10));
+        lan.send_command(0, command(1, SWITCHOVER)).unwrap();
+        lan.run_for(secs(10));
+        let [(1, OperatorReply::Ended(endings))] = &lan.take_replies(0)[..] else { panic!("no answer") };
+        assert!(matches!(endings[0].1, TargetOutcome::HandedOver(..)), "{interval}: {endings:?}");
+        assert_eq!(holders(&lan), [1], "{interval}");
     }
 }
 

@@ -261,7 +261,9 @@ impl Switchover {
             Stage::Stopping if unit.is_master() && unit.takeovers().is_stopped() => {
                 self.stage = Stage::Released;
                 self.since = now;
-                self.until = now + unit.election_timeout();
+                // With a short advert interval, the wait for a peer's lease outlasts an election.
+                let wait = unit.instances().map(|instance| instance.election().handover_time()).max();
+                self.until = now + wait.unwrap_or_default() + unit.election_timeout();
                 out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
             }
             Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
