@@ -177,7 +177,9 @@ fn waits_for(status: &InstanceStatus) -> Option<String> {
     let service =
         status.pending.as_ref().map(|pending| format!("service {} to {}", pending.service, pending.task));
     let fence = || status.waits_for_fence.as_ref().map(|fence| describe_wait(&fence.node));
-    service.or_else(fence).or_else(|| status.lease_blocker.as_ref().map(|_| "the etcd lease".to_owned()))
+    // A master that `on_store_loss` lets run without the lease has completed its takeover.
+    let lease = status.lease_blocker.as_ref().filter(|_| status.state != State::Master);
+    service.or_else(fence).or_else(|| lease.map(|_| "the etcd lease".to_owned()))
 }
 
 fn services(status: &InstanceStatus) -> impl Iterator<Item = ServiceReport> {
@@ -185,4 +187,21 @@ fn services(status: &InstanceStatus) -> impl Iterator<Item = ServiceReport> {
         name: service.name.clone(),
         state: service_state_name(service.state).to_owned(),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use vrrpd_model::units::Instant;
+
+    use super::*;
+    use crate::test_support::instance_status;
+
+    #[test]
+    fn only_a_backup_waits_for_a_missing_lease() {
+        for (state, expected) in [(State::Backup, Some("the etcd lease")), (State::Master, None)] {
+            let lease_blocker = Some((Instant::ZERO, BlockedBy::Outage("no answer".to_owned())));
+            let status = InstanceStatus { lease_blocker, ..instance_status(state) };
+            assert_eq!(waits_for(&status).as_deref(), expected);
+        }
+    }
 }
