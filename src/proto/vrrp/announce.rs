@@ -5,9 +5,11 @@ use tracing::info;
 use vrrpd_model::config::AnnounceSchedule;
 use vrrpd_model::units::{IfName, Instant};
 
+use super::conflicts::Conflicts;
 use super::context::Context;
-use super::defence::Defence;
+use super::defence::{Contest, Defence, RivalAdverts};
 use super::log_limiter::PacketMessage;
+use super::sighting::{Evidence, Sighting};
 use super::timing::next_period;
 use super::vips::{Vips, push_announcements};
 use crate::packet::Claim;
@@ -26,6 +28,7 @@ pub(super) struct Bursts {
     claims: Defence,
     /// Rate limit for answering probes. It is separate, so that a host that keeps probing cannot delay the others.
     probes: Defence,
+    contest: Option<Contest>,
 }
 
 impl Bursts {
@@ -43,8 +46,8 @@ impl Bursts {
 
     /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
-        let Self { second, after_lower, defence, claims, probes, .. } = self;
-        Self { second, after_lower, defence, claims, probes, ..Self::after_first(now, schedule) }
+        let Self { second, after_lower, defence, claims, probes, contest, .. } = self;
+        Self { second, after_lower, defence, claims, probes, contest, ..Self::after_first(now, schedule) }
     }
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
@@ -58,18 +61,20 @@ impl Bursts {
     pub(super) fn deadline(&self) -> Option<Instant> {
         let (defence, claims, probes) =
             (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
-        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, defence, claims, probes])
+        let answers = Instant::earliest(&[defence, claims, probes, self.contest.map(Contest::ends_at)]);
+        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, answers])
     }
 
     /// Sends the announcements that are due.
-    pub(super) fn due(&mut self, cx: &mut Context<'_>) {
+    pub(super) fn due(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
         let schedule = &cx.settings().announce;
         let rounds = self.take_due_rounds(cx.now, schedule);
         let is_extra_due = self.take_extra_due(cx.now, schedule);
-        let defence_rounds = self.claims.due(cx.now).max(self.probes.due(cx.now));
+        let final_rounds = self.end_contest(cx.now, conflicts);
+        let defence_rounds = self.claims.due(cx.now).max(self.probes.due(cx.now)).max(final_rounds);
+        self.answer(defence_rounds, conflicts, cx);
         if let Some(path) = Vips::of(cx.election).held_path() {
             push_announcements(&path.announcements, rounds, cx.out);
-            push_announcements(&path.defended, defence_rounds, cx.out);
             push_announcements(&path.extra_announcements, is_extra_due.into(), cx.out);
         }
     }
@@ -86,25 +91,59 @@ impl Bursts {
         self.repair_caches(schedule.lower_prio_repeat, cx);
     }
 
-    /// Announces the defended VIPs in response to `claim`, with exponential backoff. Returns whether the backoff has
+    /// Announces the defended VIPs in response to a claim, with exponential backoff. Returns whether the backoff has
     /// reached its maximum.
-    pub(super) fn defend(&mut self, interface: &IfName, claim: &Claim, cx: &mut Context<'_>) -> bool {
+    pub(super) fn defend(
+        &mut self,
+        interface: &IfName,
+        seen: &Sighting,
+        conflicts: &Conflicts,
+        cx: &mut Context<'_>,
+    ) -> bool {
+        let contest = self.contest.get_or_insert(Contest::new(cx.now));
+        contest.record_claim(cx.now, seen.evidence == Evidence::Announcement);
         let rounds = self.claims.request(cx.now, 1);
-        if cx.may_log(PacketMessage::Claimed) {
-            let Claim { address, mac } = claim;
+        self.answer(rounds, conflicts, cx);
+        if !self.contest.is_some_and(Contest::is_conceded) && cx.may_log(PacketMessage::Claimed) {
+            let Claim { address, mac } = seen.claim;
             info!(instance = %cx.election.name(), "{mac} on {interface} claims {address}; announcing the VIPs again");
-        }
-        if let Some(path) = Vips::of(cx.election).held_path() {
-            push_announcements(&path.defended, rounds, cx.out);
         }
         self.claims.is_persistent()
     }
 
     /// Announces the defended VIPs in response to a probe, unless a burst is pending anyway, as after a preemption.
-    pub(super) fn answer_probe(&mut self, cx: &mut Context<'_>) {
-        if let (None, Some(path)) = (self.second.or(self.after_lower), Vips::of(cx.election).held_path()) {
-            push_announcements(&path.defended, self.probes.request(cx.now, 1), cx.out);
+    pub(super) fn answer_probe(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
+        if self.second.or(self.after_lower).is_none() {
+            let rounds = self.probes.request(cx.now, 1);
+            self.answer(rounds, conflicts, cx);
         }
+    }
+
+    /// Whether the VIPs were added less than `garp_master_delay` ago.
+    pub(super) fn is_second_pending(&self) -> bool {
+        self.second.is_some()
+    }
+
+    /// Announces the defended VIPs `rounds` times, unless this node leaves the clients to another master.
+    fn answer(&mut self, rounds: u32, conflicts: &Conflicts, cx: &mut Context<'_>) {
+        let Some(path) = Vips::of(cx.election).held_path().filter(|_| rounds > 0) else { return };
+        let adverts = conflicts.rival_adverts(cx.now);
+        if adverts == RivalAdverts::Dropped && self.contest.is_none() {
+            self.contest = Some(Contest::new(cx.now));
+        }
+        if self.contest.as_mut().is_none_or(|contest| contest.admit_answer(adverts)) {
+            push_announcements(&path.defended, rounds, cx.out);
+        }
+    }
+
+    /// Ends the contest if the other host no longer has the VIPs. Returns how many times they must then be announced.
+    fn end_contest(&mut self, now: Instant, conflicts: &Conflicts) -> u32 {
+        if let (Some(contest), Some(at)) = (&mut self.contest, conflicts.rival_expected_by()) {
+            contest.extend_to(at);
+        }
+        let ended = self.contest.take_if(|contest| contest.ends_at() <= now);
+        // A lasting conflict has raised the backoff, so a postponed answer could take another 10 s.
+        ended.is_some_and(|contest| contest.is_conceded() || self.claims.deadline().is_some()).into()
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.

@@ -13,8 +13,10 @@ use super::announce::Bursts;
 use super::conflict::{Claimant, Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::context::Context;
+use super::defence::RivalAdverts;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
+use super::reason::Reason;
 use super::sighting::{Evidence, Sighting};
 use super::state::{Peer, State};
 use crate::packet::vrrp::{peek, stated_interval};
@@ -54,7 +56,13 @@ impl ConflictMonitor {
         let Claim { address, mac } = seen.claim;
         let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
         let claimant = match seen.evidence {
-            Evidence::Probe => return bursts.answer_probe(cx),
+            Evidence::Probe => {
+                // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
+                if bursts.is_second_pending() && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_))) {
+                    self.probe_other_master(seen, cx);
+                }
+                return bursts.answer_probe(&self.conflicts, cx);
+            }
             Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
             Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
             Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
@@ -63,7 +71,11 @@ impl ConflictMonitor {
         };
         // Answering a message that may be this node's own would never end.
         let is_verified = seen.evidence != Evidence::VirtualMacMessage;
-        let is_persistent = is_verified && bursts.defend(interface, &seen.claim, cx);
+        let is_persistent = is_verified && bursts.defend(interface, seen, &self.conflicts, cx);
+        if claimant == Claimant::Announcer && self.conflicts.rival_adverts(cx.now) == RivalAdverts::Dropped {
+            // Unlike an announcement, a probe reveals this node to the other master without attracting clients.
+            self.probe_other_master(seen, cx);
+        }
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
             return;
         }
@@ -86,6 +98,15 @@ impl ConflictMonitor {
                  whose adverts do not arrive"
             );
         }
+    }
+
+    /// Starts probing for a VIP that the sender of `seen` may hold as MASTER. Only replies can raise a conflict.
+    fn probe_other_master(&mut self, seen: &Sighting, cx: &Context<'_>) {
+        // A reply from a virtual MAC address would make the switches move that address.
+        let Some(probe) = seen.probe.filter(|_| cx.settings().own_interfaces().next().is_none()) else { return };
+        let what = Conflict::Claimed(seen.claim.address, seen.claim.mac, Claimant::Announcer);
+        let timing = Timing::of_claims(cx.settings().advert_interval.duration());
+        self.conflicts.start_probing(cx.now, what, timing, probe);
     }
 
     /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer

@@ -4,6 +4,9 @@
 //! The first answer is immediate and later answers back off exponentially: the master's announcement must be
 //! the last after a brief conflict, but two hosts in a lasting conflict must not flood the link. The backoff
 //! is capped at the interval of RFC 5227 §2.4 (c).
+//!
+//! If two masters kept answering each other, clients would alternate between them and lose their connections each time.
+//! One of them therefore concedes the [`Contest`].
 
 use std::time::Duration;
 
@@ -13,6 +16,69 @@ use vrrpd_model::units::Instant;
 const MIN_GAP: Duration = Duration::from_millis(100);
 /// The maximum time between two announcements in defence of a VIP: `DEFEND_INTERVAL` of RFC 5227 §1.1.
 const MAX_GAP: Duration = Duration::from_secs(10);
+/// A master concedes when another host has overridden this many of its answers. The three announcements with which a
+/// host may configure a duplicate address override only two.
+const MAX_OVERRIDDEN: u8 = 3;
+/// The time without claims after which a contest ends. The reply to one probe may be lost.
+const CONTEST_TIMEOUT: Duration = Duration::from_millis(2_500);
+
+/// What this node sees of the adverts of another host that has its VIPs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum RivalAdverts {
+    /// This node receives them, so the fault is probably on the other host, which should have yielded.
+    Received,
+    /// This host drops them, and may drop the clients' packets too.
+    Dropped,
+    /// They do not arrive or are rejected, so either host may be the working one.
+    Unknown,
+}
+
+/// A period in which another host claims a master's VIPs. A master that has conceded answers no claim or probe, and
+/// announces its VIPs when the period ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Contest {
+    ends_at: Instant,
+    /// How many of this node's answers the other host has followed with an announcement.
+    overridden: u8,
+    /// Whether this node has answered since the other host's last announcement.
+    is_answered: bool,
+}
+
+impl Contest {
+    pub(super) fn new(now: Instant) -> Self {
+        Self { ends_at: now + CONTEST_TIMEOUT, overridden: 0, is_answered: false }
+    }
+
+    pub(super) fn ends_at(self) -> Instant {
+        self.ends_at
+    }
+
+    pub(super) fn is_conceded(self) -> bool {
+        self.overridden >= MAX_OVERRIDDEN
+    }
+
+    pub(super) fn extend_to(&mut self, at: Instant) {
+        self.ends_at = self.ends_at.max(at);
+    }
+
+    pub(super) fn record_claim(&mut self, now: Instant, is_announcement: bool) {
+        self.extend_to(now + CONTEST_TIMEOUT);
+        if is_announcement && std::mem::take(&mut self.is_answered) {
+            self.overridden += 1;
+        }
+    }
+
+    /// Returns whether the master may send an answer now, and if so records it.
+    pub(super) fn admit_answer(&mut self, adverts: RivalAdverts) -> bool {
+        match adverts {
+            RivalAdverts::Received => self.overridden = 0,
+            RivalAdverts::Dropped => self.overridden = MAX_OVERRIDDEN,
+            RivalAdverts::Unknown => {}
+        }
+        self.is_answered = !self.is_conceded();
+        self.is_answered
+    }
+}
 
 /// The backoff for the announcements with which a master defends its VIPs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -256,7 +256,7 @@ impl Instance {
         self.run_election(now, out, |election, out| election.due(now, out));
         if self.election.is_advertising() {
             let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
-            self.bursts.due(cx);
+            self.bursts.due(self.monitor.conflicts(), cx);
         }
     }
 
@@ -480,6 +480,9 @@ impl Effects for Parts<'_> {
 #[cfg(test)]
 #[path = "advert_cache_tests.rs"]
 mod advert_cache_tests;
+#[cfg(test)]
+#[path = "defence_tests.rs"]
+mod defence_tests;
 #[cfg(test)]
 #[path = "instance_tests.rs"]
 mod tests;

@@ -95,7 +95,7 @@ fn repeated_foreign_announcements_get_few_responses_and_one_log_line() {
             .at;
         let is_answer = |sent: &&Announcement| sent.node == 1 && sent.address == address && sent.at > first;
         let answers = sent.iter().filter(is_answer).count();
-        // With exponential backoff, the responses are due at 0, 0.1, 0.3, 0.7, 1.5 and 3.1 s.
+        // The master responds at 0, 0.1 and 0.3 s, and then only when the other host has stopped.
         assert!((3..=6).contains(&answers) || seconds > 6.0, "{answers} in {seconds} s: {sent:#?}");
         node.assert_logged(&format!("{FOREIGN_MAC_TEXT} on eth0 claims {address}"), 1);
     });

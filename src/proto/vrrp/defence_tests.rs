@@ -1,0 +1,157 @@
+//! Tests which of two masters a client follows during and after a split brain.
+
+use std::collections::VecDeque;
+use std::net::IpAddr;
+
+use vrrpd_model::config::InitialState;
+use vrrpd_model::units::{IfIndex, MacAddr, Priority};
+
+use super::tests::{healthy, settings};
+use super::*;
+use crate::packet::{Advert, Authentication, ChecksumForm, Claim};
+use crate::vrrp::{AddressProbe, Evidence};
+
+/// What happens to the adverts that are sent to a node. ARP always arrives.
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Delivery {
+    Received,
+    Dropped,
+    Lost,
+}
+use Delivery::{Dropped, Lost, Received};
+
+/// Two nodes, of which node 0 has the higher priority. `None` is a node that is switched off.
+struct Pair {
+    nodes: [Option<Instance>; 2],
+    now: Instant,
+    /// The sender of each announcement.
+    announcers: Vec<usize>,
+}
+
+fn node(priority: u8, now: Instant, base: VrrpInstance) -> Instance {
+    let priority = Priority::new(priority).unwrap();
+    let settings = VrrpInstance { priority, initial_state: InitialState::Backup, ..base };
+    let mut conditions = healthy(&settings);
+    let path = conditions.path.as_mut().unwrap();
+    path.defended = path.announcements.clone();
+    let mut instance = Instance::new(Arc::new(settings), Instant::ZERO);
+    instance.update(now, conditions, &mut Vec::new());
+    instance
+}
+
+impl Pair {
+    fn settled() -> Self {
+        let now = Instant::ZERO + Duration::from_secs(1_000);
+        let nodes = [150, 100].map(|priority| Some(node(priority, now, settings())));
+        let mut pair = Self { nodes, now, announcers: Vec::new() };
+        assert_eq!(pair.run(20, [Received; 2]), [0]);
+        pair
+    }
+
+    /// Returns the nodes to which announcements send the client during `seconds`, in order.
+    fn run(&mut self, seconds: u32, deliveries: [Delivery; 2]) -> Vec<usize> {
+        self.announcers.clear();
+        for _ in 0..seconds * 100 {
+            self.now = self.now + Duration::from_millis(10);
+            for number in [0, 1] {
+                let mut out = Vec::new();
+                if let Some(node) = &mut self.nodes[number] {
+                    node.due(self.now, &mut out);
+                }
+                self.transmit(number, out, deliveries);
+            }
+        }
+        let mut followed = self.announcers.clone();
+        followed.dedup();
+        followed
+    }
+
+    fn transmit(&mut self, from: usize, actions: Vec<Action>, deliveries: [Delivery; 2]) {
+        let mut queue = VecDeque::from([(from, actions)]);
+        while let Some((from, actions)) = queue.pop_front() {
+            let to = 1 - from;
+            for action in actions {
+                match action {
+                    Action::Send(sent) => queue.push_back((to, self.advert(to, &sent.advert, deliveries[to]))),
+                    Action::Announce { repeat, .. } => {
+                        self.announcers.push(from);
+                        queue.extend((0..repeat).map(|_| (to, self.arp(to, Evidence::Announcement))));
+                    }
+                    Action::Probe(_) if self.nodes[to].as_ref().is_some_and(Instance::is_master) => {
+                        queue.push_back((from, self.arp(from, Evidence::Use)));
+                        queue.push_back((to, self.arp(to, Evidence::Probe)));
+                    }
+                    _ => {}
+                }
+            }
+        }
+    }
+
+    fn advert(&mut self, to: usize, advert: &Advert, delivery: Delivery) -> Vec<Action> {
+        let (source, group) = (IpAddr::from([10, 0, 0, 9]), IpAddr::from([224, 0, 0, 18]));
+        let (mut payload, mut out) = (Vec::new(), Vec::new());
+        advert.encode(&Authentication::None, ChecksumForm::PseudoHeader, source, group, &mut payload);
+        let datagram = Datagram { hop_limit: Some(255), ..Datagram::new(source, group, &payload) };
+        match (&mut self.nodes[to], delivery) {
+            (Some(node), Received) => node.receive(self.now, &datagram, &mut out),
+            (Some(node), Dropped) => node.count_tapped(self.now, &IfName::new("eth0").unwrap(), &datagram, &mut out),
+            (None, _) | (_, Lost) => {}
+        }
+        out
+    }
+
+    fn arp(&mut self, to: usize, evidence: Evidence) -> Vec<Action> {
+        let (address, mac) = (IpAddr::from([10, 0, 0, 100]), MacAddr([2, 0, 0, 0, 0, 9]));
+        let (interface, source) = (IfIndex::new(2).unwrap(), IpAddr::from([0, 0, 0, 0]));
+        let probe = Some(AddressProbe { interface, mac, source, target: address });
+        let seen = Sighting { claim: Claim { address, mac }, evidence, probe };
+        let mut out = Vec::new();
+        if let Some(node) = &mut self.nodes[to] {
+            node.handle_claim(self.now, &IfName::new("eth0").unwrap(), &seen, &mut out);
+        }
+        out
+    }
+
+    fn split_brain_reports(&self) -> usize {
+        self.nodes.iter().flatten().filter(|node| node.conflicts().any(|(_, what)| what.shows_master())).count()
+    }
+}
+
+#[test]
+fn a_master_that_drops_adverts_never_draws_clients_from_the_new_master() {
+    for deliveries in [[Dropped, Lost], [Dropped, Dropped]] {
+        assert_eq!(Pair::settled().run(60, deliveries), [1], "{deliveries:?}");
+    }
+}
+
+#[test]
+fn clients_settle_on_one_master_in_a_split_brain_and_return_to_the_survivor() {
+    for (deliveries, winner) in [([Dropped, Lost], 1), ([Dropped; 2], 1), ([Received, Dropped], 0), ([Lost; 2], 1)] {
+        let mut pair = Pair::settled();
+        assert_eq!(pair.run(15, deliveries).last(), Some(&winner), "{deliveries:?}");
+        assert!(!pair.run(60, deliveries).contains(&(1 - winner)), "{deliveries:?}");
+        assert_eq!(pair.split_brain_reports(), 2, "{deliveries:?}");
+        pair.nodes[winner] = None;
+        assert_eq!(pair.run(3, deliveries), [1 - winner], "{deliveries:?}");
+    }
+}
+
+#[test]
+fn a_host_that_announces_a_vip_three_times_is_answered_each_time() {
+    let mut pair = Pair::settled();
+    for _ in 0..3 {
+        assert!(matches!(pair.arp(0, Evidence::Announcement)[..], [Action::Announce { .. }, ..]));
+        pair.run(2, [Received; 2]);
+    }
+}
+
+#[test]
+fn probes_after_an_ordinary_failover_raise_no_conflict() {
+    let mut pair = Pair::settled();
+    pair.nodes[0] = None;
+    for _ in 0..15 {
+        pair.arp(1, Evidence::Probe);
+        pair.run(1, [Received; 2]);
+        assert_eq!(pair.split_brain_reports(), 0);
+    }
+}
