@@ -1,6 +1,8 @@
 //! The schedule of a master's gratuitous ARP and neighbour advertisements (`garp_master_*`,
 //! `garp_lower_prio_*`).
 
+use std::time::Duration;
+
 use tracing::info;
 use vrrpd_model::config::AnnounceSchedule;
 use vrrpd_model::units::{IfName, Instant};
@@ -9,10 +11,14 @@ use super::conflicts::Conflicts;
 use super::context::Context;
 use super::defence::{Contest, Defence, RivalAdverts};
 use super::log_limiter::PacketMessage;
+use super::reason::Reason;
 use super::sighting::{Evidence, Sighting};
 use super::timing::next_period;
 use super::vips::{Vips, push_announcements};
 use crate::packet::Claim;
+
+/// The time that a preempted master is given to remove its VIPs.
+const YIELD_TIME: Duration = Duration::from_millis(50);
 
 /// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -20,6 +26,7 @@ pub(super) struct Bursts {
     second: Option<Instant>,
     refresh: Option<Instant>,
     after_lower: Option<Instant>,
+    after_yield: Option<Instant>,
     /// When the next `garp_extra_if` announcements are due.
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
@@ -44,10 +51,19 @@ impl Bursts {
         }
     }
 
+    /// Schedules one more announcement if the instance may have preempted a master with the same virtual MAC address.
+    /// That master's kernel replies to the first burst, which moves the address back to its switch port.
+    pub(super) fn follow_preemption(&mut self, cx: &Context<'_>) {
+        let may_have_preempted = matches!(cx.election.reason(), Reason::Preempted(..) | Reason::Group);
+        if may_have_preempted && cx.settings().own_interfaces().next().is_some() {
+            self.after_yield = Some(cx.now + YIELD_TIME);
+        }
+    }
+
     /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
-        let Self { second, after_lower, defence, claims, probes, contest, .. } = self;
-        Self { second, after_lower, defence, claims, probes, contest, ..Self::after_first(now, schedule) }
+        let Self { second, after_lower, after_yield, defence, claims, probes, contest, .. } = self;
+        Self { second, after_lower, after_yield, defence, claims, probes, contest, ..Self::after_first(now, schedule) }
     }
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
@@ -62,7 +78,7 @@ impl Bursts {
         let (defence, claims, probes) =
             (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
         let answers = Instant::earliest(&[defence, claims, probes, self.contest.map(Contest::ends_at)]);
-        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.extra, answers])
+        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.after_yield, self.extra, answers])
     }
 
     /// Sends the announcements that are due.
@@ -158,6 +174,9 @@ impl Bursts {
     /// Returns how many times the VIPs must be announced now, and advances the schedule.
     fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
         let mut rounds = self.defence.due(now);
+        if self.after_yield.take_if(|at| *at <= now).is_some() {
+            rounds = rounds.max(1);
+        }
         if self.second.take_if(|at| *at <= now).is_some() {
             rounds = rounds.saturating_add(schedule.repeat.get());
         }
@@ -175,7 +194,6 @@ impl Bursts {
 #[cfg(test)]
 mod tests {
     use std::num::NonZeroU32;
-    use std::time::Duration;
 
     use super::*;
 

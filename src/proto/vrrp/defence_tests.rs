@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::net::IpAddr;
 
-use vrrpd_model::config::InitialState;
-use vrrpd_model::units::{IfIndex, MacAddr, Priority};
+use vrrpd_model::config::{InitialState, NameWish, OwnInterface, OwnKind};
+use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};
 
 use super::tests::{healthy, settings};
 use super::*;
@@ -153,5 +153,26 @@ fn probes_after_an_ordinary_failover_raise_no_conflict() {
         pair.arp(1, Evidence::Probe);
         pair.run(1, [Received; 2]);
         assert_eq!(pair.split_brain_reports(), 0);
+    }
+}
+
+#[test]
+fn a_preemption_is_announced_once_more_only_with_a_vmac() {
+    let vrid = settings().vrid;
+    let vmac = OwnInterface {
+        name: IfName::new("vrrp.51").unwrap(),
+        parent: IfName::new("eth0").unwrap(),
+        kind: OwnKind::Vmac(MacAddr([0, 0, 0x5e, 0, 1, 51])),
+        family: Family::V4,
+        keeps_ipv6: false,
+        copies_link_local: false,
+        group: None,
+        wish: NameWish { given: None, prefix: "vrrp".to_owned(), vrid },
+    };
+    for (own_interface, bursts) in [(None, 1), (Some(Box::new(vmac)), 2)] {
+        let mut pair = Pair::settled();
+        pair.nodes[1] = Some(node(200, pair.now, VrrpInstance { own_interface, ..settings() }));
+        assert_eq!(pair.run(4, [Received; 2]), [1]);
+        assert_eq!(pair.announcers.len(), bursts);
     }
 }

@@ -415,6 +415,7 @@ impl Effects for Parts<'_> {
             }
             Effect::AddVips => {
                 *self.bursts = Bursts::after_first(now, &settings.announce);
+                self.bursts.follow_preemption(cx);
                 vips.add_resources(cx.out);
             }
             Effect::RemoveVips => {
