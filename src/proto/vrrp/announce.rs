@@ -147,7 +147,7 @@ impl Bursts {
         if adverts == RivalAdverts::Dropped && self.contest.is_none() {
             self.contest = Some(Contest::new(cx.now));
         }
-        if self.contest.as_mut().is_none_or(|contest| contest.admit_answer(adverts)) {
+        if self.contest.as_mut().is_none_or(|contest| contest.admit_answer(cx.now, adverts)) {
             push_announcements(&path.defended, rounds, cx.out);
         }
     }

@@ -19,6 +19,8 @@ const MAX_GAP: Duration = Duration::from_secs(10);
 /// A master concedes when another host has overridden this many of its answers. The three announcements with which a
 /// host may configure a duplicate address override only two.
 const MAX_OVERRIDDEN: u8 = 3;
+/// A host that has not announced a VIP for this long does not defend it, so a master can win its clients back for good.
+const RIVAL_SILENCE: Duration = MAX_GAP.saturating_add(Duration::from_secs(2));
 /// The time without claims after which a contest ends. The reply to one probe may be lost.
 const CONTEST_TIMEOUT: Duration = Duration::from_millis(2_500);
 
@@ -42,11 +44,13 @@ pub(super) struct Contest {
     overridden: u8,
     /// Whether this node has answered since the other host's last announcement.
     is_answered: bool,
+    /// When the other host last announced a VIP, or the contest began.
+    announced_at: Instant,
 }
 
 impl Contest {
     pub(super) fn new(now: Instant) -> Self {
-        Self { ends_at: now + CONTEST_TIMEOUT, overridden: 0, is_answered: false }
+        Self { ends_at: now + CONTEST_TIMEOUT, overridden: 0, is_answered: false, announced_at: now }
     }
 
     pub(super) fn ends_at(self) -> Instant {
@@ -63,16 +67,18 @@ impl Contest {
 
     pub(super) fn record_claim(&mut self, now: Instant, is_announcement: bool) {
         self.extend_to(now + CONTEST_TIMEOUT);
-        if is_announcement && std::mem::take(&mut self.is_answered) {
-            self.overridden += 1;
+        if is_announcement {
+            self.announced_at = now;
+            self.overridden += u8::from(std::mem::take(&mut self.is_answered));
         }
     }
 
     /// Returns whether the master may send an answer now, and if so records it.
-    pub(super) fn admit_answer(&mut self, adverts: RivalAdverts) -> bool {
+    pub(super) fn admit_answer(&mut self, now: Instant, adverts: RivalAdverts) -> bool {
         match adverts {
             RivalAdverts::Received => self.overridden = 0,
             RivalAdverts::Dropped => self.overridden = MAX_OVERRIDDEN,
+            RivalAdverts::Unknown if now.since(self.announced_at) >= RIVAL_SILENCE => self.overridden = 0,
             RivalAdverts::Unknown => {}
         }
         self.is_answered = !self.is_conceded();

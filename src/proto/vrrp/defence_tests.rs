@@ -146,6 +146,17 @@ fn a_host_that_announces_a_vip_three_times_is_answered_each_time() {
 }
 
 #[test]
+fn a_master_resumes_its_defence_against_a_host_that_only_keeps_the_address() {
+    let mut pair = Pair::settled();
+    let mut is_answered = |evidence| {
+        let at_once = pair.arp(0, evidence).iter().any(|action| matches!(action, Action::Announce { .. }));
+        !pair.run(1, [Received; 2]).is_empty() || at_once
+    };
+    assert_eq!([Evidence::Announcement; 5].map(&mut is_answered), [true, true, true, false, false]);
+    assert!((0..22).any(|_| is_answered(Evidence::Use)));
+}
+
+#[test]
 fn probes_after_an_ordinary_failover_raise_no_conflict() {
     let mut pair = Pair::settled();
     pair.nodes[0] = None;
