@@ -84,3 +84,15 @@ fn gaps_between_announcements_are_global_or_of_a_group() {
     assert_eq!(group.gaps, Gaps { arp: micros(300_000), na: Duration::ZERO });
     assert_eq!(group.interfaces.iter().map(|name| name.as_str()).collect::<Vec<_>>(), ["eth0", "eth1"]);
 }
+
+#[test]
+fn a_block_without_effect_differs_from_an_empty_file() {
+    for text in ["global_defs {\nvrrp_version 3\n}\n", "global_defs {\n}\n", "static_routes {\n}\n"] {
+        let (reading, problems) = reading_offline(text);
+        assert!(reading.has_block() && reading.for_reload().is_ok(), "{text}: {problems}");
+    }
+    for text in ["", "\n \n", "# global_defs {\n! }\n", "global_d", "global_defs\n", "global_defs {\n"] {
+        let (reading, _) = reading_offline(text);
+        assert!(!reading.has_block() || reading.for_reload().is_err(), "{text}");
+    }
+}

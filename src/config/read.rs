@@ -130,6 +130,7 @@ fn read_once(
         return (Reading::incomplete(problems.into_problems(&lines)), true);
     }
     validate::check_script_permissions(&mut draft, &mut context);
+    let has_block = draft.has_block;
     let has_ssl = draft.ssl.is_some();
     let update = validate::complete(draft, &mut context);
     let namespace_unavailable = context.namespace_unavailable;
@@ -139,6 +140,7 @@ fn read_once(
     let mut reading = Reading::new(Some(update), problems, all_problems_fatal, namespace_unavailable);
     reading.harmful = harmful;
     reading.text_digest = digest(lines.file_texts());
+    reading.has_block = has_block;
     reading.copy = copy;
     // The `SSL` files are checked only if an `SSL_GET` needs them, and that may be in a skipped block.
     let is_valid = lines.unchanged().is_empty() || !(needs_full_read || wants_copy || has_ssl);

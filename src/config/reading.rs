@@ -37,6 +37,7 @@ pub struct Reading<M = Model> {
     pub(super) harmful: Vec<bool>,
     /// See [`Self::text_digest`].
     pub(super) text_digest: u64,
+    pub(super) has_block: bool,
     pub(super) sources: Sources,
 }
 
@@ -78,6 +79,7 @@ impl<M> Reading<M> {
             origins: Vec::new(),
             harmful: Vec::new(),
             text_digest: 0,
+            has_block: false,
             sources: Sources::default(),
         }
     }
@@ -101,6 +103,7 @@ impl<M> Reading<M> {
             namespace_unavailable: self.namespace_unavailable,
             harmful: self.harmful,
             text_digest: self.text_digest,
+            has_block: self.has_block,
             sources: self.sources,
         }
     }
@@ -123,6 +126,11 @@ impl<M> Reading<M> {
     /// Returns the [`digest`](crate::digest()) of all files that were read, or 0 if the text is incomplete.
     pub fn text_digest(&self) -> u64 {
         self.text_digest
+    }
+
+    /// Whether the configuration has a block, even one that leaves the model at its defaults.
+    pub fn has_block(&self) -> bool {
+        self.has_block
     }
 
     /// Returns the files that [`read_update`](crate::read_update) has read.

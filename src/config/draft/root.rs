@@ -21,6 +21,8 @@ use crate::text::Position;
 /// All blocks of a configuration before validation.
 #[derive(Debug, Default)]
 pub(crate) struct Draft {
+    /// Whether the text has a block, even one that changes no setting.
+    pub(crate) has_block: bool,
     pub(crate) global: GlobalDraft,
     pub(crate) scripts: Vec<Located<VrrpScript>>,
     /// The names of the `vrrp_script` blocks that have a `probe` but no `script`.

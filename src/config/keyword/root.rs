@@ -131,11 +131,13 @@ pub(crate) fn apply(tree: &mut Tree<'_>, last_global: Option<u32>, context: &mut
     }
     let is_global = |statement: &&Statement| matches!(statement.keyword(), "global_defs" | "net_namespace");
     for statement in waiting.iter().filter(is_global) {
+        draft.has_block |= statement.block.is_some();
         ROOT.statement(statement, &mut draft, &mut seen, context);
     }
     context.dynamic_interfaces = draft.global.model.dynamic_interfaces != DynamicInterfaces::Off;
     waiting.retain(|statement| !is_global(&statement));
     for statement in waiting.into_iter().chain(tree) {
+        draft.has_block |= statement.block.is_some();
         if !(context.vrrp_only && statement.keyword().starts_with("virtual_server")) {
             ROOT.statement(&statement, &mut draft, &mut seen, context);
         }

@@ -21,6 +21,7 @@ use crate::text::Position;
 /// Validates the whole configuration. Anything that cannot run is reported and omitted.
 pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let Draft {
+        has_block: _,
         mut global,
         scripts,
         checks_without_script,

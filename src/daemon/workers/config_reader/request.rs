@@ -204,6 +204,7 @@ impl ReadRequest {
             return Err((Rejection::ValidationFailed(report.display().to_string()), 0));
         }
         let problems = reading.problems.clone();
+        let may_be_truncated = self.is_reload() && !reading.has_block();
         let result = if self.is_reload() {
             reading.for_reload().map_err(|refusal| (refusal.problems, 0))
         } else {
@@ -211,7 +212,7 @@ impl ReadRequest {
         };
         match result {
             // Most likely an editor has truncated the file and not written it yet.
-            Ok(update) if self.is_reload() && update == ModelUpdate::default() => Err((Rejection::Empty, 0)),
+            Ok(update) if may_be_truncated && update == ModelUpdate::default() => Err((Rejection::Empty, 0)),
             Ok(update) => Ok(update),
             Err((reasons, status)) => {
                 mark_reasons(messages, &problems, &reasons);
