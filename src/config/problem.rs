@@ -171,6 +171,11 @@ impl Problems {
         self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: false });
     }
 
+    /// Like [`Self::add_for_keyword`], if the configuration works in spite of the problem.
+    pub(super) fn add_harmless_for_keyword(&mut self, position: Position, kind: ProblemKind, keyword: &'static str) {
+        self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: true });
+    }
+
     fn record(&mut self, found: Recorded) {
         self.added += 1;
         let consequence = found.kind.consequence();

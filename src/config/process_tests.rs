@@ -96,3 +96,17 @@ fn a_block_without_effect_differs_from_an_empty_file() {
         assert!(!reading.has_block() || reading.for_reload().is_err(), "{text}");
     }
 }
+
+#[test]
+fn a_zero_gap_between_announcements_is_a_harmless_error() {
+    for (lines, harmful) in [
+        ("vrrp_garp_interval 0", 0),
+        ("vrrp_gna_interval 0.0", 0),
+        ("vrrp_garp_interval x", 1),
+        ("vrrp_garp_interval 0.1\nvrrp_garp_interval 0", 1),
+    ] {
+        let (reading, problems) = reading_offline(&format!("global_defs {{\n{lines}\n}}\n"));
+        assert_eq!(reading.harmful_problems().count(), harmful, "{lines}: {problems}");
+        assert_ne!(reading.exit_status(), 0, "{lines}");
+    }
+}

@@ -15,7 +15,7 @@ use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_ta
 use self::metrics::{metrics, metrics_names};
 use self::nodes::nodes;
 use self::value::{
-    cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval,
+    announce_gap, cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval,
     fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path, process_name,
     remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
 };
@@ -81,8 +81,8 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
                 minimise(&mut g.garp);
             }
         }),
-        Row::seconds("vrrp_garp_interval", |l| l.seconds(6, 1, U32), |g, time| g.announce_gaps.arp = time),
-        Row::seconds("vrrp_gna_interval", |l| l.seconds(6, 1, U32), |g, time| g.announce_gaps.na = time),
+        Row::words("vrrp_garp_interval", "<seconds>", |g, l| announce_gap(&mut g.announce_gaps.arp, l)),
+        Row::words("vrrp_gna_interval", "<seconds>", |g, l| announce_gap(&mut g.announce_gaps.na, l)),
         Row::words("vrrp_garp_extra_if", "[all] <seconds>", extra_interval).bare_is_error(),
         Row::words("vrrp_vmac_garp_intvl", "[all] <seconds>", extra_interval)
             .bare_is_error()

@@ -1,6 +1,7 @@
 //! Parsers for the `global_defs` keywords that take more than a plain number or word.
 
 use std::net::IpAddr;
+use std::time::Duration;
 
 use vrrpd_model::config::{Account, Command, DynamicInterfaces, MailServer};
 
@@ -8,6 +9,7 @@ use crate::draft::{FifoPath, GarpDefaults, GlobalDraft, GlobalScript, Located, R
 use crate::keyword::line::{
     I32, Line, LineResult, Rejected, U32, expected, interface_name, number, plain_address,
 };
+use crate::keyword::number::decimal;
 use crate::keyword::vmac;
 use crate::problem_kind::ProblemKind;
 use crate::source::Strictness;
@@ -35,6 +37,19 @@ pub(super) fn minimise(garp: &mut GarpDefaults) {
     if garp.refresh_repeat == default.refresh_repeat {
         garp.refresh_repeat = 0;
     }
+}
+
+/// Parses `vrrp_garp_interval` or `vrrp_gna_interval`. As in keepalived, 0 is invalid and ignored. That is harmless
+/// unless an earlier line has set a limit, because the default is no limit.
+pub(super) fn announce_gap(gap: &mut Duration, line: &mut Line<'_, '_>) -> LineResult {
+    let is_zero = decimal(line.first()?, 6).is_some_and(|value| value.micros == 0);
+    match line.seconds(6, 1, U32) {
+        Err(Rejected { position, problem }) if is_zero && gap.is_zero() => {
+            line.context.problems.add_harmless_for_keyword(position, problem, line.keyword);
+        }
+        result => *gap = result?,
+    }
+    Ok(())
 }
 
 /// Maximum length in bytes of a process name in the kernel.
