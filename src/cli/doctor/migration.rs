@@ -6,13 +6,13 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use nix::unistd::geteuid;
-use vrrpd_config::{Level, Problem, ProblemKind, Request, Setting, lint, read};
+use vrrpd_config::{Consequence, Level, Problem, ProblemKind, Request, Setting, lint, read};
 use vrrpd_control::api::Health;
 use vrrpd_host::script::{BadHeader, Operation};
 use vrrpd_host::{Access, Host, ThisHost, competing_unit_link, keepalived_unit_settings};
 use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::IfName;
-use vrrpd_proto::doctor::{Difference, FileFinding};
+use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
 
 /// The keywords of the scripts that a later state change waits for.
@@ -28,6 +28,27 @@ const QUEUED_SCRIPTS: [&str; 9] = [
     "quorum_down",
 ];
 
+/// The differences that concern this node.
+#[derive(Default)]
+pub(super) struct Differences {
+    found: Vec<FileFinding>,
+    prevents_start: bool,
+}
+
+impl Differences {
+    /// Splits the differences into warnings and notes, in the network namespace that is examined.
+    pub(super) fn into_warnings_and_notes(self) -> (Vec<FileFinding>, Vec<FileFinding>) {
+        let Self { found, prevents_start } = self;
+        let is_migrating = is_keepalived_running();
+        let is_fault = |code| match code {
+            doctor::Code::Migration(Difference::ConfigurationError) => prevents_start,
+            doctor::Code::Migration(difference) => difference.outlasts_migration(),
+            _ => false,
+        };
+        found.into_iter().partition(|one| is_migrating || is_fault(one.finding.code))
+    }
+}
+
 /// Returns the differences, the most important first. `running` is the health of this node's vrrpd; if there is one, the
 /// migration is over, and only lasting faults are reported.
 pub(super) fn find(
@@ -35,13 +56,14 @@ pub(super) fn find(
     model: &Model,
     running: Option<&Health>,
     is_named_keepalived: bool,
-) -> Vec<FileFinding> {
+) -> Differences {
     let mut search = Search {
         model,
         running,
         host: ThisHost::default(),
         found: BTreeMap::new(),
         unusable_programs: BTreeSet::new(),
+        prevents_start: false,
     };
     if let Some(namespace) = &model.global.place.net_namespace {
         search.host.enter(namespace);
@@ -62,11 +84,12 @@ pub(super) fn find(
         !(concerns_name && is_named_keepalived) && (running.is_none() || difference.outlasts_migration())
     };
     let found = search.found.into_iter().filter(|((difference, ..), _)| applies(*difference));
-    found.map(|((difference, file, line), text)| FileFinding::new(difference, file, line, &text)).collect()
+    let found = found.map(|((difference, file, line), text)| FileFinding::new(difference, file, line, &text));
+    Differences { found: found.collect(), prevents_start: search.prevents_start }
 }
 
 /// Whether keepalived runs in the network namespace of the calling thread.
-pub(super) fn is_keepalived_running() -> bool {
+fn is_keepalived_running() -> bool {
     let link = |process: &Path, name| fs::read_link(process.join(name)).ok();
     let own = link("/proc/thread-self".as_ref(), "ns/net");
     fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path()).any(|process| {
@@ -101,6 +124,8 @@ struct Search<'a> {
     found: BTreeMap<(Difference, PathBuf, u32), String>,
     /// The programs that have been reported as [`Difference::ScriptCannotRun`], in backquotes as `vrrpd -t` names them.
     unusable_programs: BTreeSet<String>,
+    /// Whether a [`Difference::ConfigurationError`] prevents the daemon from starting.
+    prevents_start: bool,
 }
 
 impl Search<'_> {
@@ -271,13 +296,19 @@ impl Search<'_> {
         {
             self.add(Difference::ConfigurationError, (&problem.file, problem.line), &problem.text);
         }
-        for Problem { code, file, line, text, .. } in reading.harmful_problems() {
-            // The agents have not been queried, and the network checks report a missing interface.
-            let is_covered = matches!(*code, "takeover" | "no-interface")
+        let interfaces = self.model.instances.iter().filter_map(|instance| instance.interface.as_ref());
+        let examined: Vec<_> = interfaces.map(|name| format!("`{name}`")).collect();
+        let has_startup_script = self.model.global.process.startup.is_some();
+        for Problem { code, file, line, text, consequence, .. } in reading.harmful_problems() {
+            // The agents have not been queried. The network checks report an instance's missing `interface`, and a
+            // `startup_script` may create any interface.
+            let is_covered = *code == "takeover"
+                || *code == "no-interface" && (has_startup_script || examined.iter().any(|name| text.contains(name)))
                 || *code == "script" && self.unusable_programs.iter().any(|program| text.contains(program));
             // The full message may quote a password.
             if let Some(lint) = lint::find(code).filter(|_| !is_covered) {
                 self.add(Difference::ConfigurationError, (file, *line), lint.title);
+                self.prevents_start |= matches!(consequence, Consequence::EndsDaemon(_));
             }
         }
     }

@@ -18,12 +18,13 @@ use vrrpd_control::client;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible_path;
 use vrrpd_proto::doctor::{
-    Check, Code, Examination, FileFinding, Observation, Plan, Report, Severity, Shell, Skipped,
+    Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped,
 };
 use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};
 
+use self::migration::Differences;
 use self::progress::Progress;
 use super::message::{MessageFormat, render_problems};
 use super::stream::Stream;
@@ -58,7 +59,7 @@ pub fn run_doctor(request: &DoctorRequest, options: &Options, socket: &Path) -> 
     // Offline, because a missing interface or script must not prevent the other checks, and no agent must be run.
     let source = options.config.request(&options.file, Level::Offline);
     let diagnose = |model: Model| {
-        let mut migration = Vec::new();
+        let mut migration = Differences::default();
         if request.interface.is_none() {
             let running =
                 client::status(socket, &[]).ok().map(|reply| reply.value.health.unwrap_or_default());
@@ -112,17 +113,14 @@ fn load(request: &DoctorRequest, options: &Options, source: &Request<'_>) -> Res
 fn examine(
     request: &DoctorRequest,
     model: &Model,
-    differences: Vec<FileFinding>,
+    differences: Differences,
     socket: &Path,
 ) -> Result<Report, Error> {
     let place = &model.global.place;
     if let Some(name) = &place.net_namespace {
         enter_network_namespace(name).map_err(|error| Error::Namespace(name.clone(), error))?;
     }
-    let is_migrating = migration::is_keepalived_running();
-    let is_fault = |code| matches!(code, Code::Migration(difference) if difference.outlasts_migration());
-    let (migration, migration_notes) =
-        differences.into_iter().partition(|one| is_migrating || is_fault(one.finding.code));
+    let (migration, migration_notes) = differences.into_warnings_and_notes();
     let before = interfaces().map_err(Error::Interfaces)?;
     let mut examination = Examination::new(model, &before, request.interface.as_ref());
     let plan = examination.plan();

@@ -210,6 +210,17 @@ fn without_keepalived_a_difference_is_only_a_note() {
 }
 
 #[test]
+fn a_missing_interface_is_a_warning_if_it_prevents_the_start() {
+    for (global, entry) in [("", "eth9 => configuration-error"), ("dynamic_interfaces", "eth9")] {
+        let mut site = Site::new();
+        let tracked = format!("track_interface {{\n{entry}\n}}");
+        let instance = Protocol::V3.configuration(1, HIGH, &[tracked.as_str()]);
+        site.write("daemon.conf", &format!("global_defs {{\n{global}\n}}\n{instance}"));
+        site.assert_findings(site.directory.path());
+    }
+}
+
+#[test]
 fn an_ordinary_keepalived_node_has_no_finding() {
     let mut site = Site::new();
     site.write(
