@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use vrrpd_model::units::{Family, IfName, Vrid};
-use vrrpd_proto::doctor::{Finding, InstanceReport, Router, Unchecked};
+use vrrpd_proto::doctor::{Code, Finding, InstanceReport, Router, Unchecked};
 
 use super::*;
 use crate::cli::invocation::{Environment, parse_in};
