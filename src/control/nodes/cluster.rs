@@ -4,11 +4,11 @@ use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
 
 use chrono::TimeDelta;
-use vrrpd_model::cluster::InstanceSettings;
+use vrrpd_model::cluster::{GroupSettings, InstanceSettings};
 
 use super::finding::{Finding, FindingKind};
 use super::report::InstanceReport;
-use super::router::{Obstacle, shorten};
+use super::router::{Obstacle, VirtualRouter, shorten};
 use super::view::{Contact, NodeView};
 
 /// How long states must overlap to count as simultaneous. This node's own status may be cached for half as long.
@@ -80,6 +80,33 @@ impl<'a> Cluster<'a> {
             wanted.vips().filter(|vip| !held.contains(vip)).map(|vip| vip.to_string()).collect();
         (!missing.is_empty())
             .then(|| format!("the configuration of {} lacks {}", self.label(master.0), shorten(&missing)))
+    }
+
+    /// Describes the VIPs of `router` that are on no node once its sync group has moved from the node `from` to `to`,
+    /// because `to` lacks that member. Returns `None` if there are none, or if either node allows the difference.
+    pub(super) fn missing_member(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<String> {
+        let instance = router.instances[from].filter(|_| router.instances[to].is_none())?;
+        let allows = |node: usize| {
+            self.views[node].report().is_some_and(|one| one.settings.allowed_lints.contains_key("groups-differ"))
+        };
+        let takes_it_alone = |member: Member<'_>| {
+            (member.1.is_electable() || member.1.holds_vip) && self.sync_group(member).is_none()
+        };
+        if allows(from) || allows(to) || router.members().any(takes_it_alone) {
+            return None;
+        }
+        // The VIPs may have been moved to another instance.
+        let is_missing = |vip: &IpAddr| self.settings[to].values().all(|one| one.vips().all(|held| held != *vip));
+        let missing: Vec<String> =
+            self.settings((from, instance))?.vips().filter(is_missing).map(|vip| vip.to_string()).collect();
+        (!missing.is_empty()).then(|| {
+            format!("the configuration of {} lacks {} ({})", self.label(to), instance.name, shorten(&missing))
+        })
+    }
+
+    pub(super) fn sync_group(&self, (node, instance): Member<'_>) -> Option<&'a GroupSettings> {
+        let groups = &self.views[node].report()?.settings.sync_groups;
+        groups.iter().find(|group| group.members.contains(&instance.name))
     }
 
     /// Whether every node has answered.

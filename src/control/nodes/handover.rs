@@ -123,7 +123,8 @@ impl HandoverQuery {
         match self {
             Self::Rejoin { names } => {
                 let succession = Succession::new(views, local, false, latent_splits);
-                conclude(&select(&units, names), false, |unit| succession.forecast_rejoin(&unit.routers))
+                let foreign: Vec<_> = routers.iter().filter(|router| router.instances[local].is_none()).collect();
+                conclude(&select(&units, names), false, |unit| succession.forecast_rejoin(&unit.routers, &foreign))
             }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
             Self::Before { names, release, .. } => {
@@ -276,7 +277,11 @@ impl HandoverReview<'_> {
             Progress::Waiting(_) => 4,
         };
         let members = unit.routers.iter().map(|router| self.router_progress(router, target));
-        members.max_by_key(rank).unwrap_or(Progress::Unknown)
+        let master = unit.routers.iter().find_map(|router| router.masters().next());
+        let missing = master.and_then(|(node, _)| {
+            unit.routers.iter().find_map(|router| self.cluster.missing_member(router, self.local, node))
+        });
+        members.chain(missing.map(Progress::Failing)).max_by_key(rank).unwrap_or(Progress::Unknown)
     }
 
     fn router_progress(&self, router: &VirtualRouter<'_>, target: Option<usize>) -> Progress {

@@ -82,7 +82,8 @@ impl<'a> Succession<'a> {
     }
 
     /// Judges the end of this node's maintenance. It is never refused unless another node reports that it is MASTER.
-    pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>) -> Forecast {
+    /// `foreign` has the virtual routers that only other nodes have.
+    pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>, foreign: &Routers<'_>) -> Forecast {
         let refusal = routers.iter().find_map(|router| {
             let own = router.instances[self.local].filter(|own| own.maintenance)?;
             let (node, master) = router.masters().find(|(node, _)| *node != self.local)?;
@@ -96,7 +97,14 @@ impl<'a> Succession<'a> {
                     remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
                 });
             }
-            let refusal = self.check_move(router, node, self.local)?;
+            // A preempted master gives up its whole sync group.
+            let group = foreign.first().and_then(|_| self.cluster.sync_group((node, master)));
+            let mut siblings = foreign.iter().filter(|other| {
+                other.instances[node].zip(group).is_some_and(|(one, group)| group.members.contains(&one.name))
+            });
+            let refusal = self
+                .check_move(router, node, self.local)
+                .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))?;
             (own.priority > master.priority && self.preempts(routers, self.local)).then_some(refusal)
         });
         refusal.unwrap_or(Forecast::Unknown)
@@ -105,7 +113,10 @@ impl<'a> Succession<'a> {
     /// Returns a refusal if the configurations of the nodes `from` and `to`, one of which is this node, differ so that
     /// moving `router` would interrupt its clients.
     fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<Forecast> {
-        let missing = self.cluster.missing_vips((to, router.instances[to]?), (from, router.instances[from]?));
+        let missing = match router.instances[to] {
+            Some(instance) => self.cluster.missing_vips((to, instance), (from, router.instances[from]?)),
+            None => self.cluster.missing_member(router, from, to),
+        };
         let peer = if from == self.local { to } else { from };
         let difference = missing.or_else(|| self.latent_splits.get(&(router.name, Some(peer))).cloned())?;
         Some(Forecast::Refused {

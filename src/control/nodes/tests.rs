@@ -173,6 +173,8 @@ fn the_verdict_combines_reports_and_adverts() {
 fn advice_depends_on_what_is_known_about_the_other_nodes() {
     for (states, expected) in [
         ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1. Repair"),
+        ("backup +silence, ?", "Add the instance on the node that is MASTER of its sync group"),
+        ("fault a +silence, ?", "Repair what"),
         ("master a +lasting, backup a", "is failing on lb1. Repair"),
         ("backup maintenance +silence, ?", "on lb1 if no other node has the VIP"),
         ("master, backup maintenance +silence", "lb2 is in maintenance and receives no adverts"),
@@ -571,4 +573,37 @@ fn failed_real_servers_are_no_reason_for_a_switchover() {
     let views = views([Some(master), Some(backup)]);
     let vip = Assessment::of(&views).vips.remove(0);
     assert_eq!(vip.remedy.unwrap(), "Repair what `vrrpd status` reports on lb1.");
+}
+
+/// Returns a configuration with `web` and `db` in the sync group `both`.
+fn grouped() -> String {
+    block(WEB, "") + &block(("db", 52, "192.0.2.101"), "") + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n"
+}
+
+#[test]
+fn a_sync_group_does_not_move_to_a_node_that_lacks_a_member() {
+    let (group, merged) = (grouped(), block(("web", 51, "192.0.2.100 192.0.2.101"), ""));
+    let pair = |nodes: [(&String, &str); 2]| {
+        views((1..).zip(nodes).map(|(number, (text, state))| Some(report(number, text, state))))
+    };
+    for (other, is_lost) in [(block(WEB, ""), true), (grouped(), false), (merged, false)] {
+        let after = HandoverQuery::After { moved: vec!["both".to_owned()], to: None, peers: Vec::new() };
+        let rejoin = HandoverQuery::Rejoin { names: Vec::new() };
+        for text in [
+            before(&pair([(&group, "master"), (&other, "backup +from1")]), &[], None, false),
+            format!("{:?}", after.answer(&pair([(&group, "backup"), (&other, "master")]))),
+            format!("{:?}", rejoin.answer(&pair([(&other, "backup maintenance +from2"), (&group, "master")]))),
+        ] {
+            assert_eq!(text.contains("lacks db (192.0.2.101)"), is_lost, "{other}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_missing_member_does_not_prevent_a_handover_that_keeps_its_vip() {
+    let db = block(("db", 52, "192.0.2.101"), "");
+    for (second, third) in [(grouped(), block(WEB, "")), (block(WEB, ""), db)] {
+        let reports = [report(1, &grouped(), "master"), report(2, &second, "backup"), report(3, &third, "backup")];
+        assert_eq!(before(&views(reports.map(Some)), &[], None, false), "Verified", "{second}");
+    }
 }

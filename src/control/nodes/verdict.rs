@@ -236,6 +236,10 @@ impl<'a> VerdictBuilder<'a> {
             text += "; no adverts arrive from another node";
         }
         let in_maintenance = self.router.members().find(|(_, one)| one.maintenance && one.is(State::Backup));
+        // Nothing but its sync group keeps such a backup from taking over.
+        let waits_for_group = self.router.members().any(|(_, one)| {
+            one.no_master && one.is_electable() && one.waits_for.is_none() && one.services.is_empty()
+        });
         let remedy = match in_maintenance {
             Some((node, instance)) => format!(
                 "Run `vrrpd maintenance off {}` on {}{}, or repair another node.",
@@ -243,6 +247,11 @@ impl<'a> VerdictBuilder<'a> {
                 self.cluster.label(node),
                 if is_certain { "" } else { " if no other node has the VIP" }
             ),
+            None if waits_for_group => {
+                "Add the instance on the node that is MASTER of its sync group. If that node already has it, run \
+                 `vrrpd doctor`."
+                    .to_owned()
+            }
             None => "Repair what `vrrpd status` reports on any of the nodes.".to_owned(),
         };
         let finding = self.finding(FindingKind::NoMaster, self.router.members().map(|(node, _)| node), &text);
