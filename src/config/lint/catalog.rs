@@ -124,10 +124,12 @@ pub static ALL: &[Lint] = &[
     },
     Lint {
         code: "multicast-differs",
-        title: "split brain: nodes use different multicast groups",
-        why: "A node receives adverts only on its own multicast group, so each node becomes MASTER.",
+        title: "split brain: nodes use different multicast settings",
+        why: "A node receives adverts only on its own multicast group, so each node becomes MASTER. With \
+              `vmac_xmit_base`, it also misses those sent from a VMAC.",
         example: "a.conf: mcast_dst_ip 224.0.0.18\nb.conf: mcast_dst_ip 224.0.0.19",
-        remedy: "Use the same `mcast_dst_ip`, `vrrp_mcast_group4` and `vrrp_mcast_group6` on every node.",
+        remedy: "Use the same `mcast_dst_ip`, `vrrp_mcast_group4`, `vrrp_mcast_group6` and `vmac_xmit_base` on \
+                 every node.",
     },
     Lint {
         code: "never-master",

@@ -59,6 +59,7 @@ fn differences_that_drop_adverts_are_split_brain() {
         ("interval-differs", text("advert_int 1"), text("advert_int 2")),
         ("vrid-differs", text(""), text("virtual_router_id 52")),
         ("multicast-differs", text(""), text("mcast_dst_ip 224.0.0.19")),
+        ("multicast-differs", text("use_vmac"), text("use_vmac;vmac_xmit_base")),
         ("peers-one-sided", text(""), unicast(2, "1", "")),
         ("peers-one-sided", unicast(1, "2", ""), unicast(2, "3", "")),
         ("peers-one-sided", unicast(1, "1", ""), text("unicast_peer {;10.0.0.1;}")),
@@ -90,6 +91,9 @@ fn differences_that_the_protocol_tolerates_are_not_split_brain() {
     for (one, other) in [
         (password("PASS", "12345678a"), password("PASS", "12345678b")),
         (ipv6("one"), ipv6("two")),
+        (text(""), text("use_vmac")),
+        (text(""), text("use_vmac;vmac_xmit_base")),
+        (text("use_vmac;vmac_xmit_base"), text("use_vmac;vmac_xmit_base")),
         (text(""), signed("receive-only")),
         (signed("receive-only"), signed("permissive")),
         (signed("permissive"), signed("enforce")),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use vrrpd_model::cluster::NodeSettings;
+use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
 
 use super::*;
 use crate::api::Timestamp;
@@ -605,5 +605,13 @@ fn a_missing_member_does_not_prevent_a_handover_that_keeps_its_vip() {
     for (second, third) in [(grouped(), block(WEB, "")), (block(WEB, ""), db)] {
         let reports = [report(1, &grouped(), "master"), report(2, &second, "backup"), report(3, &third, "backup")];
         assert_eq!(before(&views(reports.map(Some)), &[], None, false), "Verified", "{second}");
+    }
+}
+
+#[test]
+fn changing_vmac_xmit_base_isolates_a_node_but_adding_it_with_the_vmac_does_not() {
+    for (lines, expected) in [("use_vmac", Some("vmac_xmit_base")), ("", None)] {
+        let [old, new] = [lines, "use_vmac\nvmac_xmit_base"].map(|lines| model(&block(WEB, lines)));
+        assert_eq!(incompatible_keyword(&old.instances[0], &new.instances[0]), expected);
     }
 }

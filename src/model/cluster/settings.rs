@@ -11,10 +11,10 @@ use serde::{Deserialize, Serialize};
 use super::priority_range::PriorityRange;
 use super::takeovers::TakeoverSettings;
 use crate::config::{
-    AllowedLints, Authentication, HmacMode, Model, Preemption, StoreLoss, SyncDaemon, Transport,
+    AllowedLints, Authentication, HmacMode, Model, OwnKind, Preemption, StoreLoss, SyncDaemon, Transport,
     VirtualAddress, VirtualServer, VrrpInstance,
 };
-use crate::units::{AdvertInterval, Family, IfName, Priority, Version, Vrid, stable_hash};
+use crate::units::{AdvertInterval, Family, IfName, MacAddr, Priority, Version, Vrid, stable_hash};
 
 /// One node of a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -65,6 +65,9 @@ pub struct InstanceSettings {
     #[serde(default, skip_serializing_if = "is_default")]
     pub(super) nopreempt: bool,
     pub(super) transport: Transport,
+    /// `None` without a VMAC, and from a version that does not report it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) vmac: Option<VmacSettings>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) source: Option<IpAddr>,
     #[serde(default, skip_serializing_if = "is_default")]
@@ -87,6 +90,13 @@ pub struct InstanceSettings {
     /// serialized.
     #[serde(skip)]
     pub secrets: Authentication,
+}
+
+/// The address of an instance's VMAC, and whether adverts use the parent interface instead (`vmac_xmit_base`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct VmacSettings {
+    pub(super) mac: MacAddr,
+    pub(super) xmit_base: bool,
 }
 
 /// How an instance authenticates adverts, without its secrets.
@@ -218,6 +228,10 @@ impl InstanceSettings {
             down_timer_adverts: instance.down_timer_adverts,
             nopreempt: instance.preemption == Preemption::Never,
             transport: instance.transport.clone(),
+            vmac: instance.own_interface.as_ref().and_then(|own| match own.kind {
+                OwnKind::Vmac(mac) => Some(VmacSettings { mac, xmit_base: instance.xmit_base }),
+                OwnKind::Ipvlan { .. } => None,
+            }),
             source: instance.source,
             authentication: match &instance.authentication {
                 Authentication::None => AuthSettings::None,

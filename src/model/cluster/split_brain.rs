@@ -41,6 +41,7 @@ impl Mismatch {
 pub(super) fn are_interchangeable(one: &InstanceSettings, other: &InstanceSettings) -> bool {
     one.is_multicast()
         && one.transport == other.transport
+        && one.vmac == other.vmac
         && one.advert_interval == other.advert_interval
         && one.authentication == other.authentication
         && one.secrets == other.secrets
@@ -66,6 +67,7 @@ pub(super) fn stays_in_fault(instance: &InstanceSettings) -> bool {
 pub(super) fn compare(first: Side<'_>, second: Side<'_>) -> Vec<Mismatch> {
     let mut found = Vec::new();
     found.extend(transport(first, second));
+    found.extend(xmit_base(first, second));
     found.extend(same_source(first, second));
     found.extend(version_or_interval(first, second));
     // VRRPv3 has no passwords, so different versions imply different authentication.
@@ -106,7 +108,7 @@ pub fn incompatible_keyword(old: &VrrpInstance, new: &VrrpInstance) -> Option<&'
     let [first, second] = [&old, &new].map(|instance| Side { node: "", instance });
     // Unicast peers differ from node to node, so one node's lists show nothing.
     let transport = transport(first, second).filter(|_| old.is_multicast() || new.is_multicast());
-    match transport.or_else(|| version_or_interval(first, second)) {
+    match transport.or_else(|| xmit_base(first, second)).or_else(|| version_or_interval(first, second)) {
         Some(mismatch) => Some(mismatch.keyword),
         None => Some(authentication(first, second).or_else(|| authentication(second, first))?.0),
     }
@@ -144,6 +146,20 @@ fn transport(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
             })
         }
     }
+}
+
+/// Linux delivers a multicast frame whose source is the address of a local VMAC only to that VMAC, so a node that
+/// listens on the parent interface misses it.
+fn xmit_base(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
+    let (one, other) = (first.instance.vmac?, second.instance.vmac?);
+    let is_multicast = first.instance.is_multicast() && second.instance.is_multicast();
+    (is_multicast && one.mac == other.mac && one.xmit_base != other.xmit_base).then(|| {
+        let (a, b) = if one.xmit_base { (first.node, second.node) } else { (second.node, first.node) };
+        let text = format!(
+            "{a} has `vmac_xmit_base` and receives no adverts from the VMAC of {b}; set it on all nodes or on none"
+        );
+        Mismatch { is_on_first: one.xmit_base, ..Mismatch::new("multicast-differs", "vmac_xmit_base", text) }
+    })
 }
 
 fn same_source(first: Side<'_>, second: Side<'_>) -> Option<Mismatch> {
