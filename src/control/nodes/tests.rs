@@ -615,3 +615,10 @@ fn changing_vmac_xmit_base_isolates_a_node_but_adding_it_with_the_vmac_does_not(
         assert_eq!(incompatible_keyword(&old.instances[0], &new.instances[0]), expected);
     }
 }
+
+#[test]
+fn a_member_that_only_the_backup_has_does_not_make_its_sync_group_flap() {
+    let reports = [report(1, &grouped(), "backup"), report(2, &block(WEB, "priority 150"), "master")];
+    let found = findings(&views(reports.map(Some))).concat();
+    assert!(found.contains("define the same groups") && !found.contains("flaps"), "{found}");
+}

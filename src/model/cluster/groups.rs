@@ -71,7 +71,8 @@ pub(super) fn find_split<'s>(
 /// Maps the node index and name of each instance that preempts to the nodes with the highest priority for its virtual router.
 fn winners_of_preempting<'s>(routers: &[Vec<Router<'s>>]) -> HashMap<(usize, &'s str), BTreeSet<usize>> {
     let mut all = HashMap::new();
-    for members in routers.iter().flatten().map(Router::members) {
+    // An instance that only one node has is never preempted.
+    for members in routers.iter().flatten().map(Router::members).filter(|members| members.len() > 1) {
         let highest = members.iter().map(|(_, one)| one.priority).max();
         let winners = members.iter().filter(|(_, one)| Some(one.priority) == highest);
         let winners: BTreeSet<usize> = winners.map(|(node, _)| *node).collect();
