@@ -231,6 +231,7 @@ impl Election {
         let WirePriority::Is(priority) = advert.priority else {
             debug!(instance = %self.name, %from, "Backup received priority 0 advertisement");
             backup.is_ready &= self.preempted_master().is_none();
+            backup.silent_since = None;
             self.phase =
                 Phase::Backup(Backup { since, wait: Wait::Skew, lower_master_until: None, ..backup });
             return false;
@@ -257,6 +258,7 @@ impl Election {
         let timeout = master_down(self.priority(), advert.interval, self.settings.down_timer_adverts);
         backup.lower_master = Some((from, priority));
         backup.lower_master_until = Some(since + timeout);
+        backup.silent_since = None;
         backup.highest_discarded = backup.highest_discarded.max(Some(priority));
         if self.defers_to(priority, &backup) {
             // The timer only has to outlast the next advert, so it expires soon after the script or the master has ended.
@@ -895,6 +897,7 @@ impl Election {
         self.expire_lower_master(now);
         if let Phase::Backup(backup) = &mut self.phase {
             debug!(instance = %self.name, "Receive advertisement timeout; waiting for the sync group");
+            backup.silent_since.get_or_insert(backup.since);
             backup.since = now;
             backup.wait = Wait::MasterDown;
             backup.is_ready = true;
@@ -1229,7 +1232,8 @@ impl Election {
                 AdvertWatch::new(lower_master, until).at(now)
             }
             Phase::Backup(backup) => {
-                self.watch(self.active_master(), backup.since, self.master_interval).at(now)
+                let since = backup.silent_since.unwrap_or(backup.since);
+                self.watch(self.active_master(), since, self.master_interval).at(now)
             }
             Phase::Master(_) => Adverts::Absent,
         }

@@ -21,6 +21,8 @@ pub(super) enum Phase {
 pub(super) struct Backup {
     /// When the backup's timer started: at the last accepted advert, or on entering BACKUP.
     pub(super) since: Instant,
+    /// The value of `since` before a wait for the sync group restarted the timer without an advert.
+    pub(super) silent_since: Option<Instant>,
     pub(super) wait: Wait,
     /// The end of `preempt_delay`, until which lower-priority adverts are accepted. Set by the first such
     /// advert.
@@ -42,6 +44,7 @@ impl Backup {
     pub(super) fn waiting(since: Instant, wait: Wait) -> Self {
         Self {
             since,
+            silent_since: None,
             wait,
             preempt_at: None,
             is_ready: false,

@@ -459,3 +459,22 @@ fn under_random_faults_every_command_ends_and_one_node_recovers() {
         assert_eq!(sim.holders(address(51)).len(), 1, "seed {seed}");
     }
 }
+
+#[test]
+fn a_member_that_waits_for_its_sync_group_reports_whether_it_has_a_master() {
+    let single = |priority| instance("VI", 51, "eth0", priority, "");
+    let group = |first, second| {
+        single(first) + &instance("db", 52, "eth0", second, "") + "vrrp_sync_group G {\ngroup {\nVI\ndb\n}\n}\n"
+    };
+    for (master, absent) in [(single(150), 1), (group(150, 150), 0)] {
+        let machines = wire([model(&master), model(&group(100, 100))]).unwrap();
+        let mut sim = lan::Lan::new(machines, 1, Invariants::default()).unwrap();
+        (0..2).for_each(|host| sim.start(host).unwrap());
+        sim.run_for(secs(5));
+        for _ in 0..20 {
+            let instances = sim.hosts()[1].engine().unwrap().instances();
+            assert_eq!(instances.filter(|one| one.adverts(sim.now()) == Adverts::Absent).count(), absent);
+            sim.run_for(ms(500));
+        }
+    }
+}
