@@ -172,7 +172,12 @@ impl Problems {
     }
 
     /// Like [`Self::add_for_keyword`], if the configuration works in spite of the problem.
-    pub(super) fn add_harmless_for_keyword(&mut self, position: Position, kind: ProblemKind, keyword: &'static str) {
+    pub(super) fn add_harmless_for_keyword(
+        &mut self,
+        position: Position,
+        kind: ProblemKind,
+        keyword: &'static str,
+    ) {
         self.record(Recorded { position, kind, related: None, keyword: Some(keyword), is_harmless: true });
     }
 

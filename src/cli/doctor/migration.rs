@@ -303,7 +303,8 @@ impl Search<'_> {
             // The agents have not been queried. The network checks report an instance's missing `interface`, and a
             // `startup_script` may create any interface.
             let is_covered = *code == "takeover"
-                || *code == "no-interface" && (has_startup_script || examined.iter().any(|name| text.contains(name)))
+                || *code == "no-interface"
+                    && (has_startup_script || examined.iter().any(|name| text.contains(name)))
                 || *code == "script" && self.unusable_programs.iter().any(|program| text.contains(program));
             // The full message may quote a password.
             if let Some(lint) = lint::find(code).filter(|_| !is_covered) {

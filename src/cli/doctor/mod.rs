@@ -17,9 +17,7 @@ use vrrpd_config::{Level, Request, read};
 use vrrpd_control::client;
 use vrrpd_model::config::Model;
 use vrrpd_model::text::visible_path;
-use vrrpd_proto::doctor::{
-    Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped,
-};
+use vrrpd_proto::doctor::{Check, Examination, Observation, Plan, Report, Severity, Shell, Skipped};
 use vrrpd_proto::track::Interfaces;
 use vrrpd_sys::doctor::{interfaces, observe, read_firewalld};
 use vrrpd_sys::kernel::{enter_first_network_namespace, enter_network_namespace};

@@ -84,10 +84,17 @@ impl<'a> Cluster<'a> {
 
     /// Describes the VIPs of `router` that are on no node once its sync group has moved from the node `from` to `to`,
     /// because `to` lacks that member. Returns `None` if there are none, or if either node allows the difference.
-    pub(super) fn missing_member(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<String> {
+    pub(super) fn missing_member(
+        &self,
+        router: &VirtualRouter<'_>,
+        from: usize,
+        to: usize,
+    ) -> Option<String> {
         let instance = router.instances[from].filter(|_| router.instances[to].is_none())?;
         let allows = |node: usize| {
-            self.views[node].report().is_some_and(|one| one.settings.allowed_lints.contains_key("groups-differ"))
+            self.views[node]
+                .report()
+                .is_some_and(|one| one.settings.allowed_lints.contains_key("groups-differ"))
         };
         let takes_it_alone = |member: Member<'_>| {
             (member.1.is_electable() || member.1.holds_vip) && self.sync_group(member).is_none()
@@ -96,7 +103,8 @@ impl<'a> Cluster<'a> {
             return None;
         }
         // The VIPs may have been moved to another instance.
-        let is_missing = |vip: &IpAddr| self.settings[to].values().all(|one| one.vips().all(|held| held != *vip));
+        let is_missing =
+            |vip: &IpAddr| self.settings[to].values().all(|one| one.vips().all(|held| held != *vip));
         let missing: Vec<String> =
             self.settings((from, instance))?.vips().filter(is_missing).map(|vip| vip.to_string()).collect();
         (!missing.is_empty()).then(|| {

@@ -123,8 +123,11 @@ impl HandoverQuery {
         match self {
             Self::Rejoin { names } => {
                 let succession = Succession::new(views, local, false, latent_splits);
-                let foreign: Vec<_> = routers.iter().filter(|router| router.instances[local].is_none()).collect();
-                conclude(&select(&units, names), false, |unit| succession.forecast_rejoin(&unit.routers, &foreign))
+                let foreign: Vec<_> =
+                    routers.iter().filter(|router| router.instances[local].is_none()).collect();
+                conclude(&select(&units, names), false, |unit| {
+                    succession.forecast_rejoin(&unit.routers, &foreign)
+                })
             }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
             Self::Before { names, release, .. } => {

@@ -577,7 +577,9 @@ fn failed_real_servers_are_no_reason_for_a_switchover() {
 
 /// Returns a configuration with `web` and `db` in the sync group `both`.
 fn grouped() -> String {
-    block(WEB, "") + &block(("db", 52, "192.0.2.101"), "") + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n"
+    block(WEB, "")
+        + &block(("db", 52, "192.0.2.101"), "")
+        + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n"
 }
 
 #[test]
@@ -592,7 +594,10 @@ fn a_sync_group_does_not_move_to_a_node_that_lacks_a_member() {
         for text in [
             before(&pair([(&group, "master"), (&other, "backup +from1")]), &[], None, false),
             format!("{:?}", after.answer(&pair([(&group, "backup"), (&other, "master")]))),
-            format!("{:?}", rejoin.answer(&pair([(&other, "backup maintenance +from2"), (&group, "master")]))),
+            format!(
+                "{:?}",
+                rejoin.answer(&pair([(&other, "backup maintenance +from2"), (&group, "master")]))
+            ),
         ] {
             assert_eq!(text.contains("lacks db (192.0.2.101)"), is_lost, "{other}: {text}");
         }
@@ -603,7 +608,8 @@ fn a_sync_group_does_not_move_to_a_node_that_lacks_a_member() {
 fn a_missing_member_does_not_prevent_a_handover_that_keeps_its_vip() {
     let db = block(("db", 52, "192.0.2.101"), "");
     for (second, third) in [(grouped(), block(WEB, "")), (block(WEB, ""), db)] {
-        let reports = [report(1, &grouped(), "master"), report(2, &second, "backup"), report(3, &third, "backup")];
+        let reports =
+            [report(1, &grouped(), "master"), report(2, &second, "backup"), report(3, &third, "backup")];
         assert_eq!(before(&views(reports.map(Some)), &[], None, false), "Verified", "{second}");
     }
 }

@@ -910,7 +910,8 @@ impl<'a> Supervisor<'a> {
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
         let scripts = NotifyRunner::longest_stop(self.config.global.child_wait_time);
-        if has_services && let Some(status) = self.stop_unless_hung(scripts + self.config.longest_stop).await {
+        if has_services && let Some(status) = self.stop_unless_hung(scripts + self.config.longest_stop).await
+        {
             return self.children.vrrp().check_exit(status);
         }
         let on_message =

@@ -21,7 +21,8 @@ impl<'m> Successors<'m> {
     pub(crate) fn complete(&self, old: &Model, server: &VirtualServer) -> Option<&'m VirtualServer> {
         let before = entries(old, server);
         let found = self.0.iter().find(|(next, after)| {
-            is_same_kind(server, next) && before.iter().all(|one| after.iter().any(|other| covers(other, one)))
+            is_same_kind(server, next)
+                && before.iter().all(|one| after.iter().any(|other| covers(other, one)))
         });
         found.map(|(next, _)| *next)
     }
@@ -29,9 +30,11 @@ impl<'m> Successors<'m> {
     /// Returns the indices of the virtual servers that get any traffic of `server`, which belongs to `old`.
     fn partial(&self, old: &Model, server: &VirtualServer) -> Vec<usize> {
         let before = entries(old, server);
-        let is_shared = |one: &GroupEntry| before.iter().any(|other| covers(one, other) || covers(other, one));
+        let is_shared =
+            |one: &GroupEntry| before.iter().any(|other| covers(one, other) || covers(other, one));
         let all = self.0.iter().enumerate();
-        let found = all.filter(|(_, (next, after))| is_same_kind(server, next) && after.iter().any(is_shared));
+        let found =
+            all.filter(|(_, (next, after))| is_same_kind(server, next) && after.iter().any(is_shared));
         found.map(|(index, _)| index).collect()
     }
 }
@@ -42,9 +45,10 @@ fn is_same_kind(old: &VirtualServer, new: &VirtualServer) -> bool {
 
 fn covers(outer: &GroupEntry, inner: &GroupEntry) -> bool {
     match (outer, inner) {
-        (GroupEntry::Range { first, last, port }, GroupEntry::Range { first: from, last: to, port: other }) => {
-            port == other && first <= from && to <= last
-        }
+        (
+            GroupEntry::Range { first, last, port },
+            GroupEntry::Range { first: from, last: to, port: other },
+        ) => port == other && first <= from && to <= last,
         (GroupEntry::Fwmark { mark, .. }, GroupEntry::Fwmark { mark: other, .. }) => mark == other,
         _ => false,
     }
@@ -57,7 +61,11 @@ fn is_same_real(old: &str, new: &str) -> bool {
 }
 
 /// Returns copies of the overrides whose names exist in `old` but not in `new`, under the names of their successors.
-pub fn renamed_overrides(overrides: &[RealServerOverride], old: &Model, new: &Model) -> Vec<RealServerOverride> {
+pub fn renamed_overrides(
+    overrides: &[RealServerOverride],
+    old: &Model,
+    new: &Model,
+) -> Vec<RealServerOverride> {
     let [before, after] = [old, new].map(|model| titles(model).collect::<Vec<_>>());
     let successors = Successors::new(new);
     let mut copies: Vec<RealServerOverride> = Vec::new();
@@ -71,7 +79,11 @@ pub fn renamed_overrides(overrides: &[RealServerOverride], old: &Model, new: &Mo
             if let Some(real) = reals.iter().find(|real| is_same_real(&entry.real, real))
                 && !overrides.iter().chain(&copies).any(|one| one.server == *server && one.real == *real)
             {
-                copies.push(RealServerOverride { server: server.clone(), real: real.clone(), ..entry.clone() });
+                copies.push(RealServerOverride {
+                    server: server.clone(),
+                    real: real.clone(),
+                    ..entry.clone()
+                });
             }
         }
     }

@@ -63,7 +63,16 @@ impl Bursts {
     /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
         let Self { second, after_lower, after_yield, defence, claims, probes, contest, .. } = self;
-        Self { second, after_lower, after_yield, defence, claims, probes, contest, ..Self::after_first(now, schedule) }
+        Self {
+            second,
+            after_lower,
+            after_yield,
+            defence,
+            claims,
+            probes,
+            contest,
+            ..Self::after_first(now, schedule)
+        }
     }
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
@@ -78,7 +87,14 @@ impl Bursts {
         let (defence, claims, probes) =
             (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
         let answers = Instant::earliest(&[defence, claims, probes, self.contest.map(Contest::ends_at)]);
-        Instant::earliest(&[self.second, self.refresh, self.after_lower, self.after_yield, self.extra, answers])
+        Instant::earliest(&[
+            self.second,
+            self.refresh,
+            self.after_lower,
+            self.after_yield,
+            self.extra,
+            answers,
+        ])
     }
 
     /// Sends the announcements that are due.

@@ -58,7 +58,9 @@ impl ConflictMonitor {
         let claimant = match seen.evidence {
             Evidence::Probe => {
                 // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
-                if bursts.is_second_pending() && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_))) {
+                if bursts.is_second_pending()
+                    && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_)))
+                {
                     self.probe_other_master(seen, cx);
                 }
                 return bursts.answer_probe(&self.conflicts, cx);
@@ -103,7 +105,9 @@ impl ConflictMonitor {
     /// Starts probing for a VIP that the sender of `seen` may hold as MASTER. Only replies can raise a conflict.
     fn probe_other_master(&mut self, seen: &Sighting, cx: &Context<'_>) {
         // A reply from a virtual MAC address would make the switches move that address.
-        let Some(probe) = seen.probe.filter(|_| cx.settings().own_interfaces().next().is_none()) else { return };
+        let Some(probe) = seen.probe.filter(|_| cx.settings().own_interfaces().next().is_none()) else {
+            return;
+        };
         let what = Conflict::Claimed(seen.claim.address, seen.claim.mac, Claimant::Announcer);
         let timing = Timing::of_claims(cx.settings().advert_interval.duration());
         self.conflicts.start_probing(cx.now, what, timing, probe);

@@ -72,7 +72,9 @@ impl Pair {
             let to = 1 - from;
             for action in actions {
                 match action {
-                    Action::Send(sent) => queue.push_back((to, self.advert(to, &sent.advert, deliveries[to]))),
+                    Action::Send(sent) => {
+                        queue.push_back((to, self.advert(to, &sent.advert, deliveries[to])))
+                    }
                     Action::Announce { repeat, .. } => {
                         self.announcers.push(from);
                         queue.extend((0..repeat).map(|_| (to, self.arp(to, Evidence::Announcement))));
@@ -94,7 +96,9 @@ impl Pair {
         let datagram = Datagram { hop_limit: Some(255), ..Datagram::new(source, group, &payload) };
         match (&mut self.nodes[to], delivery) {
             (Some(node), Received) => node.receive(self.now, &datagram, &mut out),
-            (Some(node), Dropped) => node.count_tapped(self.now, &IfName::new("eth0").unwrap(), &datagram, &mut out),
+            (Some(node), Dropped) => {
+                node.count_tapped(self.now, &IfName::new("eth0").unwrap(), &datagram, &mut out)
+            }
             (None, _) | (_, Lost) => {}
         }
         out
@@ -113,7 +117,11 @@ impl Pair {
     }
 
     fn split_brain_reports(&self) -> usize {
-        self.nodes.iter().flatten().filter(|node| node.conflicts().any(|(_, what)| what.shows_master())).count()
+        self.nodes
+            .iter()
+            .flatten()
+            .filter(|node| node.conflicts().any(|(_, what)| what.shows_master()))
+            .count()
     }
 }
 
@@ -126,7 +134,9 @@ fn a_master_that_drops_adverts_never_draws_clients_from_the_new_master() {
 
 #[test]
 fn clients_settle_on_one_master_in_a_split_brain_and_return_to_the_survivor() {
-    for (deliveries, winner) in [([Dropped, Lost], 1), ([Dropped; 2], 1), ([Received, Dropped], 0), ([Lost; 2], 1)] {
+    for (deliveries, winner) in
+        [([Dropped, Lost], 1), ([Dropped; 2], 1), ([Received, Dropped], 0), ([Lost; 2], 1)]
+    {
         let mut pair = Pair::settled();
         assert_eq!(pair.run(15, deliveries).last(), Some(&winner), "{deliveries:?}");
         assert!(!pair.run(60, deliveries).contains(&(1 - winner)), "{deliveries:?}");

@@ -464,7 +464,9 @@ fn under_random_faults_every_command_ends_and_one_node_recovers() {
 fn a_member_that_waits_for_its_sync_group_reports_whether_it_has_a_master() {
     let single = |priority| instance("VI", 51, "eth0", priority, "");
     let group = |first, second| {
-        single(first) + &instance("db", 52, "eth0", second, "") + "vrrp_sync_group G {\ngroup {\nVI\ndb\n}\n}\n"
+        single(first)
+            + &instance("db", 52, "eth0", second, "")
+            + "vrrp_sync_group G {\ngroup {\nVI\ndb\n}\n}\n"
     };
     for (master, absent) in [(single(150), 1), (group(150, 150), 0)] {
         let machines = wire([model(&master), model(&group(100, 100))]).unwrap();

@@ -15,9 +15,9 @@ use self::balancing::{lvs_flush_on_stop, lvs_sync_daemon, lvs_timeouts, marks_ta
 use self::metrics::{metrics, metrics_names};
 use self::nodes::nodes;
 use self::value::{
-    announce_gap, cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from, extra_interval,
-    fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path, process_name,
-    remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
+    announce_gap, cpus, default_interface, delay_after_boot, dump_file, dynamic_interfaces, email_from,
+    extra_interval, fifo, include_check, max_auto_priority, mcast_group4, mcast_group6, minimise, nice, path,
+    process_name, remember, rt_priority, rttime, rx_bufs_policy, script_user, smtp_server, umask,
 };
 use super::line::{I32, U32, number, warn_if_empty};
 use super::table::{Keyword, Table};

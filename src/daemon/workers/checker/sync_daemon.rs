@@ -140,7 +140,8 @@ impl SyncDaemons {
             SyncLink::find(self.namespace.as_deref(), &settings.interface, self.link)
         };
         let link = self.settings.as_ref().and_then(find);
-        let has_changed = std::mem::replace(&mut self.link, link).map(SyncLink::binding) != link.map(SyncLink::binding);
+        let has_changed =
+            std::mem::replace(&mut self.link, link).map(SyncLink::binding) != link.map(SyncLink::binding);
         !std::mem::take(&mut self.adopts) && has_changed
     }
 
@@ -205,10 +206,8 @@ impl SyncLink {
         let Ok(all) = getifaddrs() else { return Some(Self { index, source, is_down: false }) };
         let entries: Vec<_> = all.filter(|entry| entry.interface_name == name.as_str()).collect();
         let is_down = entries.iter().any(|entry| !entry.flags.contains(InterfaceFlags::IFF_RUNNING));
-        let addresses: Vec<Ipv4Addr> = entries
-            .into_iter()
-            .filter_map(|entry| Some(entry.address?.as_sockaddr_in()?.ip()))
-            .collect();
+        let addresses: Vec<Ipv4Addr> =
+            entries.into_iter().filter_map(|entry| Some(entry.address?.as_sockaddr_in()?.ip())).collect();
         let source = source.filter(|source| addresses.contains(source)).or(addresses.first().copied());
         Some(Self { index, source, is_down })
     }

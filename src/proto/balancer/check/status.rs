@@ -66,7 +66,9 @@ impl CheckStatus {
     pub(in crate::balancer) fn summary(&self) -> String {
         let result = match &self.last {
             None => "not checked yet",
-            Some(LastResult { passed: Some(true), .. }) if !self.is_up => "passed, but further probes must pass too",
+            Some(LastResult { passed: Some(true), .. }) if !self.is_up => {
+                "passed, but further probes must pass too"
+            }
             Some(LastResult { passed: Some(true), reason, .. }) if reason.is_empty() => "passed",
             Some(last) => &last.reason,
         };
