@@ -288,8 +288,8 @@ impl SyncSettings {
     fn of(daemon: &SyncDaemon) -> Self {
         Self {
             id: daemon.id.unwrap_or(0),
-            port: daemon.port.unwrap_or(8848),
-            group: daemon.group.unwrap_or(IpAddr::from([224, 0, 0, 81])),
+            port: daemon.port.unwrap_or(SyncDaemon::DEFAULT_PORT),
+            group: daemon.group.unwrap_or(SyncDaemon::DEFAULT_GROUP),
         }
     }
 }

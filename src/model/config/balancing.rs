@@ -1,7 +1,7 @@
 //! Settings from `global_defs` and `SSL` that apply to all virtual servers.
 
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -83,6 +83,13 @@ pub struct SyncDaemon {
 }
 
 impl SyncDaemon {
+    /// The kernel's default for `port`.
+    pub const DEFAULT_PORT: u16 = 8848;
+    /// The kernel's default for `ttl`.
+    pub const DEFAULT_TTL: u8 = 1;
+    /// The kernel's default for `group`.
+    pub const DEFAULT_GROUP: IpAddr = IpAddr::V4(Ipv4Addr::new(224, 0, 0, 81));
+
     /// Creates sync daemon settings for `interface` with default options.
     pub fn on(interface: IfName) -> Self {
         Self { interface, instance: None, id: None, max_length: None, port: None, ttl: None, group: None }

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use vrrpd_model::config;
 use vrrpd_model::units::{Family, IfName};
 
 use super::{constants, decode};
@@ -32,11 +33,6 @@ pub struct SyncDaemon {
 }
 
 impl SyncDaemon {
-    /// The kernel's default port, TTL and multicast group.
-    const PORT: u16 = 8848;
-    const TTL: u8 = 1;
-    const GROUP: [u8; 4] = [224, 0, 0, 81];
-
     /// Whether these settings, read from the kernel, match a daemon started with `wanted`. If `wanted` sets
     /// no length, any length matches.
     pub fn matches(&self, wanted: &Self) -> bool {
@@ -44,9 +40,9 @@ impl SyncDaemon {
             interface: wanted.interface.clone(),
             id: wanted.id,
             max_length: if wanted.max_length == 0 { self.max_length } else { wanted.max_length },
-            port: if wanted.port == 0 { Self::PORT } else { wanted.port },
-            ttl: if wanted.ttl == 0 { Self::TTL } else { wanted.ttl },
-            group: wanted.group.or(Some(Self::GROUP.into())),
+            port: if wanted.port == 0 { config::SyncDaemon::DEFAULT_PORT } else { wanted.port },
+            ttl: if wanted.ttl == 0 { config::SyncDaemon::DEFAULT_TTL } else { wanted.ttl },
+            group: wanted.group.or(Some(config::SyncDaemon::DEFAULT_GROUP)),
         };
         *self == settled
     }
