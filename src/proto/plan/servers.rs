@@ -1,5 +1,6 @@
 //! The part of a plan that concerns load balancing.
 
+use std::cell::LazyCell;
 use std::net::SocketAddr;
 
 use vrrpd_model::config::virtual_server::RealServer;
@@ -20,7 +21,7 @@ pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
             plan.add_impact(ImpactKind::Interruption, name, message);
         }
     }
-    let successors = Successors::new(models.latest());
+    let successors = LazyCell::new(|| Successors::new(models.latest()));
     let renamed = |server: &VirtualServer| {
         // With `nftables_ipvs`, another group name can mean another firewall mark, and thus another IPVS service.
         let has_no_marks = |model: &Model| model.global.balancing.marks.given.is_empty();
@@ -39,11 +40,15 @@ pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
                 keywords::real_server,
             ));
         }
-        let pair = match pair {
-            Pair::Removed(old) => renamed(old).map_or(pair, |new| Pair::Kept(old, new)),
-            Pair::Kept(..) | Pair::Added(_) => pair,
+        let effects = if let Pair::Removed(old) = pair
+            && let Some(new) = renamed(old)
+        {
+            let pair = Pair::Kept(old, new);
+            interruptions(pair, &pair.children(|one| &one.real_servers, endpoint))
+        } else {
+            interruptions(pair, &reals)
         };
-        for effect in interruptions(pair, &pair.children(|one| &one.real_servers, endpoint)) {
+        for effect in effects {
             plan.add_impact(ImpactKind::Interruption, &name, format!("virtual server {name}: {effect}"));
         }
     }
