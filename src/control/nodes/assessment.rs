@@ -27,6 +27,7 @@ pub struct Assessment<'a> {
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
     pub(super) latent_splits: LatentSplits<'a>,
+    pub(super) cluster: Cluster<'a>,
 }
 
 impl<'a> Assessment<'a> {
@@ -98,7 +99,7 @@ impl<'a> Assessment<'a> {
             }
         }
         findings.sort_by_key(|finding| finding.kind);
-        Self { routers: table.routers, vips, findings, latent_splits }
+        Self { routers: table.routers, vips, findings, latent_splits, cluster }
     }
 }
 

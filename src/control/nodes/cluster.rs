@@ -18,6 +18,7 @@ const MIN_OVERLAP: TimeDelta = TimeDelta::milliseconds(500);
 pub(super) type Member<'a> = (usize, &'a InstanceReport);
 
 /// The nodes of a cluster, with their names in sentences.
+#[derive(Debug)]
 pub(super) struct Cluster<'a> {
     views: &'a [NodeView],
     labels: Vec<String>,

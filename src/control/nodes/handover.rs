@@ -100,8 +100,7 @@ impl HandoverQuery {
         let Some((local, report)) = local.and_then(|local| Some((local, views[local].report()?))) else {
             return HandoverAnswer::Unverified;
         };
-        let Assessment { mut routers, latent_splits, .. } = Assessment::of(views);
-        let cluster = Cluster::new(views);
+        let Assessment { mut routers, latent_splits, cluster, .. } = Assessment::of(views);
         add_election_peers(&mut routers, &cluster, local);
         let own = routers.iter().filter(|router| router.instances[local].is_some());
         let mut ungrouped: HashMap<&str, _> = own.clone().map(|router| (router.name, router)).collect();
@@ -122,7 +121,7 @@ impl HandoverQuery {
         };
         match self {
             Self::Rejoin { names } => {
-                let succession = Succession::new(views, local, false, latent_splits);
+                let succession = Succession::new(&handover.cluster, views, local, false, latent_splits);
                 let foreign: Vec<_> =
                     routers.iter().filter(|router| router.instances[local].is_none()).collect();
                 conclude(&select(&units, names), false, |unit| {
@@ -130,9 +129,12 @@ impl HandoverQuery {
                 })
             }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
-            Self::Before { names, release, .. } => {
-                handover.check(&units, names, target, &Succession::new(views, local, *release, latent_splits))
-            }
+            Self::Before { names, release, .. } => handover.check(
+                &units,
+                names,
+                target,
+                &Succession::new(&handover.cluster, views, local, *release, latent_splits),
+            ),
             Self::After { moved, peers, .. } => {
                 let units: HashMap<&str, &Unit<'_>> = units.iter().map(|unit| (unit.name, unit)).collect();
                 let progress = |name: &String| {

@@ -31,7 +31,7 @@ pub(super) enum Forecast {
 
 /// The other nodes as candidates for this node's VIPs.
 pub(super) struct Succession<'a> {
-    cluster: Cluster<'a>,
+    cluster: &'a Cluster<'a>,
     views: &'a [NodeView],
     local: usize,
     /// Whether the command has `--release`.
@@ -43,6 +43,7 @@ pub(super) struct Succession<'a> {
 
 impl<'a> Succession<'a> {
     pub(super) fn new(
+        cluster: &'a Cluster<'a>,
         views: &'a [NodeView],
         local: usize,
         release: bool,
@@ -53,7 +54,7 @@ impl<'a> Succession<'a> {
             let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
             nopreempt.extend(instances.filter(|one| !one.preempts()).map(|one| (node, one.name.as_str())));
         }
-        Self { cluster: Cluster::new(views), views, local, release, nopreempt, latent_splits }
+        Self { cluster, views, local, release, nopreempt, latent_splits }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
