@@ -62,17 +62,8 @@ impl Bursts {
 
     /// Returns the gratuitous ARP timers for a changed `schedule`, counted from `now`. Pending repeats are kept.
     pub(super) fn rescheduled(self, now: Instant, schedule: &AnnounceSchedule) -> Self {
-        let Self { second, after_lower, after_yield, defence, claims, probes, contest, .. } = self;
-        Self {
-            second,
-            after_lower,
-            after_yield,
-            defence,
-            claims,
-            probes,
-            contest,
-            ..Self::after_first(now, schedule)
-        }
+        let Self { refresh, extra, .. } = Self::after_first(now, schedule);
+        Self { refresh, extra, ..self }
     }
 
     /// Schedules the delayed repeat (`garp_lower_prio_delay`) of the burst that answered a lower-priority
