@@ -608,6 +608,10 @@ fn a_vip_is_stray_only_on_the_interface_of_a_settled_backup() {
         let eth0 = Link { mac: Some(MacAddr([2, 0, 0, 0, 0, 1])), ..link(2, "eth0", true) };
         handle(&mut engine, 0, Event::Link(eth0));
         receive_advert(&mut engine, now, 200);
-        assert_eq!(engine.view().stray_vips(at(now), std::iter::once(address)).len(), count, "{case}");
+        assert_eq!(
+            crate::engine::stray_vips(engine.view(), at(now), std::iter::once(address)).len(),
+            count,
+            "{case}"
+        );
     }
 }

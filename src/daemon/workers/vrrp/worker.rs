@@ -13,7 +13,7 @@ use vrrpd_control::Identity;
 use vrrpd_model::config::{OwnInterface, VrrpTakeover};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::bfd;
-use vrrpd_proto::engine::{Engine, Event};
+use vrrpd_proto::engine::{Engine, Event, stray_vips};
 use vrrpd_sys::kernel::{self, Addresses, HangTimer, LinkChange, LinkMonitor, OwnRemovals, VrrpSockets};
 use vrrpd_sys::log::{DeferredLog, LogHandle, LogSettings, LogThread};
 use vrrpd_sys::notify::NotifyRunner;
@@ -372,8 +372,11 @@ impl Worker {
                     problems.extend(self.executor.problems(now, self.driver.engine()));
                     // The backlog may be about to remove them.
                     if self.executor.is_backlog_empty() {
-                        problems
-                            .extend(self.driver.engine().view().stray_vips(now, self.monitor.addresses()));
+                        problems.extend(stray_vips(
+                            self.driver.engine().view(),
+                            now,
+                            self.monitor.addresses(),
+                        ));
                     }
                 }
                 self.reporter.queue(FromVrrp::Problems { first, problems, next });

@@ -8,3 +8,4 @@ mod tracked;
 
 pub(super) use impairments::Impairments;
 pub(super) use page::ProblemView;
+pub use stray_vips::stray_vips;

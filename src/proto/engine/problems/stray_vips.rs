@@ -17,30 +17,32 @@ const REMOVAL_GRACE: Duration = Duration::from_secs(2);
 const REMEDY: &str = "Remove the address from this node; `vrrpd doctor` prints the command. Right afterwards, run \
     `vrrpd announce --all` on the master.";
 
-impl EngineView<'_> {
-    /// Returns a problem for each instance that follows a master while one of its VIPs is among the `present` addresses.
-    /// The engine's own address table cannot replace those, because it may keep a VIP that was held only briefly.
-    pub fn stray_vips(self, now: Instant, present: impl Iterator<Item = LinkAddress>) -> Vec<Problem> {
-        let held = LazyCell::new(|| self.held_addresses().map(InterfaceAddress::key).collect::<HashSet<_>>());
-        merge(present.filter_map(|LinkAddress { interface, address, tentative, .. }| {
-            let slot = self.index.with_vip(address)?;
-            let (instance, since) = (&self.instances[slot], self.instances.since(slot));
-            let Adverts::From(master, _) = instance.adverts(now) else { return None };
-            let (path, name) = (instance.election().conditions().path.as_ref()?, &instance.settings().name);
-            let is_entitled = instance.settings().priority.is_owner()
-                || address == path.source
-                || held.contains(&(interface, address));
-            // This excludes `no_track`, and other interfaces such as `lo` with direct routing.
-            let is_exclusive =
-                || path.defended.iter().any(|vip| vip.interface == interface && vip.address == address);
-            (!is_entitled && !tentative && now.since(since) >= REMOVAL_GRACE && is_exclusive()).then(|| {
-                let cause = format!("This node has the VIP {address} of {name}, although {master} is MASTER");
-                // Not critical, because ARP filters or a cloud's routing may keep clients away from this node.
-                Problem::new(Code::DuplicateAddress, ObjectKind::Instance, name, since, cause)
-                    .with_severity(Severity::Warning)
-                    .with_remedy(REMEDY)
-                    .affecting([name])
-            })
-        }))
-    }
+/// Returns a problem for each instance that follows a master while one of its VIPs is among the `present` addresses.
+/// The engine's own address table cannot replace those, because it may keep a VIP that was held only briefly.
+pub fn stray_vips(
+    view: EngineView<'_>,
+    now: Instant,
+    present: impl Iterator<Item = LinkAddress>,
+) -> Vec<Problem> {
+    let held = LazyCell::new(|| view.held_addresses().map(InterfaceAddress::key).collect::<HashSet<_>>());
+    merge(present.filter_map(|LinkAddress { interface, address, tentative, .. }| {
+        let slot = view.index.with_vip(address)?;
+        let (instance, since) = (&view.instances[slot], view.instances.since(slot));
+        let Adverts::From(master, _) = instance.adverts(now) else { return None };
+        let (path, name) = (instance.election().conditions().path.as_ref()?, &instance.settings().name);
+        let is_entitled = instance.settings().priority.is_owner()
+            || address == path.source
+            || held.contains(&(interface, address));
+        // This excludes `no_track`, and other interfaces such as `lo` with direct routing.
+        let is_exclusive =
+            || path.defended.iter().any(|vip| vip.interface == interface && vip.address == address);
+        (!is_entitled && !tentative && now.since(since) >= REMOVAL_GRACE && is_exclusive()).then(|| {
+            let cause = format!("This node has the VIP {address} of {name}, although {master} is MASTER");
+            // Not critical, because ARP filters or a cloud's routing may keep clients away from this node.
+            Problem::new(Code::DuplicateAddress, ObjectKind::Instance, name, since, cause)
+                .with_severity(Severity::Warning)
+                .with_remedy(REMEDY)
+                .affecting([name])
+        })
+    }))
 }
