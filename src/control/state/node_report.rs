@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use chrono::{TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
-use vrrpd_proto::health::{Code, Problem, Severity};
+use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
@@ -118,10 +118,13 @@ pub(crate) fn node_report<'a>(
 }
 
 /// Names what is failing, if the problem can keep a virtual server from balancing.
-fn server_failure(problem: &Problem) -> Option<String> {
+pub(super) fn server_failure(problem: &Problem) -> Option<String> {
     match problem.code() {
         Code::QuorumLost => Some(InstanceReport::lost_quorum(&problem.object().name)),
-        Code::SysctlFailed => Some("IP forwarding".to_owned()),
+        // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
+        Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
+            Some("IP forwarding".to_owned())
+        }
         _ => None,
     }
 }

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::nearest;
-use vrrpd_proto::health::{self, Code, Severity};
+use vrrpd_proto::health::{self, Severity};
 use vrrpd_proto::vrrp::State;
 
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::history::MAX_CHANGES;
 use super::monitors;
-use super::node_report::{node_report, server_vips};
+use super::node_report::{node_report, server_failure, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
     Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
@@ -173,7 +173,7 @@ impl StateCache {
             &backup - &master
         });
         let problems = problems.map(|one| {
-            let is_idle = matches!(one.code(), Code::QuorumLost | Code::SysctlFailed)
+            let is_idle = server_failure(one).is_some()
                 && !one.affects().is_empty()
                 && server_vips(one).all(|vip| vip.is_some_and(|vip| idle_vips.contains(vip.as_str())));
             let severity = if is_idle { Severity::Warning } else { one.severity() };
