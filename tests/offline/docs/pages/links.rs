@@ -27,10 +27,10 @@ fn every_link_resolves() {
 #[test]
 fn the_readme_lists_every_page() {
     let pages = all();
-    let links = pages.iter().find(|page| page.path() == "README.md").unwrap().links();
+    let links = pages.iter().find(|page| page.path().as_os_str() == "README.md").unwrap().links();
     assert_each_page(|page| {
         let link = Link::Local { path: page.path().to_owned(), anchor: None };
-        let is_listed = page.path() == "README.md" || links.contains(&link);
+        let is_listed = page.path().as_os_str() == "README.md" || links.contains(&link);
         if is_listed { Vec::new() } else { vec!["README.md has no link to this page".to_owned()] }
     });
 }
