@@ -3,13 +3,15 @@
 #
 #   tests/setup/qemu.sh [x86_64|aarch64]
 #
-# The copy is unpacked once under the target directory, together with the libraries and firmware that the host lacks.
+# The copy is unpacked once under the target directory, together with the libraries that the host lacks.
 # It is not installed because that can remove packages of the host: Debian 12's QEMU conflicts with the qemu-utils from
 # backports.
 set -euo pipefail
 name=qemu-system-${1:-x86_64}
+# The copy looks for its modules and firmware beside itself, so it needs these packages even if the host has them.
+data=(qemu-system-common qemu-system-data ipxe-qemu)
 case ${1:-x86_64} in
-    x86_64) emulator=qemu-system-x86 copy=qemu ;;
+    x86_64) emulator=qemu-system-x86 copy=qemu data+=(seabios) ;;
     aarch64) emulator=qemu-system-arm copy=qemu-arm ;;
     *) echo "usage: $0 [x86_64|aarch64]" >&2; exit 2 ;;
 esac
@@ -26,8 +28,11 @@ download() {
     local packages
     packages=$(LC_ALL=C apt-get --simulate --no-install-recommends install "$emulator" | awk '$1 == "Inst" { print $2 }')
     # shellcheck disable=SC2086  # One argument per package.
-    [ -n "$packages" ] && apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 download $packages
+    [ -n "$packages" ] && apt-get -qq -o APT::Sandbox::User="$(id -un)" -o Acquire::Retries=3 download $packages "${data[@]}"
 }
+
+# `--version` would succeed without the module that emulates the CPU.
+starts() { "$qemu" -machine none -accel tcg -display none -monitor stdio <<< quit > /dev/null; }
 
 fetch() {
     command -v apt-get > /dev/null || { echo "$0: install $name"; exit 1; }
@@ -49,9 +54,9 @@ WRAPPER
     mv root "$directory"
     cd "$directory"
     rm -rf new
-    "$qemu" --version
+    starts
 }
 
 # A copy also stops working when a library that the host had is removed.
-"$qemu" --version > /dev/null 2>&1 || fetch >&2
+starts 2> /dev/null || fetch >&2
 echo "$qemu"
