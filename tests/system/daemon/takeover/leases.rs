@@ -1,17 +1,18 @@
 //! A VIP that a node may hold only with a lease from a three-member etcd. The `guarantees` module measures
 //! the outage that each failure causes.
 
+use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-use tempfile::TempDir;
 use vrrpd_test_support::sandbox;
 
 use crate::harness::cli::run_command;
 use crate::harness::cluster::{ADDRESS, Cluster, ETCD_NODES, configuration};
 use crate::harness::node::Node;
+use crate::harness::notifier::Lines;
 use crate::harness::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(30);
@@ -216,23 +217,27 @@ mod exclusive {
     #[test]
     fn the_lease_is_not_released_while_a_removed_vip_reappears() {
         let cluster = Cluster::new();
-        let data = TempDir::new().unwrap();
-        let orders = data.path().join("again");
-        std::fs::write(&orders, format!("address add {ADDRESS} dev eth0\n").repeat(500_000)).unwrap();
+        let node = &cluster.nodes[0];
+        // The VRRP process pauses after each netlink request, so that the VIP is back before it verifies the removal.
+        let mut strace = Command::new("strace");
+        strace.args(["-e", "trace=sendto", "-e", "inject=sendto:delay_exit=100ms"]);
+        strace.args(["-p", &node.worker().unwrap().to_string()]).stderr(Stdio::piped());
+        let mut strace = strace.spawn().expect("strace is installed");
+        let trace = Lines::default();
+        trace.follow(strace.stderr.take().unwrap(), &cluster.lab.notifier);
         let start = || {
-            // A real-time process that adds the VIP again before the daemon can verify its removal.
-            let mut add = Command::new("chrt");
-            add.args(["-f", "10", "ip", "-force", "-batch"]).arg(&orders);
-            add.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
+            let mut add = Command::new("sh");
+            add.arg("-c").arg(format!("yes address add {ADDRESS} dev eth0 | ip -force -batch -"));
+            add.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
-        let mut adder = cluster.nodes[0].host().namespace().inside(start).unwrap();
-        cluster.assert_holder_stays(Duration::from_millis(100), 0);
+        let mut adder = node.host().namespace().inside(start).unwrap();
+        cluster.lab.wait(LIMIT, "strace delays the requests", || trace.text().contains("DELAYED"));
         let started_at = Instant::now();
-        cluster.nodes[0].signal(Signal::SIGTERM);
-        let reported = || cluster.nodes[0].count_log("a VIP could not be removed") > 0;
-        cluster.lab.wait(LIMIT, "the event is logged", reported);
-        adder.kill().unwrap();
+        node.signal(Signal::SIGTERM);
+        strace.wait().unwrap();
+        killpg(Pid::from_raw(adder.id().cast_signed()), Signal::SIGKILL).unwrap();
         adder.wait().unwrap();
+        node.wait_for_log("a VIP could not be removed");
         cluster.lab.wait(LIMIT, "node 2 holds the VIP", || cluster.vip_holders()[1]);
         assert!(started_at.elapsed() > Duration::from_secs(4), "{:?}", started_at.elapsed());
     }
