@@ -174,8 +174,8 @@ impl<'a> Cluster<'a> {
         let describe =
             |(node, instance): Member<'_>| match (&instance.waits_for, Obstacle::of(instance, None)) {
                 (Some(what), _) => format!("{} is waiting for {what}", self.label(node)),
+                (None, None | Some(Obstacle::NoAdverts(_))) => format!("{} is BACKUP", self.label(node)),
                 (None, Some(obstacle)) => obstacle.describe(self.label(node)),
-                (None, None) => format!("{} is BACKUP", self.label(node)),
             };
         members.map(describe).collect::<Vec<_>>().join("; ")
     }

@@ -41,6 +41,8 @@ pub(super) enum Obstacle<'a> {
     /// The instance is not BACKUP.
     State(&'a InstanceReport),
     Abstains(&'a InstanceReport),
+    /// The instance is cut off from the master, and stays BACKUP only because of its sync group.
+    NoAdverts(&'a InstanceReport),
     /// The instance has these failures, and the master does not.
     Failing(Vec<&'a str>),
 }
@@ -56,6 +58,9 @@ impl<'a> Obstacle<'a> {
         }
         if instance.abstains {
             return Some(Self::Abstains(instance));
+        }
+        if instance.no_master && instance.waits_for.is_none() {
+            return Some(Self::NoAdverts(instance));
         }
         let shared = master.map_or(&[][..], |master| &master.failing);
         let failing = instance.failing.iter();
@@ -75,6 +80,10 @@ impl<'a> Obstacle<'a> {
                 format!("{node} is in {}{}", instance.state.to_ascii_uppercase(), cause(instance))
             }
             Self::Abstains(instance) => format!("{node} stays out of the election{}", cause(instance)),
+            Self::NoAdverts(instance) => format!(
+                "{node} receives no adverts for {}, so its link or that of the master may be broken",
+                instance.name
+            ),
             Self::Failing(failing) => {
                 let verb = if failing.len() == 1 { "is" } else { "are" };
                 format!("{} {verb} failing on {node}", shorten(failing))

@@ -143,6 +143,9 @@ fn the_verdict_combines_reports_and_adverts() {
         ("backup +from2, backup +from1", "served OK lb2"),
         ("backup +from3, master, backup", "standby_unknown OK lb3"),
         ("backup maintenance +silence, master", "no_standby WARNING lb2"),
+        ("backup +silence, master", "no_standby WARNING lb2"),
+        ("master, backup +silence", "no_standby WARNING lb1"),
+        ("master, backup +silence +waits", "served OK lb1"),
         ("backup +from2, master a", "master_failing WARNING lb2"),
         ("backup +from2, master a +lasting", "master_failing CRITICAL lb2"),
         ("backup maintenance +silence, ?", "no_master CRITICAL "),
@@ -381,6 +384,8 @@ fn a_handover_is_refused_if_the_next_master_is_known_to_be_worse() {
         ("master, master", "web: split brain: lb2 is also MASTER\n"),
         ("backup, fault a", "Unverified"),
         ("master, backup maintenance", "web: no other node can take over: lb2 is in maintenance\n"),
+        ("master, backup +silence", "web: no other node can take over: lb2 receives no adverts for web, so"),
+        ("master, backup +silence, backup", "web: lb2 is next in the election, but lb2 receives no adverts"),
         (
             "master, fault a, backup b",
             "web: no other node can take over: lb2 is in FAULT (check a); check b is failing on lb3\n",
