@@ -9,7 +9,6 @@ use vrrpd_proto::plan::{ClusterFacts, Peers, Standby};
 use vrrpd_proto::vrrp::State;
 
 use super::assessment::Assessment;
-use super::cluster::Cluster;
 use super::finding::FindingKind;
 use super::report::{InstanceReport, NodeReport};
 use super::router::{Obstacle, VirtualRouter};
@@ -39,7 +38,7 @@ impl ReloadQuery {
         after[local].contact = Contact::Local(Arc::new(
             NodeReport { settings: self.settings.clone(), ..report.clone() }.escaped(),
         ));
-        let cluster = Cluster::new(views);
+        let Assessment { routers, cluster, .. } = Assessment::of(views);
         let drift =
             Assessment::of(&after).findings.into_iter().filter(|one| one.kind == FindingKind::ConfigDrift);
         let disagreements = drift.chain(cluster.unknown_nodes()).map(|finding| finding.text).collect();
@@ -47,7 +46,7 @@ impl ReloadQuery {
             return ClusterFacts { disagreements, ..ClusterFacts::default() };
         };
         let nodes = reports.iter().enumerate().map(|(node, report)| self.peer(cluster.label(node), report));
-        let (nodes, routers): (Vec<_>, _) = (nodes.collect(), Assessment::of(views).routers);
+        let nodes: Vec<_> = nodes.collect();
         let peers =
             routers.iter().filter_map(|router| Some((router.name.to_owned(), peers(router, &nodes, local)?)));
         ClusterFacts { peers: peers.collect(), disagreements, compatible: compatible(&reports, local) }

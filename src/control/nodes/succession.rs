@@ -1,7 +1,8 @@
 //! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 
+use vrrpd_model::cluster::InstanceSettings;
 use vrrpd_proto::vrrp::State;
 
 use super::assessment::LatentSplits;
@@ -36,8 +37,6 @@ pub(super) struct Succession<'a> {
     local: usize,
     /// Whether the command has `--release`.
     release: bool,
-    /// The instances with `nopreempt`, each as the index of its node and its name.
-    nopreempt: HashSet<(usize, &'a str)>,
     latent_splits: LatentSplits<'a>,
 }
 
@@ -49,12 +48,7 @@ impl<'a> Succession<'a> {
         release: bool,
         latent_splits: LatentSplits<'a>,
     ) -> Self {
-        let mut nopreempt = HashSet::new();
-        for (node, view) in views.iter().enumerate() {
-            let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
-            nopreempt.extend(instances.filter(|one| !one.preempts()).map(|one| (node, one.name.as_str())));
-        }
-        Self { cluster, views, local, release, nopreempt, latent_splits }
+        Self { cluster, views, local, release, latent_splits }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
@@ -237,7 +231,7 @@ impl<'a> Succession<'a> {
 
     fn preempts(&self, routers: &Routers<'_>, node: usize) -> bool {
         let mut instances = routers.iter().filter_map(|router| router.instances[node]);
-        instances.all(|one| !self.nopreempt.contains(&(node, one.name.as_str())))
+        instances.all(|one| self.cluster.settings((node, one)).is_none_or(InstanceSettings::preempts))
     }
 
     /// Iterates over the other nodes that report any of `routers`.
