@@ -13,7 +13,6 @@ use super::announce::Bursts;
 use super::conflict::{Claimant, Conflict, Difference};
 use super::conflicts::{Confirmation, Conflicts, Timing};
 use super::context::Context;
-use super::defence::RivalAdverts;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
 use super::reason::Reason;
@@ -74,12 +73,10 @@ impl ConflictMonitor {
         // Answering a message that may be this node's own would never end.
         let is_verified = seen.evidence != Evidence::VirtualMacMessage;
         let is_persistent = is_verified && bursts.defend(interface, seen, &self.conflicts, cx);
-        if claimant == Claimant::Announcer && self.conflicts.rival_adverts(cx.now) == RivalAdverts::Dropped {
-            // Unlike an announcement, a probe reveals this node to the other master without attracting clients.
-            self.probe_other_master(seen, cx);
-        }
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
-            return;
+            // The other master's adverts may stop: keepalived postpones its own for each one that it rejects. Unlike an
+            // announcement, a probe also reveals this node to that master without attracting clients.
+            return self.probe_other_master(seen, cx);
         }
         let what = Conflict::Claimed(address, mac, claimant);
         // A host that answers probes is seen every second. Without this exception, any other would never be reported.
@@ -102,7 +99,7 @@ impl ConflictMonitor {
         }
     }
 
-    /// Starts probing for a VIP that the sender of `seen` may hold as MASTER. Only replies can raise a conflict.
+    /// Starts or continues probing for a VIP that the sender of `seen` may hold as MASTER. This raises no conflict.
     fn probe_other_master(&mut self, seen: &Sighting, cx: &Context<'_>) {
         // A reply from a virtual MAC address would make the switches move that address.
         let Some(probe) = seen.probe.filter(|_| cx.settings().own_interfaces().next().is_none()) else {
@@ -111,6 +108,7 @@ impl ConflictMonitor {
         let what = Conflict::Claimed(seen.claim.address, seen.claim.mac, Claimant::Announcer);
         let timing = Timing::of_claims(cx.settings().advert_interval.duration());
         self.conflicts.start_probing(cx.now, what, timing, probe);
+        self.conflicts.prolong(cx.now, what, timing);
     }
 
     /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer

@@ -166,6 +166,11 @@ impl Conflicts {
         self.entry(now, what, timing).probe.get_or_insert((now + PROBE_DELAY, probe));
     }
 
+    /// Keeps a conflict of the kind of `what` suspected or open, without confirming it.
+    pub(super) fn prolong(&mut self, now: Instant, what: Conflict, timing: Timing) {
+        self.entry(now, what, timing).last = now;
+    }
+
     /// Returns the duplicate address probe that is due, and schedules the next one.
     pub(super) fn take_due_probe(&mut self, now: Instant) -> Option<AddressProbe> {
         let entry = self.entries.iter_mut().find(|entry| entry.probe.is_some_and(|(at, _)| at <= now))?;

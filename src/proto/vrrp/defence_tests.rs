@@ -147,6 +147,30 @@ fn clients_settle_on_one_master_in_a_split_brain_and_return_to_the_survivor() {
 }
 
 #[test]
+fn a_second_master_stays_reported_while_it_sends_no_adverts() {
+    for advertising_seconds in [1, 10] {
+        let mut pair = Pair::settled();
+        while !pair.nodes[1].as_ref().unwrap().is_master() {
+            pair.run(1, [Received, Lost]);
+        }
+        pair.run(advertising_seconds - 1, [Received, Lost]);
+        // Like keepalived, the second master now sends nothing, and only its kernel answers probes.
+        pair.nodes[1] = None;
+        let mut reported = Vec::new();
+        for _ in 0..3_000 {
+            pair.now = pair.now + Duration::from_millis(10);
+            let mut out = Vec::new();
+            pair.nodes[0].as_mut().unwrap().due(pair.now, &mut out);
+            if out.iter().any(|action| matches!(action, Action::Probe(_))) {
+                pair.arp(0, Evidence::Use);
+            }
+            reported.push(pair.split_brain_reports() == 1);
+        }
+        assert!(!reported[600..].contains(&false), "{advertising_seconds}");
+    }
+}
+
+#[test]
 fn a_host_that_announces_a_vip_three_times_is_answered_each_time() {
     let mut pair = Pair::settled();
     for _ in 0..3 {
