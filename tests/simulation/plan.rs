@@ -229,3 +229,19 @@ fn a_change_to_on_store_loss_release_has_a_warning_on_the_master() {
         assert!(plan.rejection.is_none(), "{plan:?}");
     }
 }
+
+#[test]
+fn an_edit_of_the_vips_names_keepalived_unless_all_peers_run_vrrpd() {
+    for (to, peers_answer, is_named) in [
+        ("100/24;10.0.0.102/24;", false, true),
+        ("102/24;", false, true),
+        ("100/24;10.0.0.102/24;", true, false),
+        ("100/24 label eth0:1;", false, false),
+        ("100/24;};virtual_ipaddress_excluded {;10.0.0.102/24;", false, false),
+    ] {
+        let mut facts = Facts::default();
+        facts.cluster.compatible.extend(peers_answer.then(|| "web".to_owned()));
+        let text = plan_of(PLAIN, "100/24;", to, facts).full_text();
+        assert_eq!(text.contains("keepalived 2.2, stop it"), is_named, "{to}: {text}");
+    }
+}

@@ -130,7 +130,10 @@ impl Member<'_> {
     fn reason_to_lose(&self, is_grouped: bool, facts: &Facts) -> Option<String> {
         let Estimate { min, max, untried, .. } = &self.estimate;
         if is_grouped && (self.is_started_again() || self.is_regrouped && !self.is(State::Master, facts)) {
-            return Some(format!("{} in the same sync group is not MASTER after the reload", self.new.name));
+            return Some(format!(
+                "its sync group releases them while {} is not MASTER, which interrupts their traffic",
+                self.new.name
+            ));
         }
         if let Some(object) = untried.last() {
             return Some(format!("{object} is new or changed, and has not been tried"));

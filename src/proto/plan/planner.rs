@@ -54,9 +54,19 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     } else if !plan.disagreements.is_empty() && !plan.changes.is_empty() {
         plan.procedure = procedure::rolling();
     }
+    if edit.edited_instances().any(|pair| changes_advertised_vips(pair, facts)) {
+        plan.procedure.insert(0, procedure::stop_old_keepalived());
+    }
     plan.impacts.sort();
     plan.impacts.dedup();
     plan
+}
+
+/// Whether the adverts of an instance get other VIPs, and its peers are not known to accept that.
+fn changes_advertised_vips(pair: Pair<&VrrpInstance>, facts: &Facts) -> bool {
+    let Pair::Kept(old, new) = pair else { return false };
+    let vips = |one: &VrrpInstance| BTreeSet::from_iter(one.addresses.iter().map(|vip| vip.prefix.address()));
+    !facts.cluster.compatible.contains(&new.name) && vips(old) != vips(new)
 }
 
 /// Reports the new instances that start in maintenance because the whole node is in it.

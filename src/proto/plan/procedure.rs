@@ -19,6 +19,13 @@ pub(super) fn rolling() -> Vec<String> {
     ]
 }
 
+/// The first step of an edit of the VIPs, if a peer may run keepalived.
+pub(super) fn stop_old_keepalived() -> String {
+    "If another node runs keepalived 2.2, stop it until it has this edit too. It rejects adverts with other VIPs and \
+     would also become MASTER."
+        .to_owned()
+}
+
 /// For an edit that keeps `instances` from holding a common election until all nodes have it. With `stops_master`, the
 /// master must be in maintenance too.
 pub(super) fn with_maintenance<'a>(
