@@ -42,11 +42,18 @@ pub struct DegradedPriorities {
     floor: u8,
     /// The sum of the checks' absolute weights.
     weights: u8,
+    /// The highest degraded priority.
+    highest: u8,
 }
 
 impl DegradedPriorities {
-    pub fn new(floor: Priority, weights: u8) -> Self {
-        Self { floor: floor.get(), weights }
+    /// Creates the range for a node with the priority `configured`.
+    ///
+    /// A peer at the floor is ambiguous. It counts as degraded if the floor is the configured priority, because nodes
+    /// with positive weights often share that. Otherwise it may be a healthy node that is one weight below this one.
+    pub fn new(configured: Priority, floor: Priority, weights: u8) -> Self {
+        let is_ambiguous = floor != configured || weights == 0;
+        Self { floor: floor.get(), weights, highest: floor.get() - u8::from(is_ambiguous) }
     }
 
     /// Whether no priority counts as degraded, because there are no weighted checks.
@@ -54,10 +61,15 @@ impl DegradedPriorities {
         self.weights == 0
     }
 
-    /// Whether `priority` is below this node's priority with all checks failing, and would be above it with the
-    /// checks' weights added. A healthy backup must outrank a failed master, or its checks would be useless.
+    /// Whether `priority` does not exceed this node's priority with all checks failing, but would with the checks'
+    /// weights added. A healthy backup must outrank a failed master, or its checks would be useless.
     pub fn contains(self, priority: Priority) -> bool {
-        priority.get() < self.floor && priority.get().saturating_add(self.weights) > self.floor
+        !self.is_below(priority) && priority.get().saturating_add(self.weights) > self.floor
+    }
+
+    /// Whether a node with `priority` outranks every degraded peer.
+    pub fn is_below(self, priority: Priority) -> bool {
+        self.highest < priority.get()
     }
 
     /// Returns the priority that this node would have if all its weighted checks failed.

@@ -119,8 +119,8 @@ impl Switchover {
         info!("({}) handing the VIPs over to another node", self.name);
         out.extend(unit.set_switchover_role(|instance| {
             let degraded = degraded_priorities(instance.settings());
-            // A node below its own floor, such as after a service failure, could not keep the VIPs from that peer.
-            let accepts_any = force || is_verified || instance.election().priority().get() < degraded.floor();
+            // A node that is degraded itself, such as after a service failure, could not keep the VIPs from that peer.
+            let accepts_any = force || is_verified || !degraded.is_below(instance.election().priority());
             SwitchoverRole::Leaving {
                 is_maintenance: state == AdminState::Maintenance,
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },

@@ -27,7 +27,7 @@ pub(super) fn degraded_priorities(settings: &VrrpInstance) -> DegradedPriorities
         floor += weight.min(0);
         sum += weight.abs();
     }
-    DegradedPriorities::new(Priority::clamped(floor), u8::try_from(sum).unwrap_or(u8::MAX))
+    DegradedPriorities::new(settings.priority, Priority::clamped(floor), u8::try_from(sum).unwrap_or(u8::MAX))
 }
 
 fn signed(weight: Weight, reverse: bool) -> i64 {

@@ -211,6 +211,20 @@ fn a_peer_is_refused_only_strictly_within_the_weights_below_the_floor() {
 }
 
 #[test]
+fn a_peer_with_the_same_priority_is_refused_if_only_it_lacks_a_positive_weight() {
+    for lines in ["", NOPREEMPT] {
+        let mut pair = Pair::new([100, 100].map(|priority| model(&checked(priority, 2, lines))));
+        pair.set_check(1, false);
+        pair.assert_refused(MAINTENANCE, lines);
+        pair.set_check(0, false);
+        pair.run(0, MAINTENANCE).expect(lines);
+        assert_eq!(pair.after(10), [1]);
+    }
+    let mut pair = Pair::new([100, 100].map(|priority| model(&checked(priority, 2, ""))));
+    assert!(pair.run(0, MAINTENANCE).unwrap().contains("with priority 102"));
+}
+
+#[test]
 fn the_weights_of_all_kinds_of_tracked_objects_add_up() {
     let objects = "track_file state {\n file /nonexistent/state\n}\nvrrp_track_process proxy {\n process proxy\n}\n\
                    bfd_instance wan {\n neighbor_ip 192.0.2.254\n}\n";
