@@ -70,7 +70,7 @@ fn equal_priorities_and_peers_of_one_side() {
         instance("web", 100, &lines, "10.0.0.100")
     };
     insta::assert_snapshot!(output(&[("a", &node(1, 2)), ("b", &node(2, 3))]), @r"
-    warning[equal-priority]: b and a both have priority 100, so their IP addresses decide the election; give the preferred node a higher priority
+    warning[equal-priority]: b and a both have priority 100, so their start order and IP addresses decide the election; give the preferred node a higher priority
      --> a.conf:4:5
       |
     4 |     priority 100

@@ -34,8 +34,8 @@ pub(super) fn check_priorities(
         let ((one, before), (other, after)) = (pair[0], pair[1]);
         if before.priority == after.priority {
             let text = format!(
-                "{} and {} both have priority {}, so their IP addresses decide the election; give the preferred \
-                 node a higher priority",
+                "{} and {} both have priority {}, so their start order and IP addresses decide the election; \
+                 give the preferred node a higher priority",
                 nodes[one].name, nodes[other].name, after.priority
             );
             add((other, after), one, "equal-priority", "priority", text);
@@ -45,7 +45,8 @@ pub(super) fn check_priorities(
         && let Some(range) = best.priority_range
     {
         let most = second.priority_range.map_or(second.priority.get(), |range| range.max);
-        if range.min > most {
+        // A backup does not preempt a master with its own priority.
+        if range.min >= most {
             let text = format!(
                 "failed checks cannot cause a failover: the priority of {} never falls below {}, and {} has at \
                  most {most}; use a larger weight",
@@ -62,6 +63,7 @@ pub(super) fn describe(
     (node, best): NodeInstance<'_>,
     backups: &[NodeInstance<'_>],
 ) -> String {
+    let is_tied = backups.iter().any(|(_, one)| one.priority == best.priority);
     let backups = backups.iter().map(|(node, one)| {
         let failover_time = master_down(one.priority, best.advert_interval, one.down_timer_adverts);
         format!("{} ({}) after {}", nodes[*node].name, one.priority, seconds(failover_time))
@@ -72,5 +74,6 @@ pub(super) fn describe(
     } else {
         format!("then {}", backups.join(", "))
     };
-    format!("{} is MASTER with priority {}, {next}", nodes[node].name, best.priority)
+    let tie = if is_tied { " if it starts first" } else { "" };
+    format!("{} is MASTER with priority {}{tie}, {next}", nodes[node].name, best.priority)
 }
