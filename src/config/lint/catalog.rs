@@ -328,6 +328,13 @@ pub static ALL: &[Lint] = &[
               lowers the TTL by one.",
     },
     Lint {
+        code: "untracked-check",
+        title: "no instance tracks a `vrrp_script`",
+        why: "The script never runs, so the VIP stays on a node whose service has failed.",
+        example: "vrrp_script chk { ... }\nvrrp_instance web { ... }      # without track_script { chk }",
+        remedy: "Add the script to the `track_script` block of an instance or sync group, or remove it.",
+    },
+    Lint {
         code: "unusable-regex",
         title: "a health check's `regex` does not compile",
         why: "The page is fetched but its body is not checked, so a broken real server keeps receiving traffic. \

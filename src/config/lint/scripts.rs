@@ -1,4 +1,4 @@
-//! Lints for track scripts that detect a failure too slowly.
+//! Lints for track scripts that detect a failure too slowly or never.
 
 use std::time::Duration;
 
@@ -32,7 +32,15 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let uses_it =
             |instance: &&VrrpInstance| instance.track_scripts.iter().any(|one| one.name == script.name);
         let instances = model.instances.iter().map(|instance| &**instance).filter(uses_it);
-        let Some(takeover) = instances.map(failover_time).min() else { continue };
+        let Some(takeover) = instances.map(failover_time).min() else {
+            // A file without instances may be a fragment.
+            if !model.instances.is_empty() {
+                let text = "no instance tracks this script, so it never runs and cannot cause a failover; add it \
+                     to a `track_script` block";
+                add("untracked-check", "vrrp_script", text.to_owned());
+            }
+            continue;
+        };
         if noticed > ACCEPTABLE_DETECTION && noticed > takeover * TOO_SLOW {
             let text = format!(
                 "the script needs {} to detect a failure, while a VRRP failover takes {}; lower \

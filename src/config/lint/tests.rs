@@ -168,6 +168,12 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             script("interval 2\n fall 2\n timeout 10"),
             script("interval 2\n fall 2\n timeout 3"),
         ),
+        ("untracked-check", with_check(""), CHECK.to_owned()),
+        (
+            "untracked-check",
+            grouped(with_other(with_check(""))),
+            with_other(with_check("")) + &GROUP.replacen("group {", "track_script {\n chk\n }\n group {", 1),
+        ),
         ("check-outlives-failover", script("interval 60\n fall 3"), script("interval 10\n fall 3")),
         (
             "short-interval",

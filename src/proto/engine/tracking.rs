@@ -7,7 +7,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
-use tracing::debug;
+use tracing::{debug, warn};
 use vrrpd_model::config::{Model, OmittedScript, Test, TrackProcess, VrrpScript};
 use vrrpd_model::units::{Instant, Weight};
 
@@ -87,6 +87,9 @@ impl Tracking {
         self.sessions.retain(|name, _| model.bfd_instances.iter().any(|session| session.name == *name));
         self.tracks = resolve_tracks(model);
         self.trackers = Trackers::new(model, &self.tracks);
+        for (script, _) in model.scripts.iter().zip(&self.trackers.by_check).filter(|(_, by)| by.is_empty()) {
+            warn!("Warning - script {} is not used", script.name);
+        }
         self.check_queue.reset(self.checks.len());
         for index in 0..self.checks.len() {
             self.reschedule_check(index);
