@@ -143,8 +143,15 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
         None => return None,
     };
     let (address, priority) = (master_address(instance), master.priority);
+    let may_preempt = instance.preempt && instance.hold.is_none() && instance.priority > priority;
+    let preemption = if may_preempt {
+        ". It also preempts, but only with its whole sync group, after any `preempt_delay` and running notify script"
+    } else {
+        ""
+    };
     Some(format!(
-        "{address} is MASTER with priority {priority}. This node takes over if the MASTER releases the VIP or {condition}"
+        "{address} is MASTER with priority {priority}. This node takes over if the MASTER releases the VIP or \
+         {condition}{preemption}"
     ))
 }
 
