@@ -128,7 +128,9 @@ fn examine(
     let mut observation = observe(&plan, &before, duration, &mut |elapsed| progress.show(elapsed));
     progress.erase();
     examination.exclude_changed(&interfaces().map_err(Error::Interfaces)?);
-    if let Ok(reply) = client::status(socket, &[]) {
+    let status = client::status(socket, &[]);
+    let is_daemon_absent = status.is_err() && request.interface.is_none();
+    if let Ok(reply) = status {
         observation.daemon = running::views(model, reply.value);
     }
     if observation.firewall.has_firewalld() && !model.own_interfaces().is_empty() {
@@ -141,7 +143,12 @@ fn examine(
         ipvs_shell.namespace = Some(name).filter(|name| !name.is_empty());
         observe_forwarding(ipvs_shell.namespace, &mut observation);
     }
-    Ok(Report { migration, migration_notes, ..examination.diagnose(&observation, shell, ipvs_shell) })
+    Ok(Report {
+        migration,
+        migration_notes,
+        is_daemon_absent,
+        ..examination.diagnose(&observation, shell, ipvs_shell)
+    })
 }
 
 /// Replaces the forwarding settings in `observation` with those of the namespace of IPVS; `None` is the default one.

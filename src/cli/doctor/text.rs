@@ -13,6 +13,8 @@ const HEADING: Style = Style::new().bold();
 const ERROR: Style = AnsiColor::Red.on_default().bold();
 const WARNING: Style = AnsiColor::Yellow.on_default().bold();
 const GOOD: Style = AnsiColor::Green.on_default();
+const NO_DAEMON: &str =
+    "note: vrrpd does not answer on this node, so only the host was checked; `vrrpd status` shows the cause";
 
 /// Renders `report`. `interface` is the argument of `--interface`.
 pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Terminal) -> String {
@@ -49,6 +51,9 @@ pub(super) fn render(report: &Report, interface: Option<&IfName>, terminal: Term
             visible(&skipped.what),
             visible(&skipped.reason)
         ));
+    }
+    if report.is_daemon_absent {
+        lines.push(NO_DAEMON.to_owned());
     }
     lines.push(summary(report));
     lines.join("\n") + "\n"

@@ -28,6 +28,8 @@ pub struct Report {
     /// The number of further routers, which are not listed.
     pub omitted_routers: usize,
     pub unchecked: Vec<Unchecked>,
+    /// Whether no daemon has answered a status query. That is no finding, because the host may be about to get one.
+    pub is_daemon_absent: bool,
 }
 
 impl Report {

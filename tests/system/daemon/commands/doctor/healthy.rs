@@ -55,6 +55,7 @@ fn no_example_has_a_finding_on_a_host_without_a_daemon() {
     in_parallel(files.chain([root.join("keepalived.conf.example")]), |file| {
         let (status, output) = doctor(host.namespace(), &["-i", "node1", "-f", file.to_str().unwrap()]);
         assert!(status == Some(0) && output.ends_with(CLEAN), "{}:\n{output}", file.display());
+        assert!(output.contains("note: vrrpd does not answer on this node"), "{output}");
     });
 }
 
