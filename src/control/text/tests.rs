@@ -282,6 +282,18 @@ fn why_explains_an_instance_a_sync_group_or_the_node() {
 }
 
 #[test]
+fn why_mentions_preemption_only_on_a_backup_that_outranks_the_master() {
+    for (priority, is_mentioned) in [(1, true), (255, false)] {
+        let mut why = cache(Vec::new()).explain(Some("db")).unwrap();
+        let Explanation::Instance(details) = &mut why else { unreachable!() };
+        let master = json!({"address": "10.0.0.2", "priority": priority, "self": false});
+        details.instance.master = serde_json::from_value(master).unwrap();
+        let text = explanation(&why, now(), Style::PLAIN);
+        assert_eq!(text.contains("`preempt_delay`"), is_mentioned, "{text}");
+    }
+}
+
+#[test]
 fn a_state_change_names_its_reason_the_new_master_and_the_root_cause() {
     let change = Change {
         reason: "better_master".to_owned(),
