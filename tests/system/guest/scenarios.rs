@@ -26,18 +26,18 @@ fn a_backup_takes_over_only_after_three_lost_adverts() {
 }
 
 #[test]
-fn the_ipvs_table_follows_checks_commands_and_upgrades() {
-    let scenarios = [
-        "table.sh",
-        "connections.sh",
-        "server_status.sh",
-        "steered_servers.sh",
-        "upgraded.sh",
-        "lacking.sh",
-        "reconcile.sh",
-        "unproven.sh",
-    ];
-    run(launcher("run.sh").arg(VRRPD).args(scenarios));
+fn the_ipvs_table_follows_reloads_and_respawns() {
+    run(launcher("run.sh").args([VRRPD, "table.sh", "lacking.sh", "reconcile.sh"]));
+}
+
+#[test]
+fn the_ipvs_table_follows_checks_and_commands() {
+    run(launcher("run.sh").args([VRRPD, "server_status.sh", "steered_servers.sh", "unproven.sh"]));
+}
+
+#[test]
+fn the_ipvs_connections_survive_failovers_and_upgrades() {
+    run(launcher("run.sh").args([VRRPD, "connections.sh", "upgraded.sh"]));
 }
 
 #[test]
