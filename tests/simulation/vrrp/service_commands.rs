@@ -305,3 +305,20 @@ fn a_switchover_is_rejected_while_a_service_is_unmanaged() {
     assert_eq!(cluster.lan.take_replies(0), [(1, rejection)]);
     assert_eq!((cluster.holders(), cluster.running(0)), (vec![0], vec!["app", "fs"]));
 }
+
+#[test]
+fn a_service_that_runs_at_the_end_of_maintenance_is_stopped() {
+    let mut cluster = Cluster::new(2);
+    let run = |cluster: &mut Cluster, action| {
+        let command = OperatorCommand { id: 1, names: Vec::new(), action, info: Arc::default() };
+        cluster.lan.send_command(0, command).unwrap();
+        cluster.lan.run_for(MONITOR_ROUND);
+        (cluster.running(0), cluster.running(1))
+    };
+    // To vrrpd, a stop without effect is the same as a start by another program.
+    cluster.set_agent("app", takeover::Task::Stop, AgentBehavior::FalseSuccess);
+    let entered = run(&mut cluster, OperatorAction::EnterMaintenance { release: false, force: false });
+    assert_eq!(entered, (vec!["app"], vec!["app", "fs"]));
+    cluster.set_agent("app", takeover::Task::Stop, AgentBehavior::Works);
+    assert_eq!(run(&mut cluster, OperatorAction::LeaveMaintenance), (vec![], vec!["app", "fs"]));
+}

@@ -68,6 +68,8 @@ pub(crate) struct TakeoverEntry {
     /// The most recent target state of the `vrrp_takeover` block's services: running or stopped.
     target: Goal,
     restrictions: Restrictions,
+    /// Whether an instance was in maintenance when the services were last advanced.
+    was_in_maintenance: bool,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -111,6 +113,7 @@ impl TakeoverEntry {
             tie_break: TieBreak::NotMaster,
             target: Goal::Stop,
             restrictions: Restrictions::default(),
+            was_in_maintenance: false,
         };
         entry.configure_fencing(settings);
         entry
@@ -519,6 +522,11 @@ impl TakeoverEntry {
     ) -> bool {
         let Context { now, view, .. } = *cx;
         self.target = self.await_tie_break(now, self.choose_target(is_shutting_down, view));
+        let is_in_maintenance = self.members.iter().any(|slot| view.is_in_maintenance(*slot));
+        if std::mem::replace(&mut self.was_in_maintenance, is_in_maintenance) && !is_in_maintenance {
+            // The work may have started a service, as package upgrades do.
+            self.services.verify(now);
+        }
         let mut commands = Vec::new();
         let left_running = self.services.left_running().count();
         let is_due = self.services.deadline().is_some_and(|at| at <= now);

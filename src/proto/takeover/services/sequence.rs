@@ -360,6 +360,11 @@ impl Takeover {
         Ok(())
     }
 
+    /// Checks at once that each service is in its recorded state.
+    pub fn verify(&mut self, now: Instant) {
+        self.services.iter_mut().for_each(|service| service.verify(now));
+    }
+
     /// Restarts a service and those after it, without counting a failure. [`Self::is_complete`] is false until they all run.
     ///
     /// # Errors

@@ -292,6 +292,11 @@ impl Service {
         let is_failed = self.is_retrying() && self.may_run();
         self.failures = ServiceFailures { is_failed, ..ServiceFailures::default() };
         self.retry_now(now);
+        self.verify(now);
+    }
+
+    /// Checks at once that the service is still running or stopped.
+    pub(super) fn verify(&mut self, now: Instant) {
         match self.condition {
             Condition::Stopped if self.is_managed && self.call.is_none() => {
                 self.condition = Condition::Unknown
