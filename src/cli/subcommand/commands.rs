@@ -129,7 +129,8 @@ pub(in crate::cli) enum CommandArgs {
     /// Clean up, restart, unmanage or manage a service
     ///
     /// `cleanup` clears the failure count and backoff, restores the priority that the failures lowered, and probes the service
-    /// again. It exits with status 1 if the probe, or a stop that had failed, fails again.
+    /// again. It exits with status 1 if the probe, or a stop that had failed, fails again. For a service that a reload has
+    /// removed, give the name of its `vrrp_takeover`.
     ///
     /// `restart` stops and starts the service and those listed after it, without counting a failure. The VIP is down meanwhile if
     /// the service is listed before `address`. It exits with status 1 if an agent fails or the service is not active on this

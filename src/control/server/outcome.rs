@@ -408,6 +408,9 @@ fn service_outcome(reply: &ServiceReply) -> Outcome {
             }
             Outcome::Done(text)
         }
+        ServiceOutcome::RemovedForgotten => Outcome::Done(format!(
+            "Cleared the failures of the services that were removed from {service}, without checking that they have stopped"
+        )),
         ServiceOutcome::Restarted(services) => Outcome::Done(format!("Restarted {}", services.join(", "))),
         ServiceOutcome::Unmanaged { is_active } => {
             let effect = if *is_active {

@@ -322,3 +322,21 @@ fn a_service_that_runs_at_the_end_of_maintenance_is_stopped() {
     cluster.set_agent("app", takeover::Task::Stop, AgentBehavior::Works);
     assert_eq!(run(&mut cluster, OperatorAction::LeaveMaintenance), (vec![], vec!["app", "fs"]));
 }
+
+#[test]
+fn cleanup_with_the_name_of_the_takeover_forgets_the_failed_stop_of_its_last_service() {
+    let only_app =
+        "vrrp_service app {\nagent /agent\n}\nvrrp_takeover VI {\nservices {\naddress\napp\n}\n}\n";
+    let none = "vrrp_takeover VI {\nservices {\naddress\n}\n}\n";
+    let lan = Lan::new(wire([configuration(200, only_app)]).unwrap(), 7, History::default()).unwrap();
+    let mut cluster = Cluster { lan };
+    cluster.lan.start(0).unwrap();
+    cluster.lan.run_for(MONITOR_ROUND);
+    cluster.set_agent("app", takeover::Task::Stop, AgentBehavior::Fails);
+    cluster.lan.reload(0, configuration(200, none)).unwrap();
+    cluster.lan.run_for(MONITOR_ROUND);
+    assert!(cluster.takeover(0).removed_service_may_run);
+    assert!(matches!(cluster.command(0, "VI", Restart), ServiceOutcome::Unknown(_)));
+    assert_eq!(cluster.command(0, "VI", Cleanup), ServiceOutcome::RemovedForgotten);
+    assert_eq!(cluster.lan.hosts()[0].engine().unwrap().view().statuses(0, 1)[0].1.takeover, None);
+}

@@ -386,4 +386,6 @@ pub enum ServiceOutcome {
     Removed,
     /// The command had no result within the given time.
     TimedOut(Duration),
+    /// `cleanup` has named a `vrrp_takeover` block, and cleared the failures of the services that a reload removed.
+    RemovedForgotten,
 }

@@ -120,6 +120,9 @@ impl ServiceCommands {
         let service = command.names.first().cloned().unwrap_or_default();
         let answer = |outcome| Some(ServiceReply { service: service.clone(), action, outcome });
         let Some(takeover) = takeovers.of_service_mut(&service) else {
+            if action == ServiceAction::Cleanup && takeovers.forget_removed(&service) {
+                return answer(ServiceOutcome::RemovedForgotten);
+            }
             let all = takeovers.entries().iter().flat_map(|entry| entry.services().settings().services());
             let similar = nearest(&service, all.map(|service| service.name.as_str()));
             return answer(ServiceOutcome::Unknown(similar.map(str::to_owned)));

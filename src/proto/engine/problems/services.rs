@@ -9,6 +9,8 @@ use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
 /// The consequence of a service that keeps a MASTER from adding its VIPs.
 const BLOCKS_VIPS: &str = ", so the VIPs are down";
+const REMOVED_REMEDY: &str = "Stop the removed service by hand if it runs. Then run `vrrpd service NAME cleanup` with the \
+    name of the `vrrp_takeover`.";
 
 /// The services of one `vrrp_takeover` block, with their status.
 pub(super) struct ServiceView<'a> {
@@ -69,7 +71,7 @@ impl ServiceView<'_> {
             let cause = format_args!("A service of {name} failed, so this node has the lowest priority");
             Problem::new(Code::ServiceFailed, ObjectKind::Takeover, name, since, cause)
         });
-        unstopped.into_iter().chain(demoted)
+        unstopped.into_iter().chain(demoted).map(|problem| problem.with_remedy(REMOVED_REMEDY))
     }
 
     fn blocks_vips(&self, service: &str) -> bool {

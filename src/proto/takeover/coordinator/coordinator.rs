@@ -412,6 +412,14 @@ impl Coordinator {
         Some(entry.services_mut())
     }
 
+    /// Clears the failures of the removed services of the `vrrp_takeover` block `name`. Returns whether it exists.
+    pub(crate) fn forget_removed(&mut self, name: &str) -> bool {
+        let Some(entry) = self.entries.iter_mut().find(|entry| entry.name() == name) else { return false };
+        entry.services_mut().forget_removed();
+        self.is_dirty = true;
+        true
+    }
+
     /// Suspends or resumes the monitoring of `service`. Returns whether the service exists.
     pub(crate) fn set_managed(&mut self, service: &str, is_managed: bool) -> bool {
         self.of_service_mut(service).is_some_and(|takeover| takeover.set_managed(service, is_managed).is_ok())

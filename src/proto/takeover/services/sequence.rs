@@ -348,6 +348,13 @@ impl Takeover {
         let index = self.position(name)?;
         self.services[index].clean_up(now);
         self.failures.forget_service(name);
+        self.forget_removed();
+        Ok(())
+    }
+
+    /// Clears the failures of the services that a reload has removed. The node gets its configured priority back
+    /// unless a configured service is failed.
+    pub fn forget_removed(&mut self) {
         if !std::mem::take(&mut self.left_running).is_empty() {
             warn!(
                 "({}) cleanup: assuming that the removed services whose stop failed are no longer running",
@@ -357,7 +364,6 @@ impl Takeover {
         if !self.services.iter().any(|service| service.is_failed() && !service.is_retrying()) {
             self.failures.lift_penalties();
         }
-        Ok(())
     }
 
     /// Checks at once that each service is in its recorded state.
