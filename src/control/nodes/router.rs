@@ -59,13 +59,13 @@ impl<'a> Obstacle<'a> {
         if instance.abstains {
             return Some(Self::Abstains(instance));
         }
-        if instance.no_master && instance.waits_for.is_none() {
-            return Some(Self::NoAdverts(instance));
-        }
         let shared = master.map_or(&[][..], |master| &master.failing);
         let failing = instance.failing.iter();
         let own: Vec<&str> = failing.filter(|one| !shared.contains(one)).map(String::as_str).collect();
-        (!own.is_empty()).then_some(Self::Failing(own))
+        if !own.is_empty() {
+            return Some(Self::Failing(own));
+        }
+        (instance.no_master && instance.waits_for.is_none()).then_some(Self::NoAdverts(instance))
     }
 
     /// Describes the obstacle in a clause, such as `lb2 is in FAULT (check haproxy)`.

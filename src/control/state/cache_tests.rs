@@ -1,6 +1,8 @@
 //! Tests of the state cache.
 
+use vrrpd_model::units::Priority;
 use vrrpd_proto::health::{Code, ObjectKind, Severity};
+use vrrpd_proto::vrrp::Adverts;
 
 use super::*;
 use crate::test_support::{at, cache_for, instance_status};
@@ -135,5 +137,32 @@ fn a_failed_firewall_mark_or_group_counts_against_every_instance_but_proves_no_o
             assert_eq!(web.failing.join(", "), expected);
             assert!(!web.service_down);
         }
+    }
+}
+
+#[test]
+fn other_nodes_learn_of_a_master_that_cannot_be_fenced_and_a_backup_without_adverts() {
+    let from_master = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+    for (state, adverts, code, kind, expected) in [
+        (State::Master, Adverts::Absent, Code::FencingUnavailable, ObjectKind::Node, "the fence device"),
+        (State::Backup, from_master, Code::FencingUnavailable, ObjectKind::Node, ""),
+        (
+            State::Backup,
+            Adverts::Absent,
+            Code::LeaseMissing,
+            ObjectKind::Takeover,
+            "the reception of adverts",
+        ),
+        (State::Backup, from_master, Code::LeaseMissing, ObjectKind::Takeover, ""),
+    ] {
+        let mut cache = cache_for(TWO);
+        cache.set_statuses(vec![(
+            "web".into(),
+            InstanceStatus { adverts, ..instance_status(state) },
+            Vec::new(),
+        )]);
+        cache.set_problems(vec![Problem::new(code, kind, "x", at(1), "").affecting(["web"])]);
+        let web = cache.node_report().instances.remove(0);
+        assert_eq!((web.failing.join(", ").as_str(), web.service_down), (expected, false), "{code:?}");
     }
 }

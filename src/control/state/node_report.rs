@@ -34,10 +34,15 @@ pub(crate) fn node_report<'a>(
     // The name of a firewall mark or group has no address, so its failures may concern any instance.
     let mut of_any_vip: BTreeSet<String> = BTreeSet::new();
     let mut failed_services = Vec::new();
+    let (mut unfenceable, mut lease_missing) = (HashSet::new(), HashSet::new());
     for problem in cache.problems() {
         let instances = problem.affects().iter().map(String::as_str);
         if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
             incomplete.extend(instances);
+        } else if problem.code() == Code::FencingUnavailable && problem.object().kind == ObjectKind::Node {
+            unfenceable.extend(instances);
+        } else if problem.code() == Code::LeaseMissing {
+            lease_missing.extend(instances);
         } else if let Some(failure) = server_failure(problem) {
             for vip in server_vips(problem).flatten() {
                 server_failures.entry(vip).or_default().push(failure.clone());
@@ -64,6 +69,13 @@ pub(crate) fn node_report<'a>(
             failing.extend(status.faults.iter().map(ToString::to_string));
         }
         let (is_master, master) = (status.state == State::Master, other_master(status));
+        // No standby takes over from a crashed master that it cannot fence.
+        if is_master && unfenceable.contains(name) {
+            failing.push("the fence device".to_owned());
+        }
+        if lease_missing.contains(name) && status.adverts == Adverts::Absent {
+            failing.push("the reception of adverts".to_owned());
+        }
         // All are listed, because a failure that the master shares does not count against a backup.
         let of_servers: BTreeSet<&String> =
             described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
