@@ -150,7 +150,11 @@ pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<Stri
 fn shows_no_master(status: &InstanceStatus) -> bool {
     let may_be_leased =
         matches!(status.lease_blocker, Some((_, BlockedBy::Holder(_) | BlockedBy::FirstQuery)));
-    status.adverts == Adverts::Absent && !may_be_leased
+    // Nodes whose services keep failing resign so often that the master down interval rarely passes.
+    let has_given_up = status.state == State::Backup
+        && status.takeover.as_ref().is_some_and(|takeover| takeover.demoted_by.is_some());
+    (status.adverts == Adverts::Absent || (has_given_up && status.adverts == Adverts::Unknown))
+        && !may_be_leased
 }
 
 /// Returns the router that advertises the VIPs, even if the instance rejects its adverts.
@@ -206,10 +210,33 @@ fn services(status: &InstanceStatus) -> impl Iterator<Item = ServiceReport> {
 
 #[cfg(test)]
 mod tests {
-    use vrrpd_model::units::Instant;
+    use vrrpd_model::units::{Instant, Priority};
+    use vrrpd_proto::engine::{FailurePenalty, TakeoverStatus};
 
     use super::*;
     use crate::test_support::instance_status;
+
+    #[test]
+    fn a_node_whose_services_failed_shows_no_master_until_one_advertises() {
+        let penalty = FailurePenalty { service: None, until: None, backoff_until: None };
+        let from_master = Adverts::From([10, 0, 0, 2].into(), Priority::DEFAULT);
+        for (demoted_by, adverts, expected) in [
+            (Some(penalty.clone()), Adverts::Unknown, true),
+            (Some(penalty), from_master, false),
+            (None, Adverts::Unknown, false),
+        ] {
+            let takeover = Some(Box::new(TakeoverStatus {
+                name: "web".to_owned(),
+                services: Vec::new(),
+                demoted_by,
+                abstains: false,
+                vip_blocked_by: None,
+                removed_service_may_run: false,
+            }));
+            let status = InstanceStatus { takeover, adverts, ..instance_status(State::Backup) };
+            assert_eq!(shows_no_master(&status), expected, "{adverts:?}");
+        }
+    }
 
     #[test]
     fn only_a_backup_waits_for_a_missing_lease() {
