@@ -18,6 +18,9 @@ use crate::nodes::{PeerNames, Progress, SPLIT_BRAIN_REMEDY};
 
 /// The state of this node after a command that was undone incompletely.
 const NOT_UP: &str = "the VIP or a service is not up on this node yet, so check `vrrpd status`";
+/// The risk of a forced handover during which this node cannot delete its fencing record.
+const FENCING_RISK: &str =
+    "If fencing is configured and this node cannot reach etcd, the next master then fences it";
 /// The advice after a handover that no node has answered.
 const CHECK_PEER: &str = "Check with `vrrpd status` on the other node that it is BACKUP and not in maintenance, \
     and with `vrrpd doctor` here that no firewall drops its adverts";
@@ -274,15 +277,15 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::LeaseUnavailable(error) => format!(
             "{name}: still MASTER, because etcd would not grant the lease to another node: {error}. `vrrpd maintenance on {name} \
-             --force` releases the VIP anyway"
+             --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::Unmanaged(service) => format!(
             "{name}: still MASTER, because service {service} is unmanaged. Run `vrrpd service {service} manage` first, or add \
              --force to stop it anyway"
         ),
         TargetOutcome::EtcdUnreachable => format!(
-            "{name}: still MASTER, because etcd is unavailable and no other node can take over without it. `vrrpd \
-             status` shows the cause, and `vrrpd maintenance on {name} --force` releases the VIP anyway"
+            "{name}: still MASTER, because etcd is unavailable here, and no other node can take over without it. `vrrpd \
+             status` shows the cause, and `vrrpd maintenance on {name} --force` releases the VIP anyway. {FENCING_RISK}"
         ),
         TargetOutcome::InMaintenance(master) => format!("{name} is in maintenance; {}", master_text(master)),
         TargetOutcome::IsMaster => format!("{name}: this node is MASTER"),
@@ -364,7 +367,7 @@ fn abort_text(abort: &Abort, peer: &str) -> String {
     match abort {
         Abort::StopFailed(error) => stop_error_text(error.as_ref()),
         Abort::StopTimedOut => "the services did not stop within their timeouts".to_owned(),
-        Abort::NoPeer => "no other node took over".to_owned(),
+        Abort::NoPeer => "no other node took over, or its adverts do not arrive".to_owned(),
         Abort::PeerStalled(_) => {
             format!(
                 "{peer} advertises as MASTER, but has not announced the VIP within the timeouts of its services"

@@ -45,7 +45,7 @@ pub(crate) fn reason_text(reason: &str, detail: &str) -> String {
         "stalled" => "vrrpd was paused for longer than the master down interval",
         "switchover" => "an operator ran `vrrpd switchover`",
         "maintenance" => "an operator ran `vrrpd maintenance on`",
-        "services" => "a required service is not running on this node",
+        "services" => "a required service is stopping or not running, as for a recovery or a preemption",
         "lease" => "the etcd lease expired",
         other => other,
     };
