@@ -1,10 +1,10 @@
 //! The nodes of a cluster: their names in sentences, which are unknown, and whether their reports are simultaneous.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr};
 
 use chrono::TimeDelta;
-use vrrpd_model::cluster::{GroupSettings, InstanceSettings};
+use vrrpd_model::cluster::{GroupSettings, InstanceSettings, ServerSettings};
 
 use super::finding::{Finding, FindingKind};
 use super::report::InstanceReport;
@@ -111,6 +111,29 @@ impl<'a> Cluster<'a> {
         (!missing.is_empty()).then(|| {
             format!("the configuration of {} lacks {} ({})", self.label(to), instance.name, shorten(&missing))
         })
+    }
+
+    /// Returns the virtual servers of the node `from` that `to` lacks, unless either allows the difference.
+    pub(super) fn missing_servers(&self, from: usize, to: usize) -> Vec<&'a ServerSettings> {
+        let (Some(from), Some(to)) = (self.views[from].report(), self.views[to].report()) else {
+            return Vec::new();
+        };
+        let (Some(wanted), Some(held)) = (&from.settings.virtual_servers, &to.settings.virtual_servers)
+        else {
+            return Vec::new();
+        };
+        let only_in = |these: &'a [ServerSettings], others: &[ServerSettings]| -> Vec<&'a ServerSettings> {
+            let others: HashSet<&str> = others.iter().map(ServerSettings::name).collect();
+            these.iter().filter(|one| !others.contains(one.name())).collect()
+        };
+        // Another firewall mark or group may have replaced them.
+        if only_in(held, wanted).iter().any(|one| one.address().is_none()) {
+            return Vec::new();
+        }
+        let allowed = [from, to].map(|report| report.settings.allowed_lints.get("servers-differ"));
+        let mut missing = only_in(wanted, held);
+        missing.retain(|one| !allowed.iter().flatten().any(|blocks| blocks.contains(one.name())));
+        missing
     }
 
     pub(super) fn sync_group(&self, (node, instance): Member<'_>) -> Option<&'a GroupSettings> {

@@ -1,14 +1,14 @@
 //! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
-use vrrpd_model::cluster::InstanceSettings;
+use vrrpd_model::cluster::{InstanceSettings, ServerSettings};
 use vrrpd_proto::vrrp::State;
 
 use super::assessment::LatentSplits;
 use super::cluster::Cluster;
 use super::report::InstanceReport;
-use super::router::{Obstacle, VirtualRouter};
+use super::router::{Obstacle, VirtualRouter, shorten};
 use super::view::NodeView;
 
 /// The virtual routers that move together: those of a sync group, or a single one.
@@ -38,6 +38,8 @@ pub(super) struct Succession<'a> {
     /// Whether the command has `--release`.
     release: bool,
     latent_splits: LatentSplits<'a>,
+    /// The virtual servers that are lost in a move between this node and another, by the nodes `(from, to)`.
+    missing_servers: HashMap<(usize, usize), Vec<&'a ServerSettings>>,
 }
 
 impl<'a> Succession<'a> {
@@ -48,7 +50,11 @@ impl<'a> Succession<'a> {
         release: bool,
         latent_splits: LatentSplits<'a>,
     ) -> Self {
-        Self { cluster, views, local, release, latent_splits }
+        let moves =
+            (0..views.len()).filter(|node| *node != local).flat_map(|node| [(local, node), (node, local)]);
+        let missing_servers =
+            moves.map(|(from, to)| ((from, to), cluster.missing_servers(from, to))).collect();
+        Self { cluster, views, local, release, latent_splits, missing_servers }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
@@ -71,8 +77,11 @@ impl<'a> Succession<'a> {
         if matches!(forecast, Forecast::Refused { .. }) {
             return forecast;
         }
-        let refusal =
-            |node: usize| routers.iter().find_map(|router| self.check_move(router, self.local, node));
+        let refusal = |node: usize| {
+            let difference = routers.iter().find_map(|router| self.check_move(router, self.local, node))?;
+            let remedy = "Correct the difference and reload, or use --force to go ahead anyway";
+            Some(self.refuse_move(node, &difference, remedy))
+        };
         self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
     }
 
@@ -97,27 +106,50 @@ impl<'a> Succession<'a> {
             let mut siblings = foreign.iter().filter(|other| {
                 other.instances[node].zip(group).is_some_and(|(one, group)| group.members.contains(&one.name))
             });
-            let refusal = self
+            let obstacle = self
                 .check_move(router, node, self.local)
                 .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))?;
-            (own.priority > master.priority && self.preempts(routers, self.local)).then_some(refusal)
+            let remedy = "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
+            (own.priority > master.priority && self.preempts(routers, self.local))
+                .then(|| self.refuse_move(self.local, &obstacle, remedy))
         });
         refusal.unwrap_or(Forecast::Unknown)
     }
 
-    /// Returns a refusal if the configurations of the nodes `from` and `to`, one of which is this node, differ so that
-    /// moving `router` would interrupt its clients.
-    fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<Forecast> {
+    /// Describes how the configurations of the nodes `from` and `to`, one of which is this node, differ so that moving
+    /// `router` would interrupt its clients.
+    fn check_move(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<String> {
         let missing = match router.instances[to] {
             Some(instance) => self.cluster.missing_vips((to, instance), (from, router.instances[from]?)),
             None => self.cluster.missing_member(router, from, to),
         };
         let peer = if from == self.local { to } else { from };
-        let difference = missing.or_else(|| self.latent_splits.get(&(router.name, Some(peer))).cloned())?;
-        Some(Forecast::Refused {
-            reason: format!("{} would take over, but {difference}", self.cluster.label(to)),
-            remedy: "Correct the difference and reload, or use --force to go ahead anyway",
+        missing
+            .or_else(|| self.describe_missing_servers(router, from, to))
+            .or_else(|| self.latent_splits.get(&(router.name, Some(peer))).cloned())
+    }
+
+    /// Describes the virtual servers that `to` lacks, and that may be on a VIP of `router`.
+    fn describe_missing_servers(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<String> {
+        let settings = self.cluster.settings((from, router.instances[from]?))?;
+        let is_on_vip =
+            |one: &&&ServerSettings| one.address().is_none_or(|at| settings.vips().any(|vip| vip == at));
+        let names: Vec<&str> =
+            self.missing_servers.get(&(from, to))?.iter().filter(is_on_vip).map(|one| one.name()).collect();
+        (!names.is_empty()).then(|| {
+            format!(
+                "the configuration of {} lacks virtual server {}",
+                self.cluster.label(to),
+                shorten(&names)
+            )
         })
+    }
+
+    fn refuse_move(&self, to: usize, obstacle: &str, remedy: &'static str) -> Forecast {
+        Forecast::Refused {
+            reason: format!("{} would take over, but {obstacle}", self.cluster.label(to)),
+            remedy,
+        }
     }
 
     fn for_any_node(&self, routers: &Routers<'_>) -> Forecast {

@@ -633,3 +633,32 @@ fn a_member_that_only_the_backup_has_does_not_make_its_sync_group_flap() {
     let found = findings(&views(reports.map(Some))).concat();
     assert!(found.contains("define the same groups") && !found.contains("flaps"), "{found}");
 }
+
+#[test]
+fn a_handover_is_refused_if_the_next_master_lacks_a_virtual_server_of_the_vip() {
+    let node = |number, servers: &[&str], state| {
+        let server = |name: &&str| {
+            format!(
+                "virtual_server {name} {{\nlb_algo rr\nlb_kind NAT\nprotocol TCP\nreal_server 10.0.0.1 80 {{\n}}\n}}\n"
+            )
+        };
+        Some(report(number, &(block(WEB, "") + &servers.iter().map(server).collect::<String>()), state))
+    };
+    let (http, https) = ("192.0.2.100 80", "192.0.2.100 443");
+    for (ours, theirs, expected) in [
+        (&[http, https][..], &[http][..], "lb2 lacks virtual server 192.0.2.100 443\n"),
+        (&["fwmark 3"], &[], "lb2 lacks virtual server fwmark 3\n"),
+        (&[http], &[http, https], "Verified"),
+        (&[http], &["fwmark 3"], "Verified"),
+        (&["192.0.2.7 80"], &[], "Verified"),
+    ] {
+        let mut views = views([node(1, ours, "master"), node(2, theirs, "backup")]);
+        let text = before(&views, &[], None, false);
+        assert!(text.contains(expected), "{ours:?}, {theirs:?}: {text}");
+        edit_local(&mut views[0].contact, |report| {
+            let blocks = ["192.0.2.100 443", "fwmark 3"].map(str::to_owned).into();
+            report.settings.allowed_lints.insert("servers-differ".to_owned(), blocks);
+        });
+        assert_eq!(before(&views, &[], None, false), "Verified");
+    }
+}

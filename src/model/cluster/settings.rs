@@ -281,6 +281,16 @@ impl ServerSettings {
         let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
         Self { name: server.service.block_name(), real_servers: stable_hash(bytes) }
     }
+
+    /// Returns what follows `virtual_server` in the configuration.
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// Returns the address of the virtual server; `None` for a firewall mark or a group.
+    pub fn address(&self) -> Option<IpAddr> {
+        self.name.split_once(' ')?.0.parse().ok()
+    }
 }
 
 impl SyncSettings {
