@@ -39,7 +39,7 @@ pub enum HandoverQuery {
         /// The source addresses of adverts whose nodes the reply must name.
         peers: Vec<IpAddr>,
     },
-    /// Whether this node can leave maintenance without interrupting the master's clients.
+    /// Whether this node can end its maintenance or switchover hold without interrupting the master's clients.
     Rejoin {
         /// The instances and sync groups. An empty list means all.
         names: Vec<String>,

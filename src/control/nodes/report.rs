@@ -141,9 +141,14 @@ impl InstanceReport {
         format!("{LOST_QUORUM_PREFIX}{server}")
     }
 
+    /// Iterates over the entries in `failing` that name a virtual server.
+    pub(super) fn lost_quorums(&self) -> impl Iterator<Item = &str> {
+        self.failing.iter().map(String::as_str).filter(|failure| failure.starts_with(LOST_QUORUM_PREFIX))
+    }
+
     /// Whether anything is failing besides real servers, which all nodes share.
     pub(super) fn has_local_failure(&self) -> bool {
-        self.failing.iter().any(|failure| !failure.starts_with(LOST_QUORUM_PREFIX))
+        self.lost_quorums().count() < self.failing.len()
     }
 
     pub fn is(&self, state: State) -> bool {

@@ -85,13 +85,13 @@ impl<'a> Succession<'a> {
         self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
     }
 
-    /// Judges the end of this node's maintenance. It is never refused unless another node reports that it is MASTER.
+    /// Judges the end of a maintenance or hold. It is never refused unless another node reports that it is MASTER.
     /// `foreign` has the virtual routers that only other nodes have.
     pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>, foreign: &Routers<'_>) -> Forecast {
         let refusal = routers.iter().find_map(|router| {
-            let own = router.instances[self.local].filter(|own| own.maintenance)?;
+            let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
             let (node, master) = router.masters().find(|(node, _)| *node != self.local)?;
-            if own.no_master || own.rejects_master {
+            if own.maintenance && (own.no_master || own.rejects_master) {
                 let verb = if own.rejects_master { "rejects" } else { "does not receive" };
                 let master = self.cluster.label(node);
                 return Some(Forecast::Refused {
@@ -108,7 +108,8 @@ impl<'a> Succession<'a> {
             });
             let obstacle = self
                 .check_move(router, node, self.local)
-                .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))?;
+                .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))
+                .or_else(|| self.describe_lost_quorums(own, master))?;
             let remedy = "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
             (own.priority > master.priority && self.preempts(routers, self.local))
                 .then(|| self.refuse_move(self.local, &obstacle, remedy))
@@ -143,6 +144,14 @@ impl<'a> Succession<'a> {
                 shorten(&names)
             )
         })
+    }
+
+    /// Describes the virtual servers that fail only on this node. Unlike tracked objects, they do not affect the election.
+    fn describe_lost_quorums(&self, own: &InstanceReport, master: &InstanceReport) -> Option<String> {
+        let lost: Vec<&str> =
+            own.lost_quorums().filter(|one| master.lost_quorums().all(|other| other != *one)).collect();
+        (own.is(State::Backup) && !lost.is_empty())
+            .then(|| Obstacle::Failing(lost).describe(self.cluster.label(self.local)))
     }
 
     fn refuse_move(&self, to: usize, obstacle: &str, remedy: &'static str) -> Forecast {

@@ -662,3 +662,22 @@ fn a_handover_is_refused_if_the_next_master_lacks_a_virtual_server_of_the_vip() 
         assert_eq!(before(&views, &[], None, false), "Verified");
     }
 }
+
+#[test]
+fn a_node_does_not_return_to_preempt_while_only_its_virtual_server_fails() {
+    for (own, masters, priority, is_refused) in [
+        ("backup maintenance +from2", false, 250, true),
+        ("backup +from2", false, 250, true),
+        ("backup maintenance +from2", true, 250, false),
+        ("backup maintenance +from2", false, 1, false),
+    ] {
+        let [mut own, mut master] =
+            [(1, own), (2, "master")].map(|(number, state)| report(number, &block(WEB, ""), state));
+        let failure = InstanceReport::lost_quorum("192.0.2.100:80/tcp");
+        master.instances[0].failing.extend(masters.then(|| failure.clone()));
+        own.instances[0].failing.push(failure);
+        own.instances[0].priority = priority;
+        let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views([Some(own), Some(master)]));
+        assert_eq!(format!("{answer:?}").contains("80/tcp is failing on lb1"), is_refused, "{answer:?}");
+    }
+}

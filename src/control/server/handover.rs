@@ -15,7 +15,7 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
     }
     if matches!(query, HandoverQuery::Rejoin { .. }) {
         // Leaving maintenance may end an outage, so it waits for the other nodes only to confirm a refusal.
-        service.refresh(Needs::Instances, Duration::ZERO).await;
+        service.refresh(Needs::Status, Duration::ZERO).await;
         let answer = query.answer(&service.cache().node_views());
         if !matches!(answer, HandoverAnswer::Refused(_)) {
             return answer;

@@ -19,7 +19,7 @@ pub enum Needs<'a> {
     Status,
     /// The status and the health problems. The name of an instance or sync group limits the poll of the instances.
     Health(Option<&'a str>),
-    /// The instances and the health problems, for this node's report to other nodes.
+    /// The status and the health problems, for this node's report to other nodes.
     Report,
     /// The reports of the other nodes. Not for TCP clients, which must not be able to make this node send requests.
     Nodes,

@@ -222,7 +222,7 @@ impl ControlService {
             Needs::Status => self.poll_status(None, since).await,
             Needs::Health(name) => self.poll_health(name, since).await,
             Needs::Report => {
-                tokio::join!(self.poll(instances, since), self.poll(problems, since)) == (true, true)
+                tokio::join!(self.poll_status(None, since), self.poll(problems, since)) == (true, true)
             }
             Needs::Nodes if self.cache().nodes.is_enabled() => self.poll(nodes, since).await,
             Needs::Nodes => true,

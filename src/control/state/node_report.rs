@@ -61,6 +61,11 @@ pub(crate) fn node_report<'a>(
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
     }
+    // A virtual server that awaits its first checks (`alpha`) is no problem yet, but a backup could not use it.
+    let mut unready: HashMap<Option<String>, Vec<String>> = HashMap::new();
+    for name in cache.virtual_servers.without_quorum() {
+        unready.entry(server_vip(name)).or_default().push(InstanceReport::lost_quorum(name));
+    }
     let instances = instances.map(|(described, status)| {
         let name = described.name.as_str();
         let mut failing = failing.remove(name).unwrap_or_default();
@@ -77,8 +82,12 @@ pub(crate) fn node_report<'a>(
             failing.push("the reception of adverts".to_owned());
         }
         // All are listed, because a failure that the master shares does not count against a backup.
-        let of_servers: BTreeSet<&String> =
+        let mut of_servers: BTreeSet<&String> =
             described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
+        if status.state == State::Backup && !unready.is_empty() {
+            let vips = described.vips().map(|vip| Some(vip.to_owned())).chain([None]);
+            of_servers.extend(vips.filter_map(|vip| unready.get(&vip)).flatten());
+        }
         failing.extend(of_servers.iter().copied().cloned());
         failing.extend(of_any_vip.iter().filter(|failure| !of_servers.contains(failure)).cloned());
         let services: Vec<_> = services(status).collect();
@@ -143,7 +152,11 @@ pub(super) fn server_failure(problem: &Problem) -> Option<String> {
 
 /// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
 pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<String>> {
-    problem.affects().iter().map(|name| split_server_name(name).map(|(address, _)| address.ip().to_string()))
+    problem.affects().iter().map(|name| server_vip(name))
+}
+
+fn server_vip(name: &str) -> Option<String> {
+    split_server_name(name).map(|(address, _)| address.ip().to_string())
 }
 
 /// Whether adverts are absent, and nothing suggests that there is a master nevertheless.

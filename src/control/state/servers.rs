@@ -95,6 +95,12 @@ impl ServerCache {
         })
     }
 
+    /// Iterates over the names of the virtual servers that have no quorum although their checks run.
+    pub(super) fn without_quorum(&self) -> impl Iterator<Item = &str> {
+        let all = self.current.servers.iter().map(|server| &server.status);
+        all.filter(|status| !status.has_quorum && !status.is_suspended).map(|status| &*status.name)
+    }
+
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {
         self.current.servers.iter().map(|server| &*server.status.name)
     }

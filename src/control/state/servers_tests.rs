@@ -2,11 +2,12 @@
 
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_proto::balancer::{Cause, LastResult, ServerState};
+use vrrpd_proto::vrrp::State;
 
 use super::*;
 use crate::api::{Health, Monitors, Node, SCHEMA};
 use crate::state::StateCache;
-use crate::test_support::at;
+use crate::test_support::{at, cache_for, instance_status};
 use crate::text;
 
 /// A clock whose monotonic time starts at the Unix epoch.
@@ -256,4 +257,19 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
         { "session": "backend", "reason": "ttl", "detail": "the TTL is too low", "at": "1970-01-01T00:16:40.000Z" }
     ]);
     assert_eq!(serde_json::to_value(&why).unwrap()["bfd_problems"], expected);
+}
+
+#[test]
+fn a_backup_reports_a_missing_quorum_before_that_is_a_problem() {
+    for (state, has_quorum, failures) in
+        [(State::Backup, false, 1), (State::Backup, true, 0), (State::Master, false, 0)]
+    {
+        let mut cache = cache_for(
+            "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100\n}\n}\n",
+        );
+        cache.set_statuses(vec![("web".into(), instance_status(state), Vec::new())]);
+        cache.virtual_servers =
+            servers(vec![server("10.0.0.100:80/tcp", has_quorum), server("10.0.0.7:80/tcp", false)]);
+        assert_eq!(cache.node_report().instances[0].failing.len(), failures, "{state}");
+    }
 }

@@ -81,14 +81,13 @@ impl PeerChecks {
         !self.checks.is_empty()
     }
 
-    /// Holds a command back if it ends a maintenance, or moves VIPs without `--force`. Otherwise returns its next step.
-    /// `to` is the value of `--to`.
+    /// Holds a command back if it ends a maintenance or hold, or moves VIPs without `--force`. Otherwise returns its next
+    /// step. `to` is the value of `--to`.
     pub(super) fn before(&mut self, command: OperatorCommand, to: Option<String>) -> Option<Step> {
         if !self.is_enabled && to.is_some() {
             return Some(Step::Refuse(command.id, NEEDS_NODES.to_owned()));
         }
-        let is_checked =
-            command.action == OperatorAction::LeaveMaintenance || verified(command.action).is_some();
+        let is_checked = is_rejoin(command.action) || verified(command.action).is_some();
         if !self.is_enabled || !is_checked {
             return Some(Step::Execute(command));
         }
@@ -205,7 +204,7 @@ impl PeerChecks {
 impl Stage {
     fn query(&self, to: Option<String>) -> HandoverQuery {
         match self {
-            Self::Before(OperatorCommand { names, action: OperatorAction::LeaveMaintenance, .. }) => {
+            Self::Before(OperatorCommand { names, action, .. }) if is_rejoin(*action) => {
                 HandoverQuery::Rejoin { names: names.clone() }
             }
             Self::Before(OperatorCommand { names, action, .. }) => {
@@ -218,6 +217,11 @@ impl Stage {
             }
         }
     }
+}
+
+/// Whether `action` lets this node preempt again.
+fn is_rejoin(action: OperatorAction) -> bool {
+    matches!(action, OperatorAction::LeaveMaintenance | OperatorAction::Return)
 }
 
 /// Returns the form of `action` for a verified standby, or `None` if it needs no standby.
@@ -277,13 +281,14 @@ mod tests {
 
     #[test]
     fn a_maintenance_ends_unless_the_control_process_refuses() {
-        let leave = || command(OperatorAction::LeaveMaintenance);
-        for (answer, expected) in [
-            (HandoverAnswer::Unverified, Step::Execute(leave())),
-            (HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+        let (leave, back) = (OperatorAction::LeaveMaintenance, OperatorAction::Return);
+        for (action, answer, expected) in [
+            (leave, HandoverAnswer::Unverified, Step::Execute(command(leave))),
+            (leave, HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
+            (back, HandoverAnswer::Refused(String::new()), Step::Refuse(1, String::new())),
         ] {
             let (mut checks, mut now) = (enabled(), Instant::now());
-            assert_eq!(checks.before(leave(), None), None);
+            assert_eq!(checks.before(command(action), None), None);
             assert!(matches!(next(&mut checks, &mut now), Step::Ask(1, HandoverQuery::Rejoin { .. })));
             checks.record(1, answer);
             assert_eq!(next(&mut checks, &mut now), expected);
