@@ -166,3 +166,16 @@ fn other_nodes_learn_of_a_master_that_cannot_be_fenced_and_a_backup_without_adve
         assert_eq!((web.failing.join(", ").as_str(), web.service_down), (expected, false), "{code:?}");
     }
 }
+
+#[test]
+fn a_deleted_ipvs_service_is_an_outage_only_on_the_master() {
+    for (state, severity) in [(State::Master, Severity::Critical), (State::Backup, Severity::Warning)] {
+        let mut cache = director(state, Code::IpvsRejected, &["10.0.0.100:80/tcp"]);
+        cache.set_problems(
+            cache.problems().iter().map(|one| one.clone().with_severity(Severity::Critical)).collect(),
+        );
+        let web = cache.node_report().instances.remove(0);
+        assert_eq!((web.failing.len(), web.service_down), (1, state == State::Master));
+        assert_eq!(cache.health(&[]).problems[0].severity, severity);
+    }
+}

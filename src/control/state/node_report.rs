@@ -142,6 +142,12 @@ pub(crate) fn node_report<'a>(
 pub(super) fn server_failure(problem: &Problem) -> Option<String> {
     match problem.code() {
         Code::QuorumLost => Some(InstanceReport::lost_quorum(&problem.object().name)),
+        Code::IpvsRejected
+            if problem.object().kind == ObjectKind::VirtualServer
+                && problem.severity() == Severity::Critical =>
+        {
+            Some(format!("IPVS service {}", problem.object().name))
+        }
         // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
         Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
             Some("IP forwarding".to_owned())

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{Event, Outcome, OverrideKind, RealServerOverride, StatusCursor};
-use vrrpd_proto::health::{Problem, merge};
+use vrrpd_proto::health::{Problem, Severity, merge};
 
 use super::harness::Harness;
 
@@ -123,6 +123,8 @@ fn entries_that_another_program_removed_are_problems() {
     ] {
         harness.balancer.observe_table(&table);
         assert_eq!(names(&mut harness), expected);
+        let is_critical = problems(&mut harness).iter().any(|one| one.severity() == Severity::Critical);
+        assert_eq!(is_critical, table.is_empty());
     }
 }
 

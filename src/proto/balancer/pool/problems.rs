@@ -14,7 +14,7 @@ use crate::balancer::check_plan::Subject;
 use crate::balancer::history::ServerState;
 use crate::balancer::plan::Member;
 use crate::balancer::table::Table;
-use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE};
+use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE, Severity};
 use crate::notify::ScriptFailure;
 
 /// How long a real server with `alpha` may wait for its first health check before it counts as down.
@@ -94,15 +94,15 @@ impl ProblemView<'_> {
     /// program has removed.
     fn ipvs(&self) -> Option<Problem> {
         let plan = &self.pool.plan;
-        let (since, error) = match self.rejection() {
-            Some(rejection) => rejection,
+        let (since, error, severity) = match self.rejection() {
+            Some((since, error)) => (since, error, Severity::Warning),
             None => {
                 let since = self.incomplete_since?;
                 let sorry = plan.sorry.as_ref().filter(|_| self.pool.is_sorry_active());
                 if !plan.services.iter().all(|service| self.table.has(service)) {
-                    (since, SERVICE_MISSING)
+                    (since, SERVICE_MISSING, Severity::Critical)
                 } else if sorry.is_some_and(|sorry| self.is_missing(sorry)) {
-                    (since, SORRY_SERVER_MISSING)
+                    (since, SORRY_SERVER_MISSING, Severity::Warning)
                 } else {
                     return None;
                 }
@@ -110,7 +110,10 @@ impl ProblemView<'_> {
         };
         let name = plan.title();
         let cause = format!("Virtual server {name} is not in IPVS as configured: {error}");
-        Some(Problem::new(Code::IpvsRejected, ObjectKind::VirtualServer, name, since, cause))
+        Some(
+            Problem::new(Code::IpvsRejected, ObjectKind::VirtualServer, name, since, cause)
+                .with_severity(severity),
+        )
     }
 
     /// Returns since when and why the kernel rejects an IPVS entry of the virtual server.
