@@ -68,6 +68,13 @@ pub static ALL: &[Lint] = &[
         remedy: "Track the same checks on every node.",
     },
     Lint {
+        code: "checks-from-vip",
+        title: "health checks may be sent from an IPv6 VIP",
+        why: "With direct routing or tunneling the real servers have the VIP too, so their replies never arrive.",
+        example: "virtual_ipaddress { fd00::100/64 }\nvirtual_server fd00::100 80 { lb_kind DR real_server fd00::11 80 { ... } }",
+        remedy: "Add `preferred_lft 0` to the VIP, or give it the prefix length 128.",
+    },
+    Lint {
         code: "checksum-differs",
         title: "split brain: a node rejects another node's VRRPv3 checksum",
         why: "With `old_unicast_checksum` a node sends the checksum of keepalived 1.3.6. A node with \

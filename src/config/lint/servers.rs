@@ -1,11 +1,13 @@
 //! Lints for virtual servers that are unreachable, or whose health checks detect a failure too slowly.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use vrrpd_model::config::virtual_server::{Checker, GroupEntry, RealServer, Service, VirtualServer};
-use vrrpd_model::config::{Model, VirtualServerGroup};
+use vrrpd_model::config::virtual_server::{
+    Checker, Forwarding, GroupEntry, RealServer, Service, VirtualServer,
+};
+use vrrpd_model::config::{Model, Prefix, VirtualServerGroup};
 use vrrpd_model::text::seconds;
 
 use super::Finding;
@@ -16,7 +18,14 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
     found.extend(model.virtual_server_groups.iter().filter_map(|group| oversized(model, group)));
     let vips = model.instances.iter().flat_map(|instance| instance.all_addresses());
-    let held: HashSet<IpAddr> = vips.map(|address| address.prefix.address()).collect();
+    let (mut held, mut preferred) = (HashSet::new(), HashMap::new());
+    for vip in vips {
+        held.insert(vip.prefix.address());
+        // Unlike IPv4, IPv6 has no primary address that the kernel would prefer as the source.
+        if vip.prefix.address().is_ipv6() && vip.preferred_lifetime != 0 {
+            preferred.insert(vip.prefix.address(), vip.prefix);
+        }
+    }
     for server in &model.virtual_servers {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "virtual_server", name: name(&server.service), keyword, text });
@@ -30,6 +39,13 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                  it to `virtual_ipaddress`"
             );
             add("virtual-server-without-address", "virtual_server", text);
+        }
+        if let Some(vip) = source_of_checks(server, &preferred) {
+            let text = format!(
+                "the master may send its health checks from {vip}, which the real servers also have, so that all of \
+                 them fail; add `preferred_lft 0` to that VIP"
+            );
+            add("checks-from-vip", "virtual_server", text);
         }
         let slow = server.real_servers.iter().find_map(|real| {
             let (timeout, pause) = slowest(server, real)?;
@@ -46,6 +62,20 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             add("slow-real-server-check", "delay_loop", text);
         }
     }
+}
+
+/// Returns the VIP of `server`, if the kernel may choose it as the source address for the check of a real server that has
+/// this VIP too. `preferred` has the VIPs that are candidates.
+fn source_of_checks(server: &VirtualServer, preferred: &HashMap<IpAddr, Prefix>) -> Option<Prefix> {
+    let Service::Address { address, .. } = server.service else { return None };
+    let vip = *preferred.get(&address)?;
+    let is_affected = |real: &RealServer| {
+        let mut connections = real.checkers.iter().filter_map(Checker::connection);
+        real.forwarding.or(server.forwarding).is_some_and(|forwarding| forwarding != Forwarding::Nat)
+            && Prefix::new(real.address, vip.length()).is_some_and(|prefix| prefix.subnet() == vip.subnet())
+            && connections.any(|connection| connection.source.is_none())
+    };
+    server.real_servers.iter().any(is_affected).then_some(vip)
 }
 
 /// Reports a group that has more addresses than a virtual server can use.

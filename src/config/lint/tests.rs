@@ -129,7 +129,13 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
     let probe = |lines: &str| script(&format!("probe {lines}"));
     let grouped = |text: String| format!("{GROUP}{text}");
     let with_other = |text: String| text + &instance("c", 2, &VIP.replace("100", "101"));
+    let ipv6_server = |kind: &str, vip: &str| {
+        let text = server("fd00::100", "delay_loop 6").replace("10.0.1.1", "fd00::11").replace("NAT", kind);
+        text.replace("10.0.0.100/24", &format!("fe80::100/64\n fd00::100{vip}"))
+    };
     let cases = [
+        ("checks-from-vip", ipv6_server("DR", "/64"), ipv6_server("DR", "/64 preferred_lft 0")),
+        ("checks-from-vip", ipv6_server("TUN", "/64"), ipv6_server("NAT", "/64")),
         (
             "probe-without-script",
             probe("tcp localhost:80").replace("script /bin/true", ""),
