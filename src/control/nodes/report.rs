@@ -141,18 +141,18 @@ impl InstanceReport {
         format!("{LOST_QUORUM_PREFIX}{server}")
     }
 
-    /// Iterates over the entries in `failing` that name a virtual server.
-    pub(super) fn lost_quorums(&self) -> impl Iterator<Item = &str> {
-        self.failing.iter().map(String::as_str).filter(|failure| failure.starts_with(LOST_QUORUM_PREFIX))
-    }
-
     /// Whether anything is failing besides real servers, which all nodes share.
     pub(super) fn has_local_failure(&self) -> bool {
-        self.lost_quorums().count() < self.failing.len()
+        self.failing.iter().any(|failure| !failure.starts_with(LOST_QUORUM_PREFIX))
     }
 
     pub fn is(&self, state: State) -> bool {
         self.state == state_name(state)
+    }
+
+    /// Whether the instance is a backup that has received no advert, but cannot yet conclude that there is no master.
+    pub(crate) fn is_listening(&self) -> bool {
+        self.is(State::Backup) && self.master.is_none() && !self.no_master
     }
 
     /// Whether the instance would take part in an election.

@@ -59,6 +59,11 @@ impl<'a> Obstacle<'a> {
         if instance.abstains {
             return Some(Self::Abstains(instance));
         }
+        Self::impairment(instance, master)
+    }
+
+    /// Returns what would make `instance` a worse master than `master`, whether or not it may take over.
+    pub(super) fn impairment(instance: &'a InstanceReport, master: Option<&InstanceReport>) -> Option<Self> {
         let shared = master.map_or(&[][..], |master| &master.failing);
         let failing = instance.failing.iter();
         let own: Vec<&str> = failing.filter(|one| !shared.contains(one)).map(String::as_str).collect();

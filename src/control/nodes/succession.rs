@@ -88,10 +88,18 @@ impl<'a> Succession<'a> {
     /// Judges the end of a maintenance or hold. It is never refused unless another node reports that it is MASTER.
     /// `foreign` has the virtual routers that only other nodes have.
     pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>, foreign: &Routers<'_>) -> Forecast {
+        // A sync group stays BACKUP while any member accepts a master.
+        let mut members = routers.iter().filter_map(|router| router.instances[self.local]);
+        let accepts_master = members.any(|own| own.master.is_some() && !own.rejects_master);
         let refusal = routers.iter().find_map(|router| {
             let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
-            let (node, master) = router.masters().find(|(node, _)| *node != self.local)?;
-            if own.maintenance && (own.no_master || own.rejects_master) {
+            // With another VRID, the master belongs to another virtual router.
+            let mut others = foreign.iter().flat_map(|other| other.masters());
+            let rejected =
+                || others.find(|one| own.rejects_master && own.master == Some(self.cluster.source(*one)));
+            let (node, master) = router.masters().find(|(node, _)| *node != self.local).or_else(rejected)?;
+            let is_cut_off = own.no_master || own.rejects_master || own.is_listening();
+            if own.maintenance && is_cut_off && !accepts_master {
                 let verb = if own.rejects_master { "rejects" } else { "does not receive" };
                 let master = self.cluster.label(node);
                 return Some(Forecast::Refused {
@@ -109,7 +117,11 @@ impl<'a> Succession<'a> {
             let obstacle = self
                 .check_move(router, node, self.local)
                 .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))
-                .or_else(|| self.describe_lost_quorums(own, master))?;
+                .or_else(|| {
+                    let impairment = Obstacle::impairment(own, Some(master))
+                        .filter(|_| own.is(State::Backup) && !own.abstains);
+                    Some(impairment?.describe(self.cluster.label(self.local)))
+                })?;
             let remedy = "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
             (own.priority > master.priority && self.preempts(routers, self.local))
                 .then(|| self.refuse_move(self.local, &obstacle, remedy))
@@ -144,14 +156,6 @@ impl<'a> Succession<'a> {
                 shorten(&names)
             )
         })
-    }
-
-    /// Describes the virtual servers that fail only on this node. Unlike tracked objects, they do not affect the election.
-    fn describe_lost_quorums(&self, own: &InstanceReport, master: &InstanceReport) -> Option<String> {
-        let lost: Vec<&str> =
-            own.lost_quorums().filter(|one| master.lost_quorums().all(|other| other != *one)).collect();
-        (own.is(State::Backup) && !lost.is_empty())
-            .then(|| Obstacle::Failing(lost).describe(self.cluster.label(self.local)))
     }
 
     fn refuse_move(&self, to: usize, obstacle: &str, remedy: &'static str) -> Forecast {

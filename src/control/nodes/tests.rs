@@ -551,6 +551,19 @@ fn vips_that_the_master_lacks_are_not_reported_as_served() {
 #[test]
 fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip() {
     let preempting = with_vips(&[("100", "backup maintenance +from2"), ("100 101", "master")]);
+    let other_vrid = views([
+        Some(report(1, &block(("web", 61, WEB.2), ""), "backup maintenance +from2 +rejects")),
+        Some(report(2, &block(WEB, ""), "master")),
+    ]);
+    let second_path = |priority| {
+        let text = block(WEB, "")
+            + &block(("db", 52, "192.0.2.101"), "")
+            + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
+        let mut own = report(1, &text, "backup maintenance +from2");
+        own.instances[1] = report(1, &text, "backup maintenance +silence").instances.remove(1);
+        own.instances.iter_mut().for_each(|one| one.priority = priority);
+        views([Some(own), Some(report(2, &text, "master"))])
+    };
     let mut following = preempting.clone();
     edit_local(&mut following[0].contact, |report| report.instances[0].priority = 1);
     for (views, expected) in [
@@ -560,7 +573,16 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
         (with_vips(&[("10", "backup maintenance +from2"), ("100", "master")]), "lb1 lacks 192.0.2.100"),
         (following, "Unverified"),
         (cluster("backup maintenance +from2, master"), "Unverified"),
-        (cluster("backup maintenance, master"), "Unverified"),
+        (cluster("backup maintenance, master"), "this node does not receive its adverts"),
+        (other_vrid, "this node rejects its adverts"),
+        (
+            cluster("backup maintenance +from2 a, master"),
+            "lb1 would take over, but check a is failing on lb1",
+        ),
+        (cluster("backup maintenance +from2 a, master a"), "Unverified"),
+        (cluster("fault maintenance +from2 a, master"), "Unverified"),
+        (second_path(1), "Unverified"),
+        (second_path(250), "lb1 would take over, but lb1 receives no adverts for db"),
         (cluster("backup maintenance +silence, fault a"), "Unverified"),
         (cluster("backup maintenance +silence, ?"), "Unverified"),
         (cluster("fault a +silence, master"), "Unverified"),

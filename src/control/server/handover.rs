@@ -2,11 +2,16 @@
 
 use std::time::Duration;
 
+use tokio::time::{Instant, sleep};
 use vrrpd_proto::plan::ClusterFacts;
 
 use super::poll::Needs;
 use super::service::ControlService;
-use crate::nodes::{HandoverAnswer, HandoverQuery, NodeView, ReloadQuery};
+use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, NodeView, ReloadQuery};
+
+/// How long a node that has just started waits for the master's first advert before it refuses to leave maintenance.
+const FIRST_ADVERT_TIMEOUT: Duration = Duration::from_secs(3);
+const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
 pub async fn answer_handover_query(service: &ControlService, query: &HandoverQuery) -> HandoverAnswer {
@@ -15,10 +20,22 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
     }
     if matches!(query, HandoverQuery::Rejoin { .. }) {
         // Leaving maintenance may end an outage, so it waits for the other nodes only to confirm a refusal.
-        service.refresh(Needs::Status, Duration::ZERO).await;
-        let answer = query.answer(&service.cache().node_views());
-        if !matches!(answer, HandoverAnswer::Refused(_)) {
-            return answer;
+        service.refresh(Needs::Report, Duration::ZERO).await;
+        let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
+        loop {
+            let views = service.cache().node_views();
+            let answer = query.answer(&views);
+            if !matches!(answer, HandoverAnswer::Refused(_)) {
+                return answer;
+            }
+            let own = views.iter().filter(|view| view.is_local()).filter_map(NodeView::report);
+            if !own.flat_map(|report| &report.instances).any(InstanceReport::is_listening)
+                || Instant::now() >= until
+            {
+                break;
+            }
+            sleep(FIRST_ADVERT_POLL_INTERVAL).await;
+            service.refresh(Needs::Instances, Duration::ZERO).await;
         }
     }
     fresh_views(service).await.map_or(HandoverAnswer::Unverified, |views| query.answer(&views))

@@ -66,9 +66,21 @@ pub(crate) fn node_report<'a>(
     for name in cache.virtual_servers.without_quorum() {
         unready.entry(server_vip(name)).or_default().push(InstanceReport::lost_quorum(name));
     }
+    // In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
+    let mut failed_checks: HashMap<&str, Vec<String>> = HashMap::new();
+    for script in cache.global().scripts.iter().filter(|one| one.is_effective && one.passes == Some(false)) {
+        for name in &script.instances {
+            failed_checks.entry(name).or_default().push(format!("check {}", script.name));
+        }
+    }
     let instances = instances.map(|(described, status)| {
         let name = described.name.as_str();
+        let maintenance =
+            status.admin_override.as_ref().is_some_and(|one| one.state == AdminState::Maintenance);
         let mut failing = failing.remove(name).unwrap_or_default();
+        if maintenance && status.state == State::Backup {
+            failing.extend(failed_checks.remove(name).unwrap_or_default());
+        }
         failing.dedup();
         if failing.is_empty() {
             failing.extend(status.faults.iter().map(ToString::to_string));
@@ -100,10 +112,7 @@ pub(crate) fn node_report<'a>(
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
             holds_vip: is_master && !status.lacks_vip && !incomplete.contains(name),
-            maintenance: status
-                .admin_override
-                .as_ref()
-                .is_some_and(|one| one.state == AdminState::Maintenance),
+            maintenance,
             abstains: status.takeover.as_ref().is_some_and(|takeover| takeover.abstains),
             adverts_blocked: status
                 .conflicts
