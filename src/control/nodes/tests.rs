@@ -703,3 +703,10 @@ fn a_node_does_not_return_to_preempt_while_only_its_virtual_server_fails() {
         assert_eq!(format!("{answer:?}").contains("80/tcp is failing on lb1"), is_refused, "{answer:?}");
     }
 }
+
+#[test]
+fn a_backup_ignores_the_masters_report_of_a_split_brain_with_itself() {
+    let mut master = report(2, &block(WEB, ""), "master");
+    master.instances[0].second_holder = Some("192.0.2.1".to_owned());
+    assert_eq!(findings(&views([Some(report(1, &block(WEB, ""), "backup +from2")), Some(master)])), [""; 0]);
+}

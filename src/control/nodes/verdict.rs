@@ -100,6 +100,15 @@ impl<'a> VerdictBuilder<'a> {
     fn second_holder(&self) -> Option<Finding> {
         let (node, other) =
             self.router.masters().find_map(|(node, one)| Some((node, one.second_holder.as_ref()?)))?;
+        // The master's conflict outlasts the split brain by seconds, while this node knows that it has stepped down.
+        let has_yielded = |(node, one): Member<'_>| {
+            self.cluster.is_local(node)
+                && !one.is(State::Master)
+                && self.cluster.source((node, one)).to_string() == *other
+        };
+        if self.router.members().any(has_yielded) {
+            return None;
+        }
         let text = format!("has a split brain: the VIP is on {} and {other}", self.cluster.label(node));
         Some(self.finding(FindingKind::SplitBrain, [node], &text))
     }
