@@ -245,3 +245,13 @@ fn an_edit_of_the_vips_names_keepalived_unless_all_peers_run_vrrpd() {
         assert_eq!(text.contains("keepalived 2.2, stop it"), is_named, "{to}: {text}");
     }
 }
+
+#[test]
+fn another_interface_needs_the_order_with_maintenance() {
+    let text = plan_of(PLAIN, "eth0;virtual_router_id 52", "eth1;virtual_router_id 52", Facts::default())
+        .full_text();
+    assert!(
+        text.contains("split brain if eth1 is on another network") && text.contains("maintenance on mail"),
+        "{text}"
+    );
+}

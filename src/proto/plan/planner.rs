@@ -101,6 +101,18 @@ fn add_split_brains<'a>(edit: &Edit<'a>, facts: &Facts, plan: &mut Plan) -> Vec<
             );
             plan.add_impact(ImpactKind::SplitBrain, name, message);
             isolated.push(pair);
+        } else if let Pair::Kept(
+            VrrpInstance { name, interface: Some(old), .. },
+            VrrpInstance { interface: Some(new), .. },
+        ) = pair
+            && old != new
+        {
+            let message = format!(
+                "split brain if {new} is on another network than {old}: {name} then receives no adverts from a node \
+                 without this edit, so one of them must be in maintenance"
+            );
+            plan.add_impact(ImpactKind::SplitBrain, name, message);
+            isolated.push(pair);
         }
     }
     isolated
