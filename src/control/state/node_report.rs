@@ -15,6 +15,7 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::monitors;
+use super::servers::Unusable;
 use crate::api::{SCHEMA, Timestamp, service_state_name, split_server_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
@@ -61,10 +62,11 @@ pub(crate) fn node_report<'a>(
             instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
         }
     }
-    // A virtual server that awaits its first checks (`alpha`) is no problem yet, but a backup could not use it.
-    let mut unready: HashMap<Option<String>, Vec<String>> = HashMap::new();
-    for name in cache.virtual_servers.without_quorum() {
-        unready.entry(server_vip(name)).or_default().push(InstanceReport::lost_quorum(name));
+    let mut unusable: HashMap<Option<String>, Vec<(String, Unusable)>> = HashMap::new();
+    for (name, reason) in cache.virtual_servers.unusable() {
+        let failure =
+            if reason == Unusable::NoQuorum { InstanceReport::lost_quorum(name) } else { ipvs_failure(name) };
+        unusable.entry(server_vip(name)).or_default().push((failure, reason));
     }
     // In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
     let mut failed_checks: HashMap<&str, Vec<String>> = HashMap::new();
@@ -96,9 +98,17 @@ pub(crate) fn node_report<'a>(
         // All are listed, because a failure that the master shares does not count against a backup.
         let mut of_servers: BTreeSet<&String> =
             described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
-        if status.state == State::Backup && !unready.is_empty() {
-            let vips = described.vips().map(|vip| Some(vip.to_owned())).chain([None]);
-            of_servers.extend(vips.filter_map(|vip| unready.get(&vip)).flatten());
+        let mut has_failed_server = !of_servers.is_empty();
+        for vip in
+            described.vips().map(|vip| Some(vip.to_owned())).chain([None]).filter(|_| !unusable.is_empty())
+        {
+            for (failure, reason) in unusable.get(&vip).into_iter().flatten() {
+                // A master may wait for its first checks (`alpha`), but a backup could not replace one meanwhile.
+                if status.state == State::Backup || (is_master && *reason != Unusable::NoQuorum) {
+                    of_servers.insert(failure);
+                    has_failed_server |= vip.is_some() && *reason == Unusable::Emptied;
+                }
+            }
         }
         failing.extend(of_servers.iter().copied().cloned());
         failing.extend(of_any_vip.iter().filter(|failure| !of_servers.contains(failure)).cloned());
@@ -125,7 +135,7 @@ pub(crate) fn node_report<'a>(
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
             service_down: service_down.contains(name)
-                || (is_master && !of_servers.is_empty())
+                || (is_master && has_failed_server)
                 || services.iter().any(is_down),
             failing,
             waits_for: waits_for(status),
@@ -155,7 +165,7 @@ pub(super) fn server_failure(problem: &Problem) -> Option<String> {
             if problem.object().kind == ObjectKind::VirtualServer
                 && problem.severity() == Severity::Critical =>
         {
-            Some(format!("IPVS service {}", problem.object().name))
+            Some(ipvs_failure(&problem.object().name))
         }
         // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
         Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
@@ -168,6 +178,10 @@ pub(super) fn server_failure(problem: &Problem) -> Option<String> {
 /// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
 pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<String>> {
     problem.affects().iter().map(|name| server_vip(name))
+}
+
+fn ipvs_failure(server: &str) -> String {
+    format!("IPVS service {server}")
 }
 
 fn server_vip(name: &str) -> Option<String> {

@@ -24,6 +24,16 @@ pub struct ServerCache {
     history: ServerHistory,
 }
 
+/// Why a virtual server cannot balance.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Unusable {
+    /// The kernel has rejected its services, or another program has removed them.
+    Missing,
+    NoQuorum,
+    /// Another program has removed all real servers that are up, or set their weights to 0.
+    Emptied,
+}
+
 #[derive(Debug, Default)]
 struct Poll {
     servers: Vec<CachedServer>,
@@ -95,10 +105,19 @@ impl ServerCache {
         })
     }
 
-    /// Iterates over the names of the virtual servers that have no quorum although their checks run.
-    pub(super) fn without_quorum(&self) -> impl Iterator<Item = &str> {
-        let all = self.current.servers.iter().map(|server| &server.status);
-        all.filter(|status| !status.has_quorum && !status.is_suspended).map(|status| &*status.name)
+    /// Iterates over the names of the virtual servers that cannot balance, each with the reason.
+    pub(super) fn unusable(&self) -> impl Iterator<Item = (&str, Unusable)> {
+        self.current.servers.iter().filter_map(|CachedServer { status, reals, .. }| {
+            let reason = if status.is_missing {
+                Unusable::Missing
+            } else if !status.has_quorum {
+                (!status.is_suspended).then_some(Unusable::NoQuorum)?
+            } else {
+                let has_no_weight = reals.iter().all(|real| real.weight.unwrap_or(0) == 0);
+                (status.weight > 0 && has_no_weight).then_some(Unusable::Emptied)?
+            };
+            Some((&*status.name, reason))
+        })
     }
 
     pub(crate) fn names(&self) -> impl Iterator<Item = &str> {

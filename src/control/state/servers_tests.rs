@@ -6,6 +6,7 @@ use vrrpd_proto::vrrp::State;
 
 use super::*;
 use crate::api::{Health, Monitors, Node, SCHEMA};
+use crate::nodes::InstanceReport;
 use crate::state::StateCache;
 use crate::test_support::{at, cache_for, instance_status};
 use crate::text;
@@ -264,12 +265,38 @@ fn a_backup_reports_a_missing_quorum_before_that_is_a_problem() {
     for (state, has_quorum, failures) in
         [(State::Backup, false, 1), (State::Backup, true, 0), (State::Master, false, 0)]
     {
-        let mut cache = cache_for(
-            "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100\n}\n}\n",
-        );
-        cache.set_statuses(vec![("web".into(), instance_status(state), Vec::new())]);
-        cache.virtual_servers =
-            servers(vec![server("10.0.0.100:80/tcp", has_quorum), server("10.0.0.7:80/tcp", false)]);
-        assert_eq!(cache.node_report().instances[0].failing.len(), failures, "{state}");
+        let real = real("10.0.0.5:80", has_quorum, "");
+        let items = vec![server("10.0.0.100:80/tcp", has_quorum), real, server("10.0.0.7:80/tcp", false)];
+        assert_eq!(report_of(state, items).failing.len(), failures, "{state}");
     }
+}
+
+#[test]
+fn a_virtual_server_that_the_kernel_lacks_or_that_was_emptied_by_hand_is_failing() {
+    for (is_missing, weight, is_failing, is_outage) in [
+        (false, Some(1), false, false),
+        (false, Some(0), true, true),
+        (false, None, true, true),
+        (true, None, true, false),
+    ] {
+        for state in [State::Master, State::Backup] {
+            let mut items = vec![server("10.0.0.100:80/tcp", true), real("10.0.0.5:80", true, "")];
+            let [StatusItem::Server(server), StatusItem::Real(real)] = &mut items[..] else { unreachable!() };
+            server.is_missing = is_missing;
+            real.weight = weight;
+            let web = report_of(state, items);
+            assert_eq!(web.failing, Vec::from_iter(is_failing.then_some("IPVS service 10.0.0.100:80/tcp")));
+            assert_eq!(web.service_down, is_outage && state == State::Master);
+        }
+    }
+}
+
+/// Returns the report on an instance with the VIP 10.0.0.100.
+fn report_of(state: State, items: Vec<StatusItem>) -> InstanceReport {
+    let mut cache = cache_for(
+        "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100\n}\n}\n",
+    );
+    cache.set_statuses(vec![("web".into(), instance_status(state), Vec::new())]);
+    cache.virtual_servers = servers(items);
+    cache.node_report().instances.remove(0)
 }
