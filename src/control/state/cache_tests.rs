@@ -117,7 +117,8 @@ fn a_lost_quorum_is_a_warning_only_on_the_backup_of_its_vip() {
         (State::Backup, "10.0.0.100:80/tcp", Severity::Warning),
         (State::Master, "10.0.0.100:80/tcp", Severity::Critical),
         (State::Backup, "10.0.0.200:80/tcp", Severity::Critical),
-        (State::Backup, "fwmark:3", Severity::Critical),
+        (State::Backup, "fwmark:3", Severity::Warning),
+        (State::Master, "fwmark:3", Severity::Critical),
     ] {
         let health = director(state, Code::QuorumLost, &[server]).health(&[]);
         assert_eq!(health.problems[0].severity, severity, "{server}");

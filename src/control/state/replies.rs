@@ -172,10 +172,15 @@ impl StateCache {
             });
             &backup - &master
         });
+        // The name of a firewall mark or group has no address, so it may be on any of the VIPs.
+        let is_standby = LazyCell::new(|| {
+            !idle_vips.is_empty() && self.instances().all(|(_, status)| status.state == State::Backup)
+        });
         let problems = problems.map(|one| {
             let is_idle = server_failure(one).is_some()
                 && !one.affects().is_empty()
-                && server_vips(one).all(|vip| vip.is_some_and(|vip| idle_vips.contains(vip.as_str())));
+                && server_vips(one)
+                    .all(|vip| vip.map_or_else(|| *is_standby, |vip| idle_vips.contains(vip.as_str())));
             let severity = if is_idle { Severity::Warning } else { one.severity() };
             Problem { severity, ..Problem::of(one, self.clock()) }
         });
