@@ -152,6 +152,7 @@ impl Scheduler {
             (true, false) => {
                 pool.resumed_at = now;
                 self.activate(now, pool);
+                self.recheck_failed(now, pool);
             }
             (false, false) | (true, true) => {}
         }
@@ -167,6 +168,17 @@ impl Scheduler {
                     out.push(Action::Cancel(check.id));
                 }
             }
+        }
+    }
+
+    /// Makes the scheduled checks of the servers that are down due at once. Their results date from before a suspension,
+    /// and clients are already arriving.
+    fn recheck_failed(&mut self, now: Instant, pool: &mut Pool) {
+        let checks = pool.reals.iter_mut().flat_map(|real| &mut real.checks);
+        for check in checks.filter(|check| !check.is_up && check.next.is_some()) {
+            self.unschedule(check);
+            check.next = Some(now);
+            self.due.insert((now, check.id));
         }
     }
 

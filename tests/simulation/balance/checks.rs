@@ -312,6 +312,9 @@ fn ha_suspend_pauses_checks_while_the_vip_is_absent() {
         harness.passes("10.1.0.1:80");
         harness.run(60);
         assert_eq!((harness.started_probes.len(), is_in_pool(&harness)), (probes, false));
+        held(&mut harness, address, true);
+        harness.run(1);
+        assert!(is_in_pool(&harness), "a server that was down is checked without a warmup");
     }
 }
 
