@@ -123,6 +123,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::Rejoined(..)
         | TargetOutcome::RejoinedInFault(_)
         | TargetOutcome::Fenced(_, ConfirmationResult::Done | ConfirmationResult::NoRecord)
+        | TargetOutcome::OtherVips
         | TargetOutcome::IsMaster => true,
         TargetOutcome::Unconfirmed { is_conclusive, .. } => *is_conclusive,
         TargetOutcome::LeftRunning { is_accepted, .. } => *is_accepted,
@@ -263,7 +264,7 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         }
         TargetOutcome::NoPeerTookOver(time, false) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
-             `nopreempt` takes over only with --release",
+             `nopreempt` or a longer `preempt_delay` takes over only with --release",
             time.as_secs_f64()
         ),
         TargetOutcome::NoPeerTookOver(time, true) => format!(
@@ -329,6 +330,10 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
             }
             ConfirmationResult::TimedOut => format!("{name}: etcd is unreachable; nothing was changed"),
         },
+        TargetOutcome::OtherVips => format!(
+            "{name}: the new master advertises other VIPs than this node, and any that it lacks are now on no node. \
+             Compare the `virtual_ipaddress` blocks"
+        ),
         TargetOutcome::NoFence => {
             "Fencing is not configured: no vrrp_takeover has a `fence` block".to_owned()
         }

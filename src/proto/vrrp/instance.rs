@@ -115,6 +115,11 @@ impl Instance {
         self.monitor.conflicts().confirmed()
     }
 
+    /// Whether a recent advert has listed other VIPs than the instance has.
+    pub fn has_seen_other_vips(&self, now: Instant) -> bool {
+        self.monitor.conflicts().suspects(now, |what| !what.shows_holder())
+    }
+
     /// Returns whether another router is advertising as MASTER.
     pub fn adverts(&self, now: Instant) -> Adverts {
         let rejects_some = || self.conflicts().any(|(_, conflict)| conflict.shows_holder());

@@ -241,6 +241,8 @@ pub enum TargetOutcome {
     NothingToUndo {
         is_master: bool,
     },
+    /// The adverts of the new master list other VIPs. This warning precedes the switchover's final outcome.
+    OtherVips,
 }
 
 /// A peer whose priority suggests that its weighted checks are failing.

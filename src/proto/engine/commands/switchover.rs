@@ -315,7 +315,12 @@ impl Switchover {
         }
         let outcome = self.outcome(now, unit)?;
         match outcome {
-            TargetOutcome::HandedOver(..) => out.push(unit.set_state(self.final_state.clone())),
+            TargetOutcome::HandedOver(..) => {
+                out.push(unit.set_state(self.final_state.clone()));
+                if unit.instances().any(|instance| instance.has_seen_other_vips(now)) {
+                    self.outcomes.push((self.name.clone(), TargetOutcome::OtherVips));
+                }
+            }
             TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
                 out.push(unit.set_state(self.final_state.clone()));
                 return Some(TargetOutcome::ForcedOut(Abort::NoPeer));

@@ -357,3 +357,13 @@ fn repeated_maintenance_keeps_the_reason_unless_it_gives_one() {
         assert_eq!((info.at, info.reason.as_str()), (1, expected));
     }
 }
+
+#[test]
+fn a_handover_reports_that_the_new_master_has_other_vips() {
+    let plain = |priority| instance("VI", 51, "eth0", priority, "");
+    let with_second_vip = plain(150).replace("virtual_ipaddress {", "virtual_ipaddress {\n 10.0.0.7/24");
+    for (own, is_reported) in [(with_second_vip, true), (plain(150), false)] {
+        let text = Pair::new([model(&own), model(&plain(100))]).run(0, MAINTENANCE).unwrap();
+        assert_eq!(text.contains("advertises other VIPs"), is_reported, "{text}");
+    }
+}
