@@ -330,7 +330,7 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "unclosed-block",
         title: "a block has no closing `}`",
-        why: "The following lines are read as part of this block. A reload is rejected.",
+        why: "The following lines may be read as part of this block. A reload is rejected.",
         example: "global_defs {\n    router_id lb1",
         remedy: "Add the `}`.",
     },
