@@ -26,6 +26,7 @@ use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
 use crate::daemon::process::run_files::RunFile;
 use crate::daemon::workers::config_reader::{self, LoadedConfig, ReadRequest, Rejection};
+use crate::daemon::workers::etcd;
 use crate::exit::Exit;
 
 /// The arguments that make a binary run the preflight check of an upgrade. A binary that does not know
@@ -302,6 +303,10 @@ fn prepare(
     let has_takeovers = || !model.without_servers().takeovers.is_empty() || running().has_takeovers();
     if is_edited && !handover.previews_edits && has_takeovers() {
         return Err(Refusal::UncheckedEdit);
+    }
+    // The running daemon refuses an upgrade that would lose a lease, but only once it has tried the current files.
+    for lease in model.without_servers().takeovers.iter().filter_map(|takeover| takeover.lease.as_ref()) {
+        std::thread::sleep(etcd::time_until_tried(&lease.access));
     }
     Ok((PreparedConfig { config, warnings }, drops_instances))
 }

@@ -11,5 +11,6 @@ mod secrets;
 mod transport;
 mod worker;
 
+pub(crate) use secrets::time_until_tried;
 pub(super) use transport::parse_response;
 pub(crate) use worker::run;

@@ -1,12 +1,12 @@
 //! The TLS files and the password file for etcd. Often only root can read them, so they are read before the
 //! process drops its privileges. When they change, the process exits and a new one reads them.
 
-use std::fs::{File, Metadata};
+use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use nix::fcntl::{self, OFlag};
 use nix::sys::stat::Mode;
@@ -19,6 +19,9 @@ use vrrpd_sys::checker::{TlsError, TlsFiles, VerifyingClient};
 /// Delay before changed etcd credential files are reread, because a certificate and its key are replaced one after the
 /// other.
 const SETTLE_TIME: Duration = Duration::from_secs(2);
+/// Time after a file's ctime by which a master has used it: [`SETTLE_TIME`], three renewals, the ctime's truncation to
+/// seconds, and slack.
+const TRIAL_TIME: Duration = Duration::from_secs(7);
 /// How long etcd may reject the credentials before their files are reread even though they seem unchanged. The
 /// replacement of a parent directory cannot be detected.
 const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
@@ -87,9 +90,6 @@ impl FileWatch {
     /// Starts watching the etcd credential files. Must be called before they are read, so that no change is
     /// missed.
     pub(super) fn new(access: &StoreAccess, now: Instant) -> Self {
-        let StoreAccess { tls, user, .. } = access;
-        let password = user.as_ref().map(|user| &user.password_file);
-        let paths = [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten().chain(password);
         let open = |path: &String| {
             // Not `OpenOptions`: with musl it drops `O_PATH`, and the descriptor would then be readable.
             [OFlag::O_PATH, OFlag::O_PATH | OFlag::O_NOFOLLOW].map(|flags| {
@@ -99,8 +99,8 @@ impl FileWatch {
                 Some((file, stamp))
             })
         };
-        let read = (access.is_encrypted || user.is_some()).then_some(now);
-        Self { files: paths.flat_map(open).flatten().collect(), changed: None, read, refused: None }
+        let read = (access.is_encrypted || access.user.is_some()).then_some(now);
+        Self { files: paths(access).flat_map(open).flatten().collect(), changed: None, read, refused: None }
     }
 
     /// Whether the etcd client process should exit, so that a new one reads the credential files again.
@@ -123,6 +123,21 @@ impl FileWatch {
         }
         self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= SETTLE_TIME)
     }
+}
+
+/// Returns how long a master may still need to try the current content of the credential files.
+pub(crate) fn time_until_tried(access: &StoreAccess) -> Duration {
+    let metadata = paths(access).flat_map(|path| [fs::metadata(path), fs::symlink_metadata(path)]).flatten();
+    let ages = metadata.filter_map(|metadata| {
+        let changed = UNIX_EPOCH + Duration::from_secs(metadata.ctime().try_into().ok()?);
+        changed.elapsed().ok()
+    });
+    ages.min().map_or(Duration::ZERO, |age| TRIAL_TIME.saturating_sub(age))
+}
+
+fn paths(StoreAccess { tls, user, .. }: &StoreAccess) -> impl Iterator<Item = &String> {
+    let password = user.as_ref().map(|user| &user.password_file);
+    [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten().chain(password)
 }
 
 /// Returns the ctime and link count, which change when a file is modified, renamed or replaced, but not when

@@ -73,10 +73,10 @@ fn keeps_lease_through_authentication_changes(binary: &Path, has_jwt: bool) {
     etcd.enable_auth("first");
     keeps_vip("after `auth enable`");
     write_password(&files, "second");
-    keeps_vip("with a password file that is ahead of etcd");
-    lab.wait(TIMEOUT, "the rejection is logged", || node.count_log("rejected the login of user vrrpd") > 0);
     let (status, output) = run_command(&node, &["upgrade"]);
     assert!(status == Some(1) && output.contains("would lose the lease"), "{output}");
+    keeps_vip("with a password file that is ahead of etcd");
+    lab.wait(TIMEOUT, "the rejection is logged", || node.count_log("rejected the login of user vrrpd") > 0);
     let warns = || run_command(&node, &["status"]).1.contains("only with the previous");
     lab.wait(TIMEOUT, "the status has a warning", warns);
     etcd.post("auth/user/changepw", &json!({"name": "vrrpd", "password": "second"}));
