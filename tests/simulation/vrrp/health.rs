@@ -370,6 +370,27 @@ fn a_node_that_cannot_be_fenced_is_a_problem_until_it_is() {
 }
 
 #[test]
+fn a_node_that_failed_to_fence_is_not_critical_once_another_has_taken_over() {
+    let mut lan = started([fenced(0, 200), fenced(1, 150), fenced(2, 100)], 1);
+    lan.fence_agents = AgentBehavior::Fails;
+    lan.crash(0).unwrap();
+    let run_until = |lan: &mut Lan<History>, is_done: &dyn Fn(&Lan<History>) -> bool| {
+        let steps = (0..600).take_while(|_| {
+            lan.run_for(ms(100));
+            !is_done(lan)
+        });
+        assert!(steps.count() < 600);
+    };
+    let priority =
+        |lan: &Lan<History>| lan.hosts()[1].engine().unwrap().view().statuses(0, 1)[0].1.priority.get();
+    run_until(&mut lan, &|lan| priority(lan) == 1);
+    lan.fence_agents = AgentBehavior::Works;
+    run_until(&mut lan, &|lan| lan.holders(address(51)).iter().any(|holder| holder.host == 2));
+    let found = names(&problems(&lan, 1));
+    assert!(!found.is_empty() && found.iter().all(|one| one.starts_with("warning")), "{found:?}");
+}
+
+#[test]
 fn a_service_that_does_not_start_is_a_problem_until_cleanup() {
     let mut lan = pair(SERVICES, "");
     lan.set_agent(0, "app", Task::Start, AgentBehavior::Fails).unwrap();

@@ -9,8 +9,8 @@ use crate::takeover::services::{ServiceState, ServiceStatus, Takeover};
 
 /// The consequence of a service that keeps a MASTER from adding its VIPs.
 const BLOCKS_VIPS: &str = ", so the VIPs are down";
-const REMOVED_REMEDY: &str = "Stop the removed service by hand if it runs. Then run `vrrpd service NAME cleanup` with the \
-    name of the `vrrp_takeover`.";
+const REMOVED_REMEDY: &str = "If a service still runs with its previous settings, stop it by hand. Then run \
+    `vrrpd service NAME cleanup` with the name of the `vrrp_takeover`.";
 
 /// The services of one `vrrp_takeover` block, with their status.
 pub(super) struct ServiceView<'a> {

@@ -28,7 +28,7 @@ pub(crate) fn lease_problems<'a, I: Iterator<Item = &'a Instance>>(
     let is_preempting = members().any(|member| member.election().preempted_master().is_some());
     let has_no_master = session.lease().blocked_by().is_some() && !is_master && !is_preempting;
     let silence = members().map(silence_before_election).min().unwrap_or_default();
-    let mut problems = fencing_problems(entry);
+    let mut problems = fencing_problems(entry, members().any(|member| member.election().follows_a_master()));
     problems.extend(
         etcd_unavailable(now, entry.name(), session, has_no_master)
             .or_else(|| lease_missing(now, entry.name(), session, silence)),
@@ -84,18 +84,20 @@ fn silence_before_election(backup: &Instance) -> Duration {
         * u32::from(backup.settings().down_timer_adverts.saturating_sub(1))
 }
 
-fn fencing_problems(entry: &TakeoverEntry) -> Vec<Problem> {
+/// `has_other_master` is set if another node has taken over, which then does the fencing itself.
+fn fencing_problems(entry: &TakeoverEntry, has_other_master: bool) -> Vec<Problem> {
     let Some(fencing) = entry.fencing() else { return Vec::new() };
     let name = entry.name();
-    let pending = fencing.blocker().map(|FenceProblem { since, node, detail }| {
-        let cause = format!("The services of {name} are waiting for {node}: {detail}");
-        if node == ETCD {
-            Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, *since, cause)
-                .with_severity(Severity::Critical)
-        } else {
-            Problem::new(Code::FencingPending, ObjectKind::Node, node, *since, cause)
-        }
-    });
+    let pending =
+        fencing.blocker().filter(|_| !has_other_master).map(|FenceProblem { since, node, detail }| {
+            let cause = format!("The services of {name} are waiting for {node}: {detail}");
+            if node == ETCD {
+                Problem::new(Code::EtcdUnavailable, ObjectKind::Takeover, name, *since, cause)
+                    .with_severity(Severity::Critical)
+            } else {
+                Problem::new(Code::FencingPending, ObjectKind::Node, node, *since, cause)
+            }
+        });
     let unfenceable = fencing.self_check_problem().map(|FenceProblem { since, node, detail }| {
         let cause = format_args!("Other nodes may be unable to fence {node}: {detail}");
         Problem::new(Code::FencingUnavailable, ObjectKind::Node, node, *since, cause)
