@@ -26,16 +26,35 @@ impl Excerpt {
         let line = readable(truncate(physical.text, physical.byte + MAX_TRAILING_BYTES)).into_owned();
         let start = readable(physical.before()).len();
         let end = start + word_length(line.get(start..).unwrap_or_default());
-        Some(Self { line, span: start..end })
+        let excerpt = Self { line, span: start..end };
+        Some(match secret_start(&excerpt.line) {
+            Some(secret) => excerpt.hidden_from(secret),
+            None => excerpt,
+        })
     }
 
     /// Hides a secret in a quoted configuration line: the offending word and all that follows become `<hidden>`.
-    pub(super) fn redacted(mut self) -> Self {
-        self.line.truncate(self.span.start);
+    pub(super) fn redacted(self) -> Self {
+        let start = self.span.start;
+        self.hidden_from(start)
+    }
+
+    fn hidden_from(mut self, start: usize) -> Self {
+        self.line.truncate(start);
         self.line.push_str("<hidden>");
-        self.span.end = self.line.len();
+        if self.span.end > start || self.span.start >= start {
+            self.span = self.span.start.min(start)..self.line.len();
+        }
         self
     }
+}
+
+/// Returns where the arguments of `auth_pass`, or of a `key` of `auth_hmac`, begin in `line`.
+fn secret_start(line: &str) -> Option<usize> {
+    let key = || line.trim_start_matches(is_blank).strip_prefix("key");
+    let rest = line.split_once("auth_pass").map(|(_, rest)| rest).or_else(key)?;
+    let arguments = rest.strip_prefix(is_blank)?.trim_start_matches(is_blank);
+    (!arguments.is_empty()).then(|| line.len() - arguments.len())
 }
 
 /// Number of bytes that an excerpt keeps after the marked position. A line may be as large as the file, and
@@ -67,6 +86,19 @@ fn word_length(rest: &str) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn passwords_and_keys_are_hidden_wherever_the_problem_is() {
+        for (line, span, expected, marked) in [
+            ("  auth_pass hunter2hunter2", 12..26, "  auth_pass <hidden>", "<hidden>"),
+            ("x { auth_pass\thunter2 }", 0..1, "x { auth_pass\t<hidden>", "x"),
+            (" key 1 hunter2", 7..14, " key <hidden>", "<hidden>"),
+        ] {
+            let excerpt = Excerpt { line: line.to_owned(), span }.hidden_from(secret_start(line).unwrap());
+            assert_eq!((excerpt.line.as_str(), &excerpt.line[excerpt.span.clone()]), (expected, marked));
+        }
+        assert_eq!(["auth_pass ", "key_file /x", "priority 1"].map(secret_start), [None; 3]);
+    }
 
     #[test]
     fn the_span_covers_one_word() {

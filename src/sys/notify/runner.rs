@@ -221,8 +221,9 @@ impl NotifyRunner {
 
     fn record_result(&mut self, Job { call, period, is_repetitive }: &Job, result: &RunResult) {
         let Some(failure) = ScriptFailure::of(&call.command, result.clone()) else { return };
+        let program = failure.program().to_owned();
         if self.failures.record(*period, failure) || !is_repetitive {
-            warn!(instance = &*call.instance, "Notify script {} {result}", call.command.argv.join(" "));
+            warn!(instance = &*call.instance, "Notify script {program} {result}");
         }
     }
 

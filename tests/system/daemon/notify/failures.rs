@@ -50,6 +50,7 @@ fn a_failed_script_is_a_warning_until_the_next_state_change_unless_that_is_turne
     assert_eq!(run_command(&node, &["reload"]).0, Some(0));
     node.host().plug();
     lab.wait(LIMIT, "both failures are logged", || node.count_log(RESULT) == 2);
+    assert_eq!(node.count_log("token"), 0);
     expect_warning(&node, false);
 }
 
