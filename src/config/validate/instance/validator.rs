@@ -267,7 +267,8 @@ impl InstanceValidator<'_, '_> {
             self.context.harmless(
                 position,
                 "nopreempt",
-                "is ignored, because the instance has `state MASTER`; use `state BACKUP`",
+                "is ignored, because the instance has `state MASTER`; remove it, or use `state BACKUP` and checks \
+                 without a weight",
             );
         }
         let delay = self.draft.preempt_delay.as_ref().map(|delay| (delay.value, delay.position));
