@@ -62,7 +62,7 @@ impl<'a> Obstacle<'a> {
         Self::impairment(instance, master)
     }
 
-    /// Returns what would make `instance` a worse master than `master`, whether or not it may take over.
+    /// Returns what `instance` would lack as MASTER compared with `master`, whether or not it may take over.
     pub(super) fn impairment(instance: &'a InstanceReport, master: Option<&InstanceReport>) -> Option<Self> {
         let shared = master.map_or(&[][..], |master| &master.failing);
         let failing = instance.failing.iter();
