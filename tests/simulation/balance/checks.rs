@@ -312,10 +312,22 @@ fn ha_suspend_pauses_checks_while_the_vip_is_absent() {
         harness.passes("10.1.0.1:80");
         harness.run(60);
         assert_eq!((harness.started_probes.len(), is_in_pool(&harness)), (probes, false));
-        held(&mut harness, address, true);
-        harness.run(1);
-        assert!(is_in_pool(&harness), "a server that was down is checked without a warmup");
     }
+}
+
+#[test]
+fn a_server_that_recovered_while_its_check_was_suspended_returns_at_once() {
+    let mut harness = Harness::new(&server("ha_suspend", "HTTP_GET {\nurl {\npath /\n}\n}"));
+    let held = |is_held| Event::AddressHeld("10.0.0.1".parse().unwrap(), is_held);
+    harness.fails("10.1.0.1:80/");
+    harness.handle(held(true));
+    harness.run(60);
+    harness.handle(held(false));
+    assert!(!is_in_pool(&harness));
+    harness.results.clear();
+    harness.handle(held(true));
+    harness.run(1);
+    assert!(is_in_pool(&harness));
 }
 
 #[test]

@@ -187,6 +187,9 @@ impl Check {
     /// Suspends the health check. Returns whether a probe was in progress and must be cancelled.
     pub(super) fn suspend(&mut self) -> bool {
         self.next = None;
+        // A round in progress is outdated when the check resumes, and finishing it would delay a recovery.
+        self.step = 0;
+        self.failures = 0;
         self.since.take().is_some()
     }
 
