@@ -17,6 +17,7 @@ const MAX_TEXT_LEN: usize = 200;
 const MAX_FAILURES: usize = 64;
 /// Precedes the name of a virtual server in [`InstanceReport::failing`].
 const LOST_QUORUM_PREFIX: &str = "virtual server ";
+const BROKEN_TABLE_PREFIX: &str = "IPVS service ";
 
 /// What a node tells the other nodes about itself. It has no password, password digest or command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -139,6 +140,15 @@ impl InstanceReport {
     /// Returns the entry in `failing` for a virtual server without quorum.
     pub(crate) fn lost_quorum(server: &str) -> String {
         format!("{LOST_QUORUM_PREFIX}{server}")
+    }
+
+    /// Returns the entry in `failing` for a virtual server that the kernel's table cannot serve.
+    pub(crate) fn broken_table(server: &str) -> String {
+        format!("{BROKEN_TABLE_PREFIX}{server}")
+    }
+
+    pub(super) fn has_broken_table(&self) -> bool {
+        self.failing.iter().any(|failure| failure.starts_with(BROKEN_TABLE_PREFIX))
     }
 
     /// Whether anything is failing besides real servers, which all nodes share.

@@ -710,3 +710,11 @@ fn a_backup_ignores_the_masters_report_of_a_split_brain_with_itself() {
     master.instances[0].second_holder = Some("192.0.2.1".to_owned());
     assert_eq!(findings(&views([Some(report(1, &block(WEB, ""), "backup +from2")), Some(master)])), [""; 0]);
 }
+
+#[test]
+fn the_remedy_for_a_changed_ipvs_table_is_a_reload() {
+    let mut master = report(1, &block(WEB, ""), "master +lasting");
+    master.instances[0].failing.push(InstanceReport::broken_table("192.0.2.100:80/tcp"));
+    let vip = local_verdicts(&views([Some(master)])[0]).remove(0);
+    assert!(vip.remedy.unwrap().contains("`vrrpd reload`"));
+}

@@ -115,7 +115,14 @@ impl<'a> VerdictBuilder<'a> {
 
     fn check_master(&mut self, (node, master): Member<'_>) {
         let label = self.cluster.label(node);
-        let remedy = || format!("Repair what `vrrpd status` reports on {label}.");
+        let remedy = || {
+            let restore = if master.has_broken_table() {
+                " `vrrpd reload` there undoes changes by `ipvsadm`."
+            } else {
+                ""
+            };
+            format!("Repair what `vrrpd status` reports on {label}.{restore}")
+        };
         if master.is(State::Master) && !master.holds_vip {
             let text = format!("is MASTER on {label}, but a VIP or route is missing there");
             self.add(

@@ -64,8 +64,11 @@ pub(crate) fn node_report<'a>(
     }
     let mut unusable: HashMap<Option<String>, Vec<(String, Unusable)>> = HashMap::new();
     for (name, reason) in cache.virtual_servers.unusable() {
-        let failure =
-            if reason == Unusable::NoQuorum { InstanceReport::lost_quorum(name) } else { ipvs_failure(name) };
+        let failure = if reason == Unusable::NoQuorum {
+            InstanceReport::lost_quorum(name)
+        } else {
+            InstanceReport::broken_table(name)
+        };
         unusable.entry(server_vip(name)).or_default().push((failure, reason));
     }
     // In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
@@ -165,7 +168,7 @@ pub(super) fn server_failure(problem: &Problem) -> Option<String> {
             if problem.object().kind == ObjectKind::VirtualServer
                 && problem.severity() == Severity::Critical =>
         {
-            Some(ipvs_failure(&problem.object().name))
+            Some(InstanceReport::broken_table(&problem.object().name))
         }
         // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
         Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
@@ -178,10 +181,6 @@ pub(super) fn server_failure(problem: &Problem) -> Option<String> {
 /// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
 pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<String>> {
     problem.affects().iter().map(|name| server_vip(name))
-}
-
-fn ipvs_failure(server: &str) -> String {
-    format!("IPVS service {server}")
 }
 
 fn server_vip(name: &str) -> Option<String> {

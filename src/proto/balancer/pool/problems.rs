@@ -19,6 +19,7 @@ use crate::notify::ScriptFailure;
 
 /// How long a real server with `alpha` may wait for its first health check before it counts as down.
 const FIRST_CHECK_GRACE: Duration = Duration::from_secs(10);
+const RESTORE_TABLE: &str = "Run `vrrpd reload`. To take a real server out of service, use `vrrpd server`.";
 
 impl Pool {
     /// Returns the addresses of the real and sorry servers that use NAT.
@@ -155,7 +156,9 @@ impl ProblemView<'_> {
         };
         let name = real.title();
         let cause = format!("Real server {name} is {condition}");
-        Some(Problem::new(code, ObjectKind::RealServer, name, since, cause))
+        let problem = Problem::new(code, ObjectKind::RealServer, name, since, cause);
+        let is_removed = code == Code::RealServerDown && real.state() != ServerState::Down;
+        Some(if is_removed { problem.with_remedy(RESTORE_TABLE) } else { problem })
     }
 
     /// Whether a server that has been down `since` that time may still wait for its first health check.
