@@ -40,10 +40,13 @@ impl Excerpt {
     }
 
     fn hidden_from(mut self, start: usize) -> Self {
+        // The marked word keeps its column.
+        let before_mark = self.line.get(start..self.span.start).map_or(0, |text| text.chars().count());
         self.line.truncate(start);
+        self.line.push_str(&"*".repeat(before_mark));
         self.line.push_str("<hidden>");
         if self.span.end > start || self.span.start >= start {
-            self.span = self.span.start.min(start)..self.line.len();
+            self.span = self.span.start.min(start) + before_mark..self.line.len();
         }
         self
     }
@@ -92,7 +95,7 @@ mod tests {
         for (line, span, expected, marked) in [
             ("  auth_pass hunter2hunter2", 12..26, "  auth_pass <hidden>", "<hidden>"),
             ("x { auth_pass\thunter2 }", 0..1, "x { auth_pass\t<hidden>", "x"),
-            (" key 1 hunter2", 7..14, " key <hidden>", "<hidden>"),
+            (" key 1 hunter2", 7..14, " key **<hidden>", "<hidden>"),
         ] {
             let excerpt = Excerpt { line: line.to_owned(), span }.hidden_from(secret_start(line).unwrap());
             assert_eq!((excerpt.line.as_str(), &excerpt.line[excerpt.span.clone()]), (expected, marked));
