@@ -33,8 +33,9 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             |instance: &&VrrpInstance| instance.track_scripts.iter().any(|one| one.name == script.name);
         let instances = model.instances.iter().map(|instance| &**instance).filter(uses_it);
         let Some(takeover) = instances.map(failover_time).min() else {
-            // A file without instances may be a fragment.
-            if !model.instances.is_empty() {
+            // A file without instances may be a fragment, and an ignored `track_script` entry has its own error.
+            let is_ignored = model.omitted_scripts.iter().any(|omitted| omitted.name == script.name);
+            if !model.instances.is_empty() && !is_ignored {
                 let text = "no instance tracks this script, so it never runs and cannot cause a failover; add it \
                      to a `track_script` block";
                 add("untracked-check", "vrrp_script", text.to_owned());

@@ -317,6 +317,17 @@ fn model(text: &str) -> Model {
 }
 
 #[test]
+fn a_script_whose_track_script_entry_is_ignored_is_not_reported_as_untracked() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("keepalived.conf");
+    let owner = instance("a", 1, &format!("priority 255\n track_script {{\n chk weight 2\n }}\n {VIP}"));
+    fs::write(&file, format!("{CHECK}{owner}")).unwrap();
+    let reading = read(&Request::offline(&file));
+    assert_eq!(Vec::from_iter(reading.problems.iter().map(|problem| problem.code)), ["adjusted"]);
+    assert_eq!(lint(&reading.model.unwrap()), []);
+}
+
+#[test]
 fn nodes_that_do_not_fit_are_named_with_what_differs() {
     let ungrouped = "vrrp_instance a {\n interface eth0\n virtual_router_id 1\n version 2\n priority 150\n advert_int 1\n \
                  authentication {\n auth_type PASS\n auth_pass one\n }\n unicast_src_ip 10.0.0.1\n \
