@@ -50,6 +50,7 @@ fn upgrade_and_roll_back(configuration: &str, failure: &str, is_serving: impl Fn
         configuration.matches("false").count(),
         "{report}"
     );
+    assert!(!report.contains("does not answer on this node"), "{report}");
     assert!(node.stop(LIMIT).success());
     node.restart_as(&node.directory().join("vrrpd"));
     wait_for_status(failure);
