@@ -1,9 +1,9 @@
 //! Builds the report that this node gives to the other nodes.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
-use chrono::{TimeDelta, Utc};
+use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
@@ -15,13 +15,95 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::monitors;
-use super::servers::Unusable;
-use crate::api::{SCHEMA, Timestamp, service_state_name, split_server_name, state_name};
+use super::server_failures::ServerFailures;
+use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
 
 /// How long a check may fail on a master before that counts as an outage. Operators move VIPs by making a weighted check
 /// fail, and a backup needs a master down interval to preempt.
 const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
+
+/// What is failing on this node, by the name of the instance that it affects.
+#[derive(Default)]
+struct Failures<'a> {
+    failing: HashMap<&'a str, Vec<String>>,
+    /// In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
+    failed_checks: HashMap<&'a str, Vec<String>>,
+    lacks_vips: HashSet<&'a str>,
+    cannot_fence: HashSet<&'a str>,
+    lacks_lease: HashSet<&'a str>,
+    /// The instances with a check or tracked process that has failed for [`FAILOVER_GRACE`].
+    service_down: HashSet<&'a str>,
+    /// The names of the services that failed at least [`FAILOVER_GRACE`] ago.
+    failed_services: HashSet<&'a str>,
+}
+
+impl<'a> Failures<'a> {
+    fn new(cache: &'a StateCache, now: DateTime<Utc>) -> Self {
+        let mut found = Self::default();
+        for problem in cache.problems() {
+            let instances = problem.affects().iter().map(String::as_str);
+            if let Some(failure) = failure(problem) {
+                for name in instances.clone() {
+                    found.failing.entry(name).or_default().push(failure.clone());
+                }
+            }
+            let has_lasted = || now - cache.clock().at(problem.since()).0 >= FAILOVER_GRACE;
+            match problem.code() {
+                Code::VipMissing if problem.severity() == Severity::Critical => {
+                    found.lacks_vips.extend(instances)
+                }
+                Code::FencingUnavailable if problem.object().kind == ObjectKind::Node => {
+                    found.cannot_fence.extend(instances);
+                }
+                Code::LeaseMissing => found.lacks_lease.extend(instances),
+                Code::CheckFailed | Code::TrackProcessFailed if has_lasted() => {
+                    found.service_down.extend(instances)
+                }
+                Code::ServiceFailed if has_lasted() => {
+                    found.failed_services.insert(&problem.object().name);
+                }
+                _ => {}
+            }
+        }
+        for script in
+            cache.global().scripts.iter().filter(|one| one.is_effective && one.passes == Some(false))
+        {
+            for name in &script.instances {
+                found.failed_checks.entry(name).or_default().push(format!("check {}", script.name));
+            }
+        }
+        found
+    }
+
+    /// Names what impairs the instance `name`, apart from its virtual servers.
+    fn names(&self, name: &str, status: &InstanceStatus) -> Vec<String> {
+        let mut failing = self.failing.get(name).cloned().unwrap_or_default();
+        if is_in_maintenance(status) && status.state == State::Backup {
+            failing.extend(self.failed_checks.get(name).into_iter().flatten().cloned());
+        }
+        failing.dedup();
+        if failing.is_empty() {
+            failing.extend(status.faults.iter().map(ToString::to_string));
+        }
+        // No standby takes over from a crashed master that it cannot fence.
+        if status.state == State::Master && self.cannot_fence.contains(name) {
+            failing.push("the fence device".to_owned());
+        }
+        if self.lacks_lease.contains(name) && status.adverts == Adverts::Absent {
+            failing.push("the reception of adverts".to_owned());
+        }
+        failing
+    }
+
+    fn is_service_down(&self, name: &str, services: &[ServiceReport]) -> bool {
+        // The problem outlasts the recovery of a service for as long as it lowers the priority.
+        let is_down = |one: &ServiceReport| {
+            !one.is(ServiceState::Running) && self.failed_services.contains(one.name.as_str())
+        };
+        self.service_down.contains(name) || services.iter().any(is_down)
+    }
+}
 
 /// Returns this node's report on `instances`. The cached status and health problems must be up to date.
 pub(crate) fn node_report<'a>(
@@ -29,103 +111,21 @@ pub(crate) fn node_report<'a>(
     instances: impl Iterator<Item = (&'a InstanceDescription, &'a InstanceStatus)>,
     settings: NodeSettings,
 ) -> NodeReport {
-    let mut failing: HashMap<&str, Vec<String>> = HashMap::new();
-    let (mut incomplete, mut service_down, now) = (HashSet::new(), HashSet::new(), Utc::now());
-    let mut server_failures: HashMap<String, Vec<String>> = HashMap::new();
-    // The name of a firewall mark or group has no address, so its failures may concern any instance.
-    let mut of_any_vip: BTreeSet<String> = BTreeSet::new();
-    let mut failed_services = Vec::new();
-    let (mut unfenceable, mut lease_missing) = (HashSet::new(), HashSet::new());
-    for problem in cache.problems() {
-        let instances = problem.affects().iter().map(String::as_str);
-        if problem.code() == Code::VipMissing && problem.severity() == Severity::Critical {
-            incomplete.extend(instances);
-        } else if problem.code() == Code::FencingUnavailable && problem.object().kind == ObjectKind::Node {
-            unfenceable.extend(instances);
-        } else if problem.code() == Code::LeaseMissing {
-            lease_missing.extend(instances);
-        } else if let Some(failure) = server_failure(problem) {
-            for vip in server_vips(problem).flatten() {
-                server_failures.entry(vip).or_default().push(failure.clone());
-            }
-            if problem.affects().iter().any(|name| name.starts_with("fwmark:") || name.starts_with("group:"))
-            {
-                of_any_vip.insert(failure);
-            }
-        } else if let Some(failure) = failure(problem) {
-            match problem.code() {
-                _ if now - cache.clock().at(problem.since()).0 < FAILOVER_GRACE => {}
-                Code::CheckFailed | Code::TrackProcessFailed => service_down.extend(instances.clone()),
-                Code::ServiceFailed => failed_services.push(&problem.object().name),
-                _ => {}
-            }
-            instances.for_each(|name| failing.entry(name).or_default().push(failure.clone()));
-        }
-    }
-    let mut unusable: HashMap<Option<String>, Vec<(String, Unusable)>> = HashMap::new();
-    for (name, reason) in cache.virtual_servers.unusable() {
-        let failure = if reason == Unusable::NoQuorum {
-            InstanceReport::lost_quorum(name)
-        } else {
-            InstanceReport::broken_table(name)
-        };
-        unusable.entry(server_vip(name)).or_default().push((failure, reason));
-    }
-    // In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
-    let mut failed_checks: HashMap<&str, Vec<String>> = HashMap::new();
-    for script in cache.global().scripts.iter().filter(|one| one.is_effective && one.passes == Some(false)) {
-        for name in &script.instances {
-            failed_checks.entry(name).or_default().push(format!("check {}", script.name));
-        }
-    }
+    let now = Utc::now();
+    let (failures, server_failures) = (Failures::new(cache, now), ServerFailures::new(cache));
     let instances = instances.map(|(described, status)| {
         let name = described.name.as_str();
-        let maintenance =
-            status.admin_override.as_ref().is_some_and(|one| one.state == AdminState::Maintenance);
-        let mut failing = failing.remove(name).unwrap_or_default();
-        if maintenance && status.state == State::Backup {
-            failing.extend(failed_checks.remove(name).unwrap_or_default());
-        }
-        failing.dedup();
-        if failing.is_empty() {
-            failing.extend(status.faults.iter().map(ToString::to_string));
-        }
         let (is_master, master) = (status.state == State::Master, other_master(status));
-        // No standby takes over from a crashed master that it cannot fence.
-        if is_master && unfenceable.contains(name) {
-            failing.push("the fence device".to_owned());
-        }
-        if lease_missing.contains(name) && status.adverts == Adverts::Absent {
-            failing.push("the reception of adverts".to_owned());
-        }
-        // All are listed, because a failure that the master shares does not count against a backup.
-        let mut of_servers: BTreeSet<&String> =
-            described.vips().filter_map(|vip| server_failures.get(vip)).flatten().collect();
-        let mut has_failed_server = !of_servers.is_empty();
-        for vip in
-            described.vips().map(|vip| Some(vip.to_owned())).chain([None]).filter(|_| !unusable.is_empty())
-        {
-            for (failure, reason) in unusable.get(&vip).into_iter().flatten() {
-                // A master may wait for its first checks (`alpha`), but a backup could not replace one meanwhile.
-                if status.state == State::Backup || (is_master && *reason != Unusable::NoQuorum) {
-                    of_servers.insert(failure);
-                    has_failed_server |= vip.is_some() && *reason == Unusable::Emptied;
-                }
-            }
-        }
-        failing.extend(of_servers.iter().copied().cloned());
-        failing.extend(of_any_vip.iter().filter(|failure| !of_servers.contains(failure)).cloned());
+        let mut failing = failures.names(name, status);
+        failing.extend(server_failures.names(described.vips(), status.state));
         let services: Vec<_> = services(status).collect();
-        // The problem outlasts the recovery of a service for as long as it lowers the priority.
-        let is_down =
-            |one: &ServiceReport| !one.is(ServiceState::Running) && failed_services.contains(&&one.name);
         InstanceReport {
             name: name.to_owned(),
             state: state_name(status.state).to_owned(),
             since: cache.entered(name, status).0,
             priority: status.priority.get(),
-            holds_vip: is_master && !status.lacks_vip && !incomplete.contains(name),
-            maintenance,
+            holds_vip: is_master && !status.lacks_vip && !failures.lacks_vips.contains(name),
+            maintenance: is_in_maintenance(status),
             abstains: status.takeover.as_ref().is_some_and(|takeover| takeover.abstains),
             adverts_blocked: status
                 .conflicts
@@ -137,9 +137,8 @@ pub(crate) fn node_report<'a>(
             rejects_master: !is_master && master.is_some() && !matches!(status.adverts, Adverts::From(..)),
             no_master: !is_master && shows_no_master(status),
             second_holder: other_holders(status).next().filter(|_| is_master).map(Conflict::peer),
-            service_down: service_down.contains(name)
-                || (is_master && has_failed_server)
-                || services.iter().any(is_down),
+            service_down: failures.is_service_down(name, &services)
+                || (is_master && server_failures.is_outage(described.vips())),
             failing,
             waits_for: waits_for(status),
             services,
@@ -160,31 +159,8 @@ pub(crate) fn node_report<'a>(
     report.escaped()
 }
 
-/// Names what is failing, if the problem can keep a virtual server from balancing.
-pub(super) fn server_failure(problem: &Problem) -> Option<String> {
-    match problem.code() {
-        Code::QuorumLost => Some(InstanceReport::lost_quorum(&problem.object().name)),
-        Code::IpvsRejected
-            if problem.object().kind == ObjectKind::VirtualServer
-                && problem.severity() == Severity::Critical =>
-        {
-            Some(InstanceReport::broken_table(&problem.object().name))
-        }
-        // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
-        Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
-            Some("IP forwarding".to_owned())
-        }
-        _ => None,
-    }
-}
-
-/// Returns the VIP of each virtual server that `problem` affects; `None` for a firewall mark, a group or an instance.
-pub(super) fn server_vips(problem: &Problem) -> impl Iterator<Item = Option<String>> {
-    problem.affects().iter().map(|name| server_vip(name))
-}
-
-fn server_vip(name: &str) -> Option<String> {
-    split_server_name(name).map(|(address, _)| address.ip().to_string())
+fn is_in_maintenance(status: &InstanceStatus) -> bool {
+    status.admin_override.as_ref().is_some_and(|one| one.state == AdminState::Maintenance)
 }
 
 /// Whether adverts are absent, and nothing suggests that there is a master nevertheless.

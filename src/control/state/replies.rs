@@ -14,7 +14,8 @@ use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::history::MAX_CHANGES;
 use super::monitors;
-use super::node_report::{node_report, server_failure, server_vips};
+use super::node_report::node_report;
+use super::server_failures::{server_failure, server_vips};
 use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
     Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
