@@ -6,7 +6,7 @@ use vrrpd_model::cluster::{InstanceSettings, ServerSettings};
 use vrrpd_proto::vrrp::State;
 
 use super::assessment::LatentSplits;
-use super::cluster::Cluster;
+use super::cluster::{Cluster, Member};
 use super::report::InstanceReport;
 use super::router::{Obstacle, VirtualRouter, shorten};
 use super::view::NodeView;
@@ -98,35 +98,51 @@ impl<'a> Succession<'a> {
             let rejected =
                 || others.find(|one| own.rejects_master && own.master == Some(self.cluster.source(*one)));
             let (node, master) = router.masters().find(|(node, _)| *node != self.local).or_else(rejected)?;
-            let is_cut_off = own.no_master || own.rejects_master || own.is_listening();
-            if own.maintenance && is_cut_off && !accepts_master {
-                let verb = if own.rejects_master { "rejects" } else { "does not receive" };
-                let master = self.cluster.label(node);
-                return Some(Forecast::Refused {
-                    reason: format!(
-                        "{master} is MASTER, but this node {verb} its adverts and would become MASTER too"
-                    ),
-                    remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
-                });
-            }
-            // A preempted master gives up its whole sync group.
-            let group = foreign.first().and_then(|_| self.cluster.sync_group((node, master)));
-            let mut siblings = foreign.iter().filter(|other| {
-                other.instances[node].zip(group).is_some_and(|(one, group)| group.members.contains(&one.name))
-            });
-            let obstacle = self
-                .check_move(router, node, self.local)
-                .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))
-                .or_else(|| {
-                    let impairment = Obstacle::impairment(own, Some(master))
-                        .filter(|_| own.is(State::Backup) && !own.abstains);
-                    Some(impairment?.describe(self.cluster.label(self.local)))
-                })?;
-            let remedy = "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
-            (own.priority > master.priority && self.preempts(routers, self.local))
-                .then(|| self.refuse_move(self.local, &obstacle, remedy))
+            let second_master = self.refuse_second_master(own, node).filter(|_| !accepts_master);
+            second_master.or_else(|| {
+                let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
+                let remedy =
+                    "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
+                (own.priority > master.priority && self.preempts(routers, self.local))
+                    .then(|| self.refuse_move(self.local, &obstacle, remedy))
+            })
         });
         refusal.unwrap_or(Forecast::Unknown)
+    }
+
+    /// Refuses to end the maintenance of `own` if it does not accept the adverts of the node `master`.
+    fn refuse_second_master(&self, own: &InstanceReport, master: usize) -> Option<Forecast> {
+        let is_cut_off = own.no_master || own.rejects_master || own.is_listening();
+        let verb = if own.rejects_master { "rejects" } else { "does not receive" };
+        let master = self.cluster.label(master);
+        (own.maintenance && is_cut_off).then(|| Forecast::Refused {
+            reason: format!(
+                "{master} is MASTER, but this node {verb} its adverts and would become MASTER too"
+            ),
+            remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+        })
+    }
+
+    /// Describes why clients would be interrupted if `own` preempted `master`.
+    fn preemption_obstacle(
+        &self,
+        router: &VirtualRouter<'_>,
+        foreign: &Routers<'_>,
+        own: &InstanceReport,
+        (node, master): Member<'_>,
+    ) -> Option<String> {
+        // A preempted master gives up its whole sync group.
+        let group = foreign.first().and_then(|_| self.cluster.sync_group((node, master)));
+        let mut siblings = foreign.iter().filter(|other| {
+            other.instances[node].zip(group).is_some_and(|(one, group)| group.members.contains(&one.name))
+        });
+        self.check_move(router, node, self.local)
+            .or_else(|| siblings.find_map(|other| self.check_move(other, node, self.local)))
+            .or_else(|| {
+                let impairment = Obstacle::impairment(own, Some(master))
+                    .filter(|_| own.is(State::Backup) && !own.abstains);
+                Some(impairment?.describe(self.cluster.label(self.local)))
+            })
     }
 
     /// Describes how the configurations of the nodes `from` and `to`, one of which is this node, differ so that moving
