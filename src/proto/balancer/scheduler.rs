@@ -176,9 +176,7 @@ impl Scheduler {
     fn recheck_failed(&mut self, now: Instant, pool: &mut Pool) {
         let checks = pool.reals.iter_mut().flat_map(|real| &mut real.checks);
         for check in checks.filter(|check| !check.is_up && check.next.is_some()) {
-            self.unschedule(check);
-            check.next = Some(now);
-            self.due.insert((now, check.id));
+            self.schedule(check, now);
         }
     }
 
@@ -192,10 +190,16 @@ impl Scheduler {
                 let fraction = (f64::from(self.activations) * GOLDEN_RATIO).fract();
                 let at = from + check.plan.timing.warmup.mul_f64(fraction);
                 self.activations = self.activations.wrapping_add(1);
-                check.next = Some(at);
-                self.due.insert((at, check.id));
+                self.schedule(check, at);
             }
         }
+    }
+
+    /// Makes the next probe of `check` due at `at`, instead of any time for which it was scheduled.
+    fn schedule(&mut self, check: &mut Check, at: Instant) {
+        self.unschedule(check);
+        check.next = Some(at);
+        self.due.insert((at, check.id));
     }
 
     fn unschedule(&mut self, check: &Check) {
