@@ -6,7 +6,7 @@ use std::fs;
 use vrrpd_model::cluster::{Comparison, Node, NodeSettings};
 
 use super::*;
-use crate::{ProblemKind, Request, read};
+use crate::{ProblemKind, Reading, Request, read};
 
 /// Returns the codes of the lints that a configuration triggers.
 fn codes(text: &str) -> Vec<&'static str> {
@@ -307,22 +307,23 @@ const CLUSTERS: &[(&str, &str, &str)] = &[
     ("version-differs", "version 2", "version 3"),
 ];
 
-fn model(text: &str) -> Model {
+fn read_text(text: &str) -> Reading {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keepalived.conf");
     fs::write(&file, text).unwrap();
-    let reading = read(&Request::offline(&file));
+    read(&Request::offline(&file))
+}
+
+fn model(text: &str) -> Model {
+    let reading = read_text(text);
     assert_eq!(reading.problems, [], "{text}");
     reading.model.unwrap()
 }
 
 #[test]
 fn a_script_whose_track_script_entry_is_ignored_is_not_reported_as_untracked() {
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("keepalived.conf");
     let owner = instance("a", 1, &format!("priority 255\n track_script {{\n chk weight 2\n }}\n {VIP}"));
-    fs::write(&file, format!("{CHECK}{owner}")).unwrap();
-    let reading = read(&Request::offline(&file));
+    let reading = read_text(&format!("{CHECK}{owner}"));
     assert_eq!(Vec::from_iter(reading.problems.iter().map(|problem| problem.code)), ["adjusted"]);
     assert_eq!(lint(&reading.model.unwrap()), []);
 }

@@ -22,5 +22,6 @@ pub(crate) mod routing_table;
 pub(crate) mod script;
 pub(crate) mod seccomp;
 pub(crate) mod stall;
+pub(crate) mod strace;
 pub(crate) mod tap;
 pub(crate) mod wire;

@@ -12,8 +12,8 @@ use vrrpd_test_support::sandbox;
 use crate::harness::cli::run_command;
 use crate::harness::cluster::{ADDRESS, Cluster, ETCD_NODES, configuration};
 use crate::harness::node::Node;
-use crate::harness::notifier::Lines;
 use crate::harness::script::executable;
+use crate::harness::strace::Strace;
 
 const LIMIT: Duration = Duration::from_secs(30);
 
@@ -219,22 +219,17 @@ mod exclusive {
         let cluster = Cluster::new();
         let node = &cluster.nodes[0];
         // The VRRP process pauses after each netlink request, so that the VIP is back before it verifies the removal.
-        let mut strace = Command::new("strace");
-        strace.args(["-e", "trace=sendto", "-e", "inject=sendto:delay_exit=100ms"]);
-        strace.args(["-p", &node.worker().unwrap().to_string()]).stderr(Stdio::piped());
-        let mut strace = strace.spawn().expect("strace is installed");
-        let trace = Lines::default();
-        trace.follow(strace.stderr.take().unwrap(), &cluster.lab.notifier);
+        let strace = Strace::delay(node, "sendto", "delay_exit=100ms", &cluster.lab.notifier);
         let start = || {
             let mut add = Command::new("sh");
             add.arg("-c").arg(format!("yes address add {ADDRESS} dev eth0 | ip -force -batch -"));
             add.process_group(0).stdout(Stdio::null()).stderr(Stdio::null()).spawn()
         };
         let mut adder = node.host().namespace().inside(start).unwrap();
-        cluster.lab.wait(LIMIT, "strace delays the requests", || trace.text().contains("DELAYED"));
+        cluster.lab.wait(LIMIT, "strace delays the requests", || strace.has_delayed());
         let started_at = Instant::now();
         node.signal(Signal::SIGTERM);
-        strace.wait().unwrap();
+        strace.wait();
         killpg(Pid::from_raw(adder.id().cast_signed()), Signal::SIGKILL).unwrap();
         adder.wait().unwrap();
         node.wait_for_log("a VIP could not be removed");
