@@ -118,7 +118,7 @@ class Guest:
 
         host(f"ip tuntap add tap{number} mode tap vnet_hdr && ip link set tap{number} master lan up")
         self.arguments = [
-            "mem=512M", f"uml_dir={self.directory}", "umid=uml", "rootfstype=hostfs", "rootflags=/", "ro", "loglevel=3",
+            "mem=512M", "umid=uml", "rootfstype=hostfs", "rootflags=/", "ro", "loglevel=3",
             f"init={init}", "con=null", "con0=null,fd:1", "systemd.show_status=no",
             # Without `gro`, the guest truncates the large TCP segments that other guests send.
             f"vec0:transport=tap,ifname=tap{number},gro=1,mac=02:00:00:00:00:{number:02x}",
@@ -142,7 +142,8 @@ class Guest:
         shutil.rmtree(self.directory / "uml", ignore_errors=True)
         # A guest is many host processes. In a PID namespace they all end with the first one.
         command = ["flock", "--no-fork", self.directory / "power", "taskset", "--cpu-list", str(self.cpu),
-                   "unshare", "--pid", "--fork", "--kill-child", "sh", "-c", 'linux.uml "$@"; exit', "sh", *self.arguments]
+                   "unshare", "--pid", "--fork", "--kill-child", "sh", "-c", '"$@"; exit', "sh",
+                   REPOSITORY / "tests/guest/uml_kernel.sh", self.directory, *self.arguments]
         with open(self.directory / "console.log", "a") as console:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=console, stderr=console)
         (self.directory / "pid").write_text(str(self.process.pid))

@@ -51,7 +51,7 @@ busybox poweroff -f
 INIT
 chmod +x "$work/init" "$work/modprobe"
 
-timeout --kill-after 5 "${GUEST_LIMIT:-600}" unshare -n linux.uml mem=1024M uml_dir="$work" \
+timeout --kill-after 5 "${GUEST_LIMIT:-600}" unshare -n "$(dirname "$0")/uml_kernel.sh" "$work" mem=1024M \
     rootfstype=hostfs rootflags=/ ro init="$work/init" con=null con0=null,fd:1 quiet \
     < /dev/null > "$work/console" 2>&1 || true
 
