@@ -52,6 +52,20 @@ pub(super) fn probes_after_yielding(
     vips.filter_map(|vip| probe(vip, interfaces, index))
 }
 
+/// Returns the probe for `vip` that an instance sends when it has taken over from a master that lists other VIPs.
+///
+/// keepalived 2.2 rejects such adverts, and postpones its own for each one. It then keeps its VIPs without sending anything.
+pub(super) fn probe_after_taking_over(
+    instance: &Instance,
+    vip: IpAddr,
+    interfaces: &Interfaces,
+    index: &Index,
+) -> Option<AddressProbe> {
+    let vip = instance.vips().defended().iter().find(|one| one.address == vip)?;
+    // A reply from a virtual MAC address would make the switches move that address.
+    probe(vip, interfaces, index).filter(|_| vmac_parent(vip, interfaces).is_none())
+}
+
 fn evidence(
     vip: &Announcement,
     interface: IfIndex,

@@ -16,7 +16,7 @@ use super::context::Context;
 use super::log_limiter::PacketMessage;
 use super::notifier::notice;
 use super::reason::Reason;
-use super::sighting::{Evidence, Sighting};
+use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::state::{Peer, State};
 use crate::packet::vrrp::{peek, stated_interval};
 use crate::packet::{Claim, Datagram, DecodeError, Freshness, HeaderError};
@@ -25,12 +25,29 @@ use crate::packet::{Claim, Datagram, DecodeError, Freshness, HeaderError};
 #[derive(Debug, Default)]
 pub(super) struct ConflictMonitor {
     conflicts: Conflicts,
+    /// One of the instance's VIPs from the latest advert that had a different list.
+    shared_vip: Option<IpAddr>,
 }
 
 impl ConflictMonitor {
     #[inline]
     pub(super) fn conflicts(&self) -> &Conflicts {
         &self.conflicts
+    }
+
+    pub(super) fn shared_vip(&self) -> Option<IpAddr> {
+        self.shared_vip
+    }
+
+    /// Starts probing for a VIP before any host has claimed it. The first reply replaces the MAC address of the suspicion.
+    pub(super) fn start_probing(&mut self, now: Instant, probe: AddressProbe, settings: &VrrpInstance) {
+        let what = Conflict::Claimed(probe.target, probe.mac, Claimant::Host);
+        self.conflicts.start_probing(
+            now,
+            what,
+            Timing::of_claims(settings.advert_interval.duration()),
+            probe,
+        );
     }
 
     /// Ends the conflicts that have expired, and sends a duplicate address probe if one is due.
@@ -188,8 +205,10 @@ impl ConflictMonitor {
         interval: AdvertInterval,
         cx: &mut Context<'_>,
     ) {
-        let is_peer = shares_a_vip(cx.settings(), datagram);
-        let difference = if is_peer { Difference::SomeAddresses } else { Difference::Addresses };
+        let is_own = |theirs: &IpAddr| own_addresses(cx.settings()).any(|own| own == *theirs);
+        self.shared_vip = peek(datagram).and_then(|(_, listing)| listing.iter().find(is_own));
+        let difference =
+            if self.shared_vip.is_some() { Difference::SomeAddresses } else { Difference::Addresses };
         self.record_advert(Conflict::Disagreement(datagram.source, difference), interval.duration(), cx);
     }
 

@@ -1,5 +1,6 @@
 //! One `vrrp_instance`: connects its [`Election`] to the parts that handle adverts, VIPs, conflicts and notifications.
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -25,7 +26,7 @@ use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::notifier::{Notifier, notice};
 use super::reason::Reason;
 use super::resources::HeldResources;
-use super::sighting::Sighting;
+use super::sighting::{AddressProbe, Sighting};
 use super::state::{AdminState, Peer, ResumeState, State};
 use super::switchover_role::SwitchoverRole;
 use super::timing::min_peer_timeout;
@@ -118,6 +119,16 @@ impl Instance {
     /// Whether a recent advert has listed other VIPs than the instance has.
     pub fn has_seen_other_vips(&self, now: Instant) -> bool {
         self.monitor.conflicts().suspects(now, |what| !what.shows_holder())
+    }
+
+    /// Returns one of the instance's VIPs that a recent advert has listed together with other VIPs than the instance has.
+    pub fn vip_in_other_list(&self, now: Instant) -> Option<IpAddr> {
+        self.monitor.shared_vip().filter(|_| self.has_seen_other_vips(now))
+    }
+
+    /// Probes for a VIP that another host may still have, for as long as that host answers.
+    pub fn start_probing(&mut self, now: Instant, probe: AddressProbe) {
+        self.monitor.start_probing(now, probe, self.election.settings());
     }
 
     /// Returns whether another router is advertising as MASTER.

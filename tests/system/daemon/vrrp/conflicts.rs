@@ -56,3 +56,22 @@ fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
         });
     });
 }
+
+/// keepalived 2.2 sends nothing while it rejects adverts. Later versions accept a longer list of VIPs, and yield.
+#[test]
+fn a_keepalived_that_stays_master_after_a_takeover_with_more_vips_is_reported() {
+    let configuration = |priority, vips| {
+        format!(
+            "vrrp_instance VI_1 {{\ninterface eth0\nvirtual_router_id 51\npriority {priority}\n\
+             garp_master_delay 0\nvirtual_ipaddress {{\n{vips}\n}}\n}}\n"
+        )
+    };
+    let lab = Lab::new(2);
+    let peer = lab.host(2).start(Program::Peer, &configuration(100, "10.0.0.100/24"));
+    lab.wait(LIMIT, "the peer holds the VIP", || peer.has_address("10.0.0.100/24"));
+    let node = lab.host(1).start(Program::Vrrpd, &configuration(150, "10.0.0.99/24\n10.0.0.100/24"));
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+    lab.wait(LIMIT, "the peer yields or is reported", || {
+        !peer.has_address("10.0.0.100/24") || node.log().contains("also has VIP 10.0.0.100")
+    });
+}
