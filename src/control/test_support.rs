@@ -58,6 +58,7 @@ pub(crate) fn instance_status(state: State) -> InstanceStatus {
         fence_error: None,
         is_notifying: false,
         lacks_vip: false,
+        penalties: Vec::new(),
         adverts: Adverts::Unknown,
     }
 }

@@ -95,10 +95,13 @@ impl<'a> Succession<'a> {
             let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
             // With another VRID, the master belongs to another virtual router.
             let mut others = foreign.iter().flat_map(|other| other.masters());
-            let rejected =
-                || others.find(|one| own.rejects_master && own.master == Some(self.cluster.source(*one)));
-            let (node, master) = router.masters().find(|(node, _)| *node != self.local).or_else(rejected)?;
-            let second_master = self.refuse_second_master(own, node).filter(|_| !accepts_master);
+            let is_rival = |other: &Member<'_>| {
+                (own.rejects_master && own.master == Some(self.cluster.source(*other)))
+                    || self.cluster.share_a_vip((self.local, own), *other)
+            };
+            let mut masters = router.masters().filter(|(node, _)| *node != self.local);
+            let (node, master) = masters.next().or_else(|| others.find(is_rival))?;
+            let second_master = self.refuse_second_master(router, own, node, accepts_master);
             second_master.or_else(|| {
                 let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
                 let remedy =
@@ -110,17 +113,34 @@ impl<'a> Succession<'a> {
         refusal.unwrap_or(Forecast::Unknown)
     }
 
-    /// Refuses to end the maintenance of `own` if it does not accept the adverts of the node `master`.
-    fn refuse_second_master(&self, own: &InstanceReport, master: usize) -> Option<Forecast> {
-        let is_cut_off = own.no_master || own.rejects_master || own.is_listening();
-        let verb = if own.rejects_master { "rejects" } else { "does not receive" };
-        let master = self.cluster.label(master);
-        (own.maintenance && is_cut_off).then(|| Forecast::Refused {
-            reason: format!(
-                "{master} is MASTER, but this node {verb} its adverts and would become MASTER too"
-            ),
-            remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
-        })
+    /// Refuses to end the maintenance of `own` if it would become MASTER beside the node `master`.
+    fn refuse_second_master(
+        &self,
+        router: &VirtualRouter<'_>,
+        own: &InstanceReport,
+        master: usize,
+        accepts_master: bool,
+    ) -> Option<Forecast> {
+        let name = self.cluster.label(master);
+        let is_cut_off = !accepts_master && (own.no_master || own.rejects_master || own.is_listening());
+        let (reason, remedy) = if !own.maintenance {
+            return None;
+        } else if let Some(difference) = self.latent_splits.get(&(router.name, Some(master))) {
+            // The adverts show the effect of a reload only after a master down interval.
+            (
+                format!("{name} is MASTER, and this node could become MASTER too, because {difference}"),
+                "Correct the difference and reload, or add --force to go ahead anyway",
+            )
+        } else if is_cut_off {
+            let verb = if own.rejects_master { "rejects" } else { "does not receive" };
+            (
+                format!("{name} is MASTER, but this node {verb} its adverts and would become MASTER too"),
+                "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+            )
+        } else {
+            return None;
+        };
+        Some(Forecast::Refused { reason, remedy })
     }
 
     /// Describes why clients would be interrupted if `own` preempted `master`.

@@ -551,10 +551,12 @@ fn vips_that_the_master_lacks_are_not_reported_as_served() {
 #[test]
 fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip() {
     let preempting = with_vips(&[("100", "backup maintenance +from2"), ("100 101", "master")]);
-    let other_vrid = views([
-        Some(report(1, &block(("web", 61, WEB.2), ""), "backup maintenance +from2 +rejects")),
-        Some(report(2, &block(WEB, ""), "master")),
-    ]);
+    let edited = |text: String, state| {
+        let mut own = report(1, &text, state);
+        own.instances[0].priority = 1;
+        views([Some(own), Some(report(2, &block(WEB, ""), "master"))])
+    };
+    let other_vrid = |state| edited(block(("web", 61, WEB.2), ""), state);
     let second_path = |priority| {
         let text = block(WEB, "")
             + &block(("db", 52, "192.0.2.101"), "")
@@ -574,7 +576,11 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
         (following, "Unverified"),
         (cluster("backup maintenance +from2, master"), "Unverified"),
         (cluster("backup maintenance, master"), "this node does not receive its adverts"),
-        (other_vrid, "this node rejects its adverts"),
+        (other_vrid("backup maintenance +from2 +rejects"), "could become MASTER too"),
+        (other_vrid("backup maintenance"), "could become MASTER too"),
+        (edited(block(WEB, "advert_int 2"), "backup maintenance +from2"), "could become MASTER too"),
+        (edited(block(WEB, "advert_int 2"), "backup +from2"), "Unverified"),
+        (edited(block(("db", 52, "192.0.2.101"), ""), "backup maintenance"), "Unverified"),
         (
             cluster("backup maintenance +from2 a, master"),
             "lb1 would take over, but check a is failing on lb1",

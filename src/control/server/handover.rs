@@ -19,19 +19,21 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
         return query.answer(&service.cache().node_views());
     }
     if matches!(query, HandoverQuery::Rejoin { .. }) {
-        // Leaving maintenance may end an outage, so it waits for the other nodes only to confirm a refusal.
         service.refresh(Needs::Report, Duration::ZERO).await;
         let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
         loop {
             let views = service.cache().node_views();
-            let answer = query.answer(&views);
-            if !matches!(answer, HandoverAnswer::Refused(_)) {
+            let own = views.iter().filter(|view| view.is_local()).filter_map(NodeView::report);
+            let mut instances = own.flat_map(|report| &report.instances);
+            let (answer, is_listening) =
+                (query.answer(&views), instances.clone().any(InstanceReport::is_listening));
+            // Leaving maintenance may end an outage. It then waits for the other nodes only to confirm a refusal.
+            if (is_listening || instances.any(|one| one.no_master))
+                && !matches!(answer, HandoverAnswer::Refused(_))
+            {
                 return answer;
             }
-            let own = views.iter().filter(|view| view.is_local()).filter_map(NodeView::report);
-            if !own.flat_map(|report| &report.instances).any(InstanceReport::is_listening)
-                || Instant::now() >= until
-            {
+            if !is_listening || Instant::now() >= until {
                 break;
             }
             sleep(FIRST_ADVERT_POLL_INTERVAL).await;

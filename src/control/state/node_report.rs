@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
-use vrrpd_proto::engine::InstanceStatus;
+use vrrpd_proto::engine::{InstanceStatus, Tracked};
 use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
@@ -27,8 +27,6 @@ const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
 #[derive(Default)]
 struct Failures<'a> {
     failing: HashMap<&'a str, Vec<String>>,
-    /// In maintenance a failing check is no problem of its own, but it matters when the maintenance ends.
-    failed_checks: HashMap<&'a str, Vec<String>>,
     lacks_vips: HashSet<&'a str>,
     cannot_fence: HashSet<&'a str>,
     lacks_lease: HashSet<&'a str>,
@@ -66,13 +64,6 @@ impl<'a> Failures<'a> {
                 _ => {}
             }
         }
-        for script in
-            cache.global().scripts.iter().filter(|one| one.is_effective && one.passes == Some(false))
-        {
-            for name in &script.instances {
-                found.failed_checks.entry(name).or_default().push(format!("check {}", script.name));
-            }
-        }
         found
     }
 
@@ -80,7 +71,8 @@ impl<'a> Failures<'a> {
     fn names(&self, name: &str, status: &InstanceStatus) -> Vec<String> {
         let mut failing = self.failing.get(name).cloned().unwrap_or_default();
         if is_in_maintenance(status) && status.state == State::Backup {
-            failing.extend(self.failed_checks.get(name).into_iter().flatten().cloned());
+            // In maintenance a failure raises no problem of its own, but it matters when the maintenance ends.
+            failing.extend(status.penalties.iter().map(tracked_name));
         }
         failing.dedup();
         if failing.is_empty() {
@@ -196,17 +188,28 @@ fn other_holders(status: &InstanceStatus) -> impl Iterator<Item = Conflict> {
 /// Names what is failing, if the problem would impair this node as MASTER. The cause is left out, because it can quote the
 /// output of a script.
 fn failure(problem: &Problem) -> Option<String> {
-    let kind = match problem.code() {
-        Code::CheckFailed => "check",
-        Code::InterfaceDown => "interface",
-        Code::TrackFileFailed => "tracked file",
-        Code::TrackProcessFailed => "tracked process",
-        Code::BfdDown => "BFD session",
-        Code::ServiceFailed | Code::ServiceStopFailed => "service",
+    let name = &problem.object().name;
+    let tracked = match problem.code() {
+        Code::CheckFailed => Tracked::Script,
+        Code::InterfaceDown => Tracked::Interface,
+        Code::TrackFileFailed => Tracked::File,
+        Code::TrackProcessFailed => Tracked::Process,
+        Code::BfdDown => Tracked::Bfd,
+        Code::ServiceFailed | Code::ServiceStopFailed => return Some(format!("service {name}")),
         Code::EtcdUnavailable => return Some("access to etcd".to_owned()),
         _ => return None,
     };
-    Some(format!("{kind} {}", problem.object().name))
+    Some(tracked_name(&tracked(name.to_owned())))
+}
+
+fn tracked_name(tracked: &Tracked) -> String {
+    match tracked {
+        Tracked::Script(name) => format!("check {name}"),
+        Tracked::Interface(name) => format!("interface {name}"),
+        Tracked::File(name) => format!("tracked file {name}"),
+        Tracked::Process(name) => format!("tracked process {name}"),
+        Tracked::Bfd(name) => format!("BFD session {name}"),
+    }
 }
 
 fn waits_for(status: &InstanceStatus) -> Option<String> {

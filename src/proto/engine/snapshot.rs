@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use vrrpd_model::config::{Model, SyncGroup, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, Instant, Priority};
 
+use super::assess::Tracked;
 use super::commands::AdminOverride;
 use super::takeover_status::TakeoverStatus;
 use crate::takeover::coordinator::TakeoverEntry;
@@ -61,6 +62,8 @@ pub struct InstanceStatus {
     pub source: Option<IpAddr>,
     /// The reasons for the FAULT state.
     pub faults: Vec<Fault>,
+    /// The tracked objects that lower the priority.
+    pub penalties: Vec<Tracked>,
     /// The address and priority of the master that the instance accepts or is about to preempt.
     pub master: Option<(IpAddr, Priority)>,
     /// The priority of the last master that the instance accepted, even if that master is gone.
@@ -120,6 +123,7 @@ impl InstanceStatus {
             priority: election.priority(),
             source: election.source(),
             faults: election.conditions().faults.clone(),
+            penalties: Vec::new(),
             master: election.master().or_else(|| election.preempted_master()),
             last_master: election.last_master(),
             master_interval: election.master_interval(),

@@ -197,8 +197,13 @@ impl<'a> EngineView<'a> {
     }
 
     fn basic_status(self, slot: usize) -> InstanceStatus {
-        let admin = self.operator.admin().get(self.instances.id(slot));
-        InstanceStatus::of(&self.instances[slot], self.instances.since(slot), admin)
+        let id = self.instances.id(slot);
+        let status = InstanceStatus::of(
+            &self.instances[slot],
+            self.instances.since(slot),
+            self.operator.admin().get(id),
+        );
+        InstanceStatus { penalties: self.impairments.penalties(id).cloned().collect(), ..status }
     }
 
     /// Returns the name and last known state of every service.

@@ -59,6 +59,14 @@ impl Impairments {
         self.0.remove(&id);
     }
 
+    /// Iterates over the tracked objects that lower the priority of an instance.
+    pub(in crate::engine) fn penalties(&self, id: InstanceId) -> impl Iterator<Item = &Tracked> {
+        self.of(id).iter().filter(|one| one.penalty.is_some()).filter_map(|one| match &one.source {
+            Source::Tracked(tracked) => Some(tracked),
+            Source::Instance(_) => None,
+        })
+    }
+
     pub(super) fn of(&self, id: InstanceId) -> &[Impairment] {
         self.0.get(&id).map_or(&[], Vec::as_slice)
     }

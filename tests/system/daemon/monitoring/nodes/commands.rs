@@ -65,6 +65,33 @@ fn a_weighted_check_prevents_a_handover_only_if_it_passes_on_this_node() {
     assert!(second.has_address(VIP));
 }
 
+#[test]
+fn a_node_does_not_return_to_preempt_while_a_weighted_interface_is_down() {
+    let site = Site::new(2);
+    for number in [1, 2] {
+        site.lab.host(number).ip("link add uplink up type veth peer name switch");
+        site.lab.host(number).ip("link set switch up");
+    }
+    let tracking = "track_interface {\nuplink weight -5\n}\nvirtual_ipaddress";
+    let [first, _second] = start_pair(&site, |_, text| text.replace("virtual_ipaddress", tracking));
+    assert_command(&first, "maintenance on web", 0, "lb2 is MASTER");
+    first.host().ip("link set switch down");
+    site.lab.wait(LIMIT, "lb1 sees the failure", || {
+        run_command(&first, &["status"]).1.contains("uplink is down")
+    });
+    assert_command(&first, "maintenance off web", 1, "interface uplink is failing on lb1");
+}
+
+#[test]
+fn a_node_does_not_return_to_drop_a_vip_that_the_master_has_just_added() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text);
+    assert_command(&first, "switchover web", 0, "lb2 is MASTER");
+    second.write_configuration(&site.configuration(2, "", "").replace(VIP, &format!("{VIP}\n10.0.0.101/24")));
+    assert_command(&second, "reload", 0, "");
+    assert_command(&first, "switchover --back web", 1, "the configuration of lb1 lacks 10.0.0.101");
+}
+
 /// Starts a pair in which lb2 has a service whose start runs the shell command `start`. The service is running while
 /// `$file` exists.
 fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
