@@ -83,7 +83,7 @@ pub(super) struct Transport {
     /// The TLS files that worked last. They are the fallback until a request has succeeded with the current ones.
     previous_tls: Option<VerifyingClient>,
     /// Why the latest response needed `previous_tls`, if it did.
-    tls_mismatch: Option<TlsError>,
+    tls_mismatch: Option<Failure>,
     resolver: Resolver,
     /// The etcd endpoints in the order in which they are tried. An endpoint that fails moves to the back.
     endpoints: VecDeque<Endpoint>,
@@ -121,7 +121,7 @@ impl Transport {
     }
 
     /// Returns why the current TLS files failed, if the latest response was received with the previous ones.
-    pub(super) fn tls_mismatch(&self) -> Option<&TlsError> {
+    pub(super) fn tls_mismatch(&self) -> Option<&Failure> {
         self.tls_mismatch.as_ref()
     }
 
@@ -262,33 +262,28 @@ impl Transport {
              {token}Content-Length: {}\r\n\r\n{body}",
             body.len()
         );
-        let response = match &self.tls {
-            Some(tls) => {
-                let server = name.clone().unwrap_or_else(|| address.ip().to_string());
-                match (connect()?.request_over_tls(tls, &server, request.as_bytes()), &self.previous_tls) {
-                    // With TLS 1.3, a server may reject a client certificate by closing the connection.
-                    (Ok(response), _) if response.is_empty() => return Err(Failure::NotHttp),
-                    (Ok(response), _) => {
-                        self.previous_tls = None;
-                        self.tls_mismatch = None;
-                        response
-                    }
-                    (Err(Failure::Tls(error)), Some(previous)) => {
-                        match connect()?.request_over_tls(previous, &server, request.as_bytes()) {
-                            Ok(response) => {
-                                self.tls_mismatch = Some(error);
-                                response
-                            }
-                            // The operator can only correct the current files.
-                            Err(_) => return Err(Failure::Tls(error)),
-                        }
-                    }
-                    (Err(failure), _) => return Err(failure),
-                }
-            }
-            None => connect()?.request(request.as_bytes())?,
+        let Some(tls) = &self.tls else {
+            return parse_response(&connect()?.request(request.as_bytes())?, &mut self.cluster);
         };
-        parse_response(&response, &mut self.cluster)
+        let server = name.clone().unwrap_or_else(|| address.ip().to_string());
+        let mut send = |tls| {
+            parse_response(&connect()?.request_over_tls(tls, &server, request.as_bytes())?, &mut self.cluster)
+        };
+        match (send(tls), &self.previous_tls) {
+            (Ok(reply), _) => {
+                self.previous_tls = None;
+                self.tls_mismatch = None;
+                Ok(reply)
+            }
+            (Err(failure @ Failure::Connection(_)), _) | (Err(failure), None) => Err(failure),
+            // etcd may also reject a client certificate by closing the connection, or with an HTTP error.
+            (Err(failure), Some(previous)) => {
+                // The operator can only correct the current files.
+                let Ok(reply) = send(previous) else { return Err(failure) };
+                self.tls_mismatch = Some(failure);
+                Ok(reply)
+            }
+        }
     }
 }
 

@@ -104,11 +104,15 @@ fn openssl(directory: &Path, text: &str) {
 /// Issues a certificate from `ca`. It has no common name, because etcd's HTTP gateway rejects client
 /// certificates with one.
 fn certify(directory: &Path, name: &str, alt_name: &str) {
+    certify_subject(directory, name, alt_name, "/O=vrrpd");
+}
+
+fn certify_subject(directory: &Path, name: &str, alt_name: &str, subject: &str) {
     let what = format!("subjectAltName={alt_name}\nextendedKeyUsage=serverAuth,clientAuth\n");
     fs::write(directory.join("what"), what).unwrap();
     openssl(
         directory,
-        &format!("req -newkey rsa:2048 -nodes -keyout {name}.new -out request -subj /O=vrrpd"),
+        &format!("req -newkey rsa:2048 -nodes -keyout {name}.new -out request -subj {subject}"),
     );
     openssl(directory, "x509 -req -in request -CA ca -CAkey ca.key -CAcreateserial -out new -extfile what");
     fs::rename(directory.join("new"), directory.join(name)).unwrap();
@@ -200,4 +204,14 @@ fn a_ca_file_that_does_not_match_etcd_does_not_cost_the_lease() {
     let warning = "Using the previous etcd TLS files: TLS: certificate verification failed";
     lab.wait(LIMIT, "the file is read again", || node.count_log(warning) > 0);
     secured.assert_keeps_vip(5);
+}
+
+#[test]
+fn a_certificate_that_the_gateway_rejects_does_not_cost_the_lease() {
+    let secured = TlsSetup::new(Some("ca"));
+    let TlsSetup { lab, node, files, .. } = &secured;
+    lab.wait(LIMIT, "the node holds the VIP", || node.has_address(ADDRESS));
+    certify_subject(files.path(), "node", "DNS:node", "/CN=node");
+    lab.wait(LIMIT, "the rejection is logged", || node.count_log("CommonName") > 0);
+    secured.assert_keeps_vip(7);
 }
