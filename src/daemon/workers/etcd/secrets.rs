@@ -4,7 +4,7 @@
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -22,8 +22,8 @@ const SETTLE_TIME: Duration = Duration::from_secs(2);
 /// Time after a file's ctime by which a master has used it: [`SETTLE_TIME`], three renewals, the ctime's truncation to
 /// seconds, and slack.
 const TRIAL_TIME: Duration = Duration::from_secs(7);
-/// How long etcd may reject the credentials before their files are reread even though they seem unchanged. The
-/// replacement of a parent directory cannot be detected.
+/// How long etcd may reject the credentials before their files are reread even though they seem unchanged. A
+/// replacement below a directory that only root can search cannot be detected.
 const MAX_REJECTION_TIME: Duration = Duration::from_secs(10);
 /// Maximum time between reads of the etcd credential files, so that a renewed certificate is in use before the old one
 /// expires.
@@ -61,6 +61,8 @@ pub(super) enum PasswordError {
 pub(super) struct FileWatch {
     /// For each etcd credential file and any symlink to it: an `O_PATH` descriptor, and its ctime and link count.
     files: Vec<(File, [i64; 3])>,
+    /// The directories above the files, each with its [`identity`]. Replacing one leaves the old files unchanged.
+    directories: Vec<(PathBuf, (u64, u64))>,
     changed: Option<Instant>,
     /// When the credential files were read; `None` if there are none.
     read: Option<Instant>,
@@ -100,7 +102,15 @@ impl FileWatch {
             })
         };
         let read = (access.is_encrypted || access.user.is_some()).then_some(now);
-        Self { files: paths(access).flat_map(open).flatten().collect(), changed: None, read, refused: None }
+        let directories = paths(access).flat_map(|path| Path::new(path).ancestors().skip(1));
+        let directories = directories.filter_map(|path| Some((path.to_owned(), identity(path)?))).collect();
+        Self {
+            files: paths(access).flat_map(open).flatten().collect(),
+            directories,
+            changed: None,
+            read,
+            refused: None,
+        }
     }
 
     /// Whether the etcd client process should exit, so that a new one reads the credential files again.
@@ -118,7 +128,10 @@ impl FileWatch {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)
         };
-        if self.changed.is_none() && self.files.iter().any(is_new) {
+        let is_replaced = |(path, before): &(PathBuf, _)| identity(path).is_some_and(|now| now != *before);
+        if self.changed.is_none()
+            && (self.files.iter().any(is_new) || self.directories.iter().any(is_replaced))
+        {
             self.changed = Some(now);
         }
         self.changed.is_some_and(|since| !queries_succeed || now.since(since) >= SETTLE_TIME)
@@ -127,7 +140,9 @@ impl FileWatch {
 
 /// Returns how long a master may still need to try the current content of the credential files.
 pub(crate) fn time_until_tried(access: &StoreAccess) -> Duration {
-    let metadata = paths(access).flat_map(|path| [fs::metadata(path), fs::symlink_metadata(path)]).flatten();
+    let files_and_directories = paths(access).flat_map(|path| Path::new(path).ancestors().take(2));
+    let metadata =
+        files_and_directories.flat_map(|path| [fs::metadata(path), fs::symlink_metadata(path)]).flatten();
     let ages = metadata.filter_map(|metadata| {
         let changed = UNIX_EPOCH + Duration::from_secs(metadata.ctime().try_into().ok()?);
         changed.elapsed().ok()
@@ -140,6 +155,11 @@ fn paths(StoreAccess { tls, user, .. }: &StoreAccess) -> impl Iterator<Item = &S
     [&tls.ca, &tls.certificate, &tls.key].into_iter().flatten().chain(password)
 }
 
+/// Returns the device and inode number of the file that `path` currently names.
+fn identity(path: &Path) -> Option<(u64, u64)> {
+    fs::metadata(path).ok().map(|metadata| (metadata.dev(), metadata.ino()))
+}
+
 /// Returns the ctime and link count, which change when a file is modified, renamed or replaced, but not when
 /// it is read.
 fn stamp(metadata: &Metadata) -> [i64; 3] {
@@ -149,6 +169,25 @@ fn stamp(metadata: &Metadata) -> [i64; 3] {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn files_are_read_again_when_their_directory_is_replaced_but_not_when_it_gains_a_file() {
+        let root = tempfile::tempdir().unwrap();
+        let path = |name| root.path().join(name);
+        for directory in ["etcd", "new"] {
+            fs::create_dir(path(directory)).unwrap();
+            fs::write(path(directory).join("password"), directory).unwrap();
+        }
+        let password_file = path("etcd/password").display().to_string();
+        let user = StoreUser { name: "vrrpd".to_owned(), password_file };
+        let mut files =
+            FileWatch::new(&StoreAccess { user: Some(user), ..StoreAccess::default() }, Instant::ZERO);
+        fs::write(path("etcd/other"), "").unwrap();
+        assert!(!files.needs_reread(Instant::ZERO, false, false));
+        fs::rename(path("etcd"), path("old")).unwrap();
+        fs::rename(path("new"), path("etcd")).unwrap();
+        assert!(files.needs_reread(Instant::ZERO, false, false));
+    }
 
     #[test]
     fn files_are_read_again_when_they_are_refused_or_old_though_none_has_changed() {
