@@ -257,3 +257,16 @@ fn a_signed_advert_holds_one_ipv6_address_less() {
     let receiving = signing.replace("active_key", "mode receive-only\nactive_key");
     assert!(!problems_of(&receiving).contains("that fit in an advert"), "{}", problems_of(&receiving));
 }
+
+#[test]
+fn a_mistake_on_a_line_with_a_secret_does_not_reveal_it() {
+    for text in [
+        VALID.replace("@@", "authentication {\nauth_type PASS\nauth_pas hunter2\n}"),
+        VALID.replace("@@", "auth_hmac {\nkye 1 hunter2\n}"),
+        "SSL {\npasword hunter2\n}\n".to_owned(),
+        "vrrp_service db {\nagent /bin/true\nparams {\ntest_passwd my hunter2\n}\n}\n".to_owned(),
+    ] {
+        let problems = on_fake_host(&text).0.problems;
+        assert!(!problems.is_empty() && !format!("{problems:?}").contains("hunter2"), "{problems:?}");
+    }
+}

@@ -39,6 +39,18 @@ impl Excerpt {
         self.hidden_from(start)
     }
 
+    /// Hides what follows the offending word.
+    pub(super) fn without_arguments(self) -> Self {
+        let end = self.span.end;
+        match self.line.get(end..).and_then(arguments) {
+            Some(arguments) => {
+                let start = self.line.len() - arguments.len();
+                self.hidden_from(start)
+            }
+            None => self,
+        }
+    }
+
     fn hidden_from(mut self, start: usize) -> Self {
         // The marked word keeps its column.
         let before_mark = self.line.get(start..self.span.start).map_or(0, |text| text.chars().count());
@@ -52,12 +64,22 @@ impl Excerpt {
     }
 }
 
-/// Returns where the arguments of `auth_pass`, or of a `key` of `auth_hmac`, begin in `line`.
+/// Whether the arguments of this keyword or agent parameter are a password or key.
+pub(super) fn takes_secret(word: &str) -> bool {
+    matches!(word, "auth_pass" | "key") || word.ends_with("password") || word.ends_with("passwd")
+}
+
+/// Returns where the arguments of a keyword that [`takes_secret`] begin in `line`.
 fn secret_start(line: &str) -> Option<usize> {
-    let key = || line.trim_start_matches(is_blank).strip_prefix("key");
-    let rest = line.split_once("auth_pass").map(|(_, rest)| rest).or_else(key)?;
-    let arguments = rest.strip_prefix(is_blank)?.trim_start_matches(is_blank);
-    (!arguments.is_empty()).then(|| line.len() - arguments.len())
+    let statement = line.trim_start_matches(is_blank);
+    let (first, rest) = statement.split_at(statement.find(is_blank)?);
+    let rest = if takes_secret(first) { rest } else { line.split_once("auth_pass")?.1 };
+    Some(line.len() - arguments(rest)?.len())
+}
+
+/// Returns the arguments in `rest`, the part of a line that follows a keyword.
+fn arguments(rest: &str) -> Option<&str> {
+    Some(rest.strip_prefix(is_blank)?.trim_start_matches(is_blank)).filter(|arguments| !arguments.is_empty())
 }
 
 /// Number of bytes that an excerpt keeps after the marked position. A line may be as large as the file, and
@@ -95,6 +117,7 @@ mod tests {
         for (line, span, expected, marked) in [
             ("  auth_pass hunter2hunter2", 12..26, "  auth_pass <hidden>", "<hidden>"),
             ("x { auth_pass\thunter2 }", 0..1, "x { auth_pass\t<hidden>", "x"),
+            ("test_passwd a hunter2", 0..11, "test_passwd <hidden>", "test_passwd"),
             (" key 1 hunter2", 7..14, " key **<hidden>", "<hidden>"),
         ] {
             let excerpt = Excerpt { line: line.to_owned(), span }.hidden_from(secret_start(line).unwrap());

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
-use super::excerpt::Excerpt;
+use super::excerpt::{Excerpt, takes_secret};
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
@@ -245,12 +245,15 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         _ => kind.to_string(),
     };
     let mut problem = warning(lines, *position, kind.code(), &text)?;
-    if matches!(
-        kind,
-        ProblemKind::CutValue { .. } | ProblemKind::Probe { error: InvalidProbe::Credentials, .. }
-    ) {
-        problem.excerpt = problem.excerpt.map(Excerpt::redacted);
-    }
+    problem.excerpt = problem.excerpt.map(|excerpt| match kind {
+        ProblemKind::CutValue { .. } | ProblemKind::Probe { error: InvalidProbe::Credentials, .. } => {
+            excerpt.redacted()
+        }
+        ProblemKind::UnknownKeyword { suggestion: Some(meant), .. } if takes_secret(meant) => {
+            excerpt.without_arguments()
+        }
+        _ => excerpt,
+    });
     Some(Problem {
         severity,
         keepalived: kind.keepalived_message().map(|words| visible(&words).into_owned()),

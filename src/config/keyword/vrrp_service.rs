@@ -133,8 +133,8 @@ const UNIT_TYPES: [&str; 7] = ["service", "mount", "target", "socket", "timer", 
 pub(super) fn param(params: &mut Vec<Located<(String, String)>>, line: &mut Line<'_, '_>) -> LineResult {
     let [name, rest @ ..] = line.all() else { return Err(line.missing("a name and a value")) };
     let [value] = rest else {
-        let want = "a name and one value, quoted if it contains spaces";
-        return Err(expected(rest.get(1).unwrap_or(name), want));
+        // The message quotes no part of the value, which may be a secret.
+        return Err(expected(name, "a name that is followed by one value, quoted if it contains spaces"));
     };
     if !name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') {
         return Err(expected(name, "a parameter name"));

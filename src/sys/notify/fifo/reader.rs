@@ -37,7 +37,7 @@ impl Reader {
         let permission = permissions.get(command).ok()?.clone();
         let configured = command.argv.iter().skip(1).cloned();
         let script = Script {
-            command_line: command.argv.join(" "),
+            program: command.argv.first().cloned().unwrap_or_default(),
             permission,
             stops,
             arguments: configured.chain([path.to_owned()]).collect(),
@@ -57,7 +57,8 @@ impl Reader {
 }
 
 struct Script {
-    command_line: String,
+    /// The script without its arguments, which may be secret.
+    program: String,
     permission: ScriptPermission,
     stops: Arc<AtomicBool>,
     arguments: Vec<String>,
@@ -78,12 +79,12 @@ impl Script {
             started = start => started,
             _ = cancelled => {
                 group.end(Signal::SIGKILL);
-                return warn!("FIFO script {} could not be started before the reload or shutdown", self.command_line);
+                return warn!("FIFO script {} could not be started before the reload or shutdown", self.program);
             }
         };
         let mut leader = match started {
             Ok(leader) => leader,
-            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.command_line),
+            Err(error) => return warn!("FIFO script {} cannot be started: {error}", self.program),
         };
         let exit_timeout = tokio::select! {
             ended = leader.ended() => {
@@ -92,7 +93,7 @@ impl Script {
                     return;
                 }
                 let how = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
-                return warn!("FIFO script {} exited unexpectedly ({how}); the FIFO has no reader until the next reload", self.command_line);
+                return warn!("FIFO script {} exited unexpectedly ({how}); the FIFO has no reader until the next reload", self.program);
             }
             exit_timeout = stop_request => exit_timeout.unwrap_or_default(),
         };
@@ -101,7 +102,7 @@ impl Script {
         }
         group.end(Signal::SIGTERM);
         if timeout(Reader::GRACE, leader.ended()).await.is_err() {
-            info!("FIFO script {} did not exit after SIGTERM; sending SIGKILL", self.command_line);
+            info!("FIFO script {} did not exit after SIGTERM; sending SIGKILL", self.program);
             group.end(Signal::SIGKILL);
             drop(leader.ended().await);
         }

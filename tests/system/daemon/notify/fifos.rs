@@ -275,3 +275,15 @@ fn priority_changes_are_written_if_configured() {
     });
     lab.assert_holds(QUIET, "once", || reader.lines().len() == 4);
 }
+
+#[test]
+fn a_fifo_script_that_fails_is_logged_without_its_arguments() {
+    let directory = public_directory();
+    let lab = Lab::new(1);
+    let global = [
+        format!("vrrp_notify_fifo {}", directory.path().join("fifo").display()),
+        "vrrp_notify_fifo_script \"/bin/false --token hunter2\"".to_owned(),
+    ];
+    let node = lab.host(1).start(Program::Vrrpd, &configuration(&global, &[]));
+    node.wait_for_log("FIFO script /bin/false exited unexpectedly");
+}
