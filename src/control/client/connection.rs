@@ -64,7 +64,10 @@ fn request(socket: &Path, text: &str, read_timeout: Option<Duration>) -> io::Res
     sent.or_else(|error| if error.kind() == io::ErrorKind::BrokenPipe { Ok(()) } else { Err(error) })?;
     let mut body = BufReader::new(stream);
     let mut line = String::new();
-    body.read_line(&mut line)?;
+    if body.read_line(&mut line)? == 0 {
+        let cause = "it closed the connection, as it does during a shutdown or an upgrade";
+        return Err(io::Error::new(io::ErrorKind::InvalidData, cause));
+    }
     let status = line.split(' ').nth(1).and_then(|code| code.parse().ok());
     let status = status.ok_or(io::ErrorKind::InvalidData)?;
     while !line.trim_end().is_empty() {
