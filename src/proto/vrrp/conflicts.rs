@@ -83,7 +83,8 @@ impl Entry {
 
     #[inline]
     fn deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[self.is_confirmed.then(|| self.expires_at()), self.probe.map(|(at, _)| at)])
+        let probe = self.probe.map(|(at, _)| at).filter(|at| *at < self.expires_at());
+        Instant::earliest(&[self.is_confirmed.then(|| self.expires_at()), probe])
     }
 }
 

@@ -187,7 +187,9 @@ impl Record {
     /// stall.
     fn check_mastership(&mut self, step: &Step<'_>) -> CheckResult {
         let was_stalled = self.was_stalled(step);
-        let actions = vrrp_actions(step);
+        let mut actions = vrrp_actions(step);
+        // The probes after a takeover from a master with other VIPs have their own timer, and attract no client.
+        actions.retain(|action| step.cause != Cause::Due || *action != ActionKind::Probe);
         match step.cause {
             Cause::Due if was_stalled && self.listening_until.is_some_and(|until| step.now >= until) => {
                 self.listening_until = None;
