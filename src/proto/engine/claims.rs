@@ -52,20 +52,6 @@ pub(super) fn probes_after_yielding(
     vips.filter_map(|vip| probe(vip, interfaces, index))
 }
 
-/// Returns the probe for `vip` that an instance sends when it has taken over from a master that lists other VIPs.
-///
-/// keepalived 2.2 rejects such adverts, and postpones its own for each one. It then keeps its VIPs without sending anything.
-pub(super) fn probe_after_taking_over(
-    instance: &Instance,
-    vip: IpAddr,
-    interfaces: &Interfaces,
-    index: &Index,
-) -> Option<AddressProbe> {
-    let vip = instance.vips().defended().iter().find(|one| one.address == vip)?;
-    // A reply from a virtual MAC address would make the switches move that address.
-    probe(vip, interfaces, index).filter(|_| vmac_parent(vip, interfaces).is_none())
-}
-
 fn evidence(
     vip: &Announcement,
     interface: IfIndex,
@@ -92,7 +78,8 @@ fn evidence(
     }
 }
 
-fn probe(vip: &Announcement, interfaces: &Interfaces, index: &Index) -> Option<AddressProbe> {
+/// Returns the ARP probe or neighbor solicitation for `vip`, unless its interface lacks a source address for one.
+pub(super) fn probe(vip: &Announcement, interfaces: &Interfaces, index: &Index) -> Option<AddressProbe> {
     let interface = vmac_parent(vip, interfaces).unwrap_or(vip.interface);
     let source = match Family::of(vip.address) {
         Family::V4 => Family::V4.unspecified(),

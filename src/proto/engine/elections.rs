@@ -135,13 +135,8 @@ impl Elections {
                     claims::probes_after_yielding(&self.instances[slot], cx.host.interfaces(), cx.index);
                 self.instance_actions.extend(probes.map(vrrp::Action::Probe));
             }
-            let instance = &mut self.instances[slot];
-            if let Some(vip) = instance.vip_in_other_list(cx.now)
-                && let Some(probe) =
-                    claims::probe_after_taking_over(instance, vip, cx.host.interfaces(), cx.index)
-            {
-                instance.start_probing(cx.now, probe);
-            }
+            self.instances[slot]
+                .probe_former_master(cx.now, |vip| claims::probe(vip, cx.host.interfaces(), cx.index));
         }
         if after.0 == State::Fault {
             self.causes.record_faults(id, &self.instances[slot].election().conditions().faults);

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use tracing::warn;
-use vrrpd_model::config::VrrpInstance;
-use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
+use vrrpd_model::config::{OwnKind, VrrpInstance};
+use vrrpd_model::units::{AdvertInterval, IfName, Instant, MacAddr, WirePriority};
 
 use super::action::{Action, NoticeKind};
 use super::advert_codec::{AdvertCodec, ignores_adverts, own_addresses};
@@ -35,19 +35,14 @@ impl ConflictMonitor {
         &self.conflicts
     }
 
-    pub(super) fn shared_vip(&self) -> Option<IpAddr> {
-        self.shared_vip
+    /// Whether a recent advert has listed other VIPs than the instance has.
+    pub(super) fn has_seen_other_vips(&self, now: Instant) -> bool {
+        self.conflicts.suspects(now, |what| !what.shows_holder())
     }
 
-    /// Starts probing for a VIP before any host has claimed it. The first reply replaces the MAC address of the suspicion.
-    pub(super) fn start_probing(&mut self, now: Instant, probe: AddressProbe, settings: &VrrpInstance) {
-        let what = Conflict::Claimed(probe.target, probe.mac, Claimant::Host);
-        self.conflicts.start_probing(
-            now,
-            what,
-            Timing::of_claims(settings.advert_interval.duration()),
-            probe,
-        );
+    /// Returns one of the instance's VIPs that a recent advert has listed together with other VIPs.
+    pub(super) fn vip_in_other_list(&self, now: Instant) -> Option<IpAddr> {
+        self.shared_vip.filter(|_| self.has_seen_other_vips(now))
     }
 
     /// Ends the conflicts that have expired, and sends a duplicate address probe if one is due.
@@ -77,7 +72,7 @@ impl ConflictMonitor {
                 if bursts.is_second_pending()
                     && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_)))
                 {
-                    self.probe_other_master(seen, cx);
+                    self.probe_other_master(cx.now, seen.probe, Some(mac), cx.settings());
                 }
                 return bursts.answer_probe(&self.conflicts, cx);
             }
@@ -93,7 +88,7 @@ impl ConflictMonitor {
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
             // The other master's adverts may stop: keepalived postpones its own for each one that it rejects. Unlike an
             // announcement, a probe also reveals this node to that master without attracting clients.
-            return self.probe_other_master(seen, cx);
+            return self.probe_other_master(cx.now, seen.probe, Some(mac), cx.settings());
         }
         let what = Conflict::Claimed(address, mac, claimant);
         // A host that answers probes is seen every second. Without this exception, any other would never be reported.
@@ -116,16 +111,23 @@ impl ConflictMonitor {
         }
     }
 
-    /// Starts or continues probing for a VIP that the sender of `seen` may hold as MASTER. This raises no conflict.
-    fn probe_other_master(&mut self, seen: &Sighting, cx: &Context<'_>) {
+    /// Starts or continues probing for a VIP that another host may hold as MASTER. This raises no conflict. `mac` is that
+    /// host's address, if it is known.
+    pub(super) fn probe_other_master(
+        &mut self,
+        now: Instant,
+        probe: Option<AddressProbe>,
+        mac: Option<MacAddr>,
+        settings: &VrrpInstance,
+    ) {
         // A reply from a virtual MAC address would make the switches move that address.
-        let Some(probe) = seen.probe.filter(|_| cx.settings().own_interfaces().next().is_none()) else {
-            return;
-        };
-        let what = Conflict::Claimed(seen.claim.address, seen.claim.mac, Claimant::Announcer);
-        let timing = Timing::of_claims(cx.settings().advert_interval.duration());
-        self.conflicts.start_probing(cx.now, what, timing, probe);
-        self.conflicts.prolong(cx.now, what, timing);
+        let has_vmac = settings.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)));
+        let Some(probe) = probe.filter(|_| !has_vmac) else { return };
+        // The first reply replaces a MAC address that is not the sender's.
+        let what = Conflict::Claimed(probe.target, mac.unwrap_or(probe.mac), Claimant::Announcer);
+        let timing = Timing::of_claims(settings.advert_interval.duration());
+        self.conflicts.start_probing(now, what, timing, probe);
+        self.conflicts.prolong(now, what, timing);
     }
 
     /// Counts an advert that a master has captured on `interface`, ahead of the firewall. It changes no election timer
@@ -205,8 +207,7 @@ impl ConflictMonitor {
         interval: AdvertInterval,
         cx: &mut Context<'_>,
     ) {
-        let is_own = |theirs: &IpAddr| own_addresses(cx.settings()).any(|own| own == *theirs);
-        self.shared_vip = peek(datagram).and_then(|(_, listing)| listing.iter().find(is_own));
+        self.shared_vip = find_shared_vip(cx.settings(), datagram);
         let difference =
             if self.shared_vip.is_some() { Difference::SomeAddresses } else { Difference::Addresses };
         self.record_advert(Conflict::Disagreement(datagram.source, difference), interval.duration(), cx);
@@ -273,8 +274,12 @@ impl ConflictMonitor {
 
 /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.
 fn shares_a_vip(settings: &VrrpInstance, datagram: &Datagram<'_>) -> bool {
-    peek(datagram).is_some_and(|(_, listing)| {
-        (listing.count() == 0 && settings.addresses.is_empty())
-            || listing.iter().any(|theirs| own_addresses(settings).any(|own| own == theirs))
-    })
+    find_shared_vip(settings, datagram).is_some()
+        || (settings.addresses.is_empty() && peek(datagram).is_some_and(|(_, listing)| listing.count() == 0))
+}
+
+/// Returns the first of the instance's VIPs that an advert lists.
+fn find_shared_vip(settings: &VrrpInstance, datagram: &Datagram<'_>) -> Option<IpAddr> {
+    let (_, listing) = peek(datagram)?;
+    listing.iter().find(|theirs| own_addresses(settings).any(|own| own == *theirs))
 }

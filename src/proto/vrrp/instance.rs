@@ -1,6 +1,5 @@
 //! One `vrrp_instance`: connects its [`Election`] to the parts that handle adverts, VIPs, conflicts and notifications.
 
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,7 +7,7 @@ use tracing::warn;
 use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, IfName, Instant, WirePriority};
 
-use super::action::{Action, NoticeKind};
+use super::action::{Action, Announcement, NoticeKind};
 use super::advert_cache::AdvertCache;
 use super::advert_codec::{AdvertCodec, check_consistency, is_looped_back};
 use super::advert_watch::Adverts;
@@ -118,17 +117,21 @@ impl Instance {
 
     /// Whether a recent advert has listed other VIPs than the instance has.
     pub fn has_seen_other_vips(&self, now: Instant) -> bool {
-        self.monitor.conflicts().suspects(now, |what| !what.shows_holder())
+        self.monitor.has_seen_other_vips(now)
     }
 
-    /// Returns one of the instance's VIPs that a recent advert has listed together with other VIPs than the instance has.
-    pub fn vip_in_other_list(&self, now: Instant) -> Option<IpAddr> {
-        self.monitor.shared_vip().filter(|_| self.has_seen_other_vips(now))
-    }
-
-    /// Probes for a VIP that another host may still have, for as long as that host answers.
-    pub fn start_probing(&mut self, now: Instant, probe: AddressProbe) {
-        self.monitor.start_probing(now, probe, self.election.settings());
+    /// Starts probing for a VIP if the instance has taken it over from a master that lists other VIPs.
+    ///
+    /// keepalived 2.2 rejects such adverts, and postpones its own for each one. It then keeps its VIPs without sending
+    /// anything.
+    pub fn probe_former_master(
+        &mut self,
+        now: Instant,
+        probe_for: impl FnOnce(&Announcement) -> Option<AddressProbe>,
+    ) {
+        let Some(shared) = self.monitor.vip_in_other_list(now) else { return };
+        let probe = self.vips().defended().iter().find(|vip| vip.address == shared).and_then(probe_for);
+        self.monitor.probe_other_master(now, probe, None, self.election.settings());
     }
 
     /// Returns whether another router is advertising as MASTER.
