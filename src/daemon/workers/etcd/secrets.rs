@@ -1,6 +1,7 @@
 //! The TLS files and the password file for etcd. Often only root can read them, so they are read before the
 //! process drops its privileges. When they change, the process exits and a new one reads them.
 
+use std::collections::HashMap;
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::fs::MetadataExt as _;
@@ -62,7 +63,7 @@ pub(super) struct FileWatch {
     /// For each etcd credential file and any symlink to it: an `O_PATH` descriptor, and its ctime and link count.
     files: Vec<(File, [i64; 3])>,
     /// The directories above the files, each with its [`identity`]. Replacing one leaves the old files unchanged.
-    directories: Vec<(PathBuf, (u64, u64))>,
+    directories: HashMap<PathBuf, (u64, u64)>,
     changed: Option<Instant>,
     /// When the credential files were read; `None` if there are none.
     read: Option<Instant>,
@@ -128,7 +129,7 @@ impl FileWatch {
         let is_new = |(file, before): &(File, [i64; 3])| {
             file.metadata().is_ok_and(|metadata| stamp(&metadata) != *before)
         };
-        let is_replaced = |(path, before): &(PathBuf, _)| identity(path).is_some_and(|now| now != *before);
+        let is_replaced = |(path, before): (&PathBuf, &_)| identity(path).is_some_and(|now| now != *before);
         if self.changed.is_none()
             && (self.files.iter().any(is_new) || self.directories.iter().any(is_replaced))
         {
