@@ -20,6 +20,8 @@ pub(crate) struct ReceivedAdvert {
     pub(crate) interval: AdvertInterval,
     /// Whether the advert is invalid, so that its receiver must ignore it.
     pub(crate) is_invalid: bool,
+    /// Whether the advert lists other VIPs than its receiver has.
+    pub(crate) has_other_vips: bool,
     /// How long the packet was queued while the daemon was paused.
     pub(crate) waited: Duration,
 }

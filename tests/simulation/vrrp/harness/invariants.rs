@@ -60,6 +60,8 @@ pub(crate) struct Record {
     changed: Instant,
     /// In MASTER: the time of the last or the next scheduled response to another router's advert.
     answered: Instant,
+    /// Until when an advert with other VIPs justifies the probes of a master.
+    may_probe_until: Instant,
     /// The advert interval that applied before the event being checked. `stall_limit` also dates from before that
     /// event.
     interval: Duration,
@@ -86,6 +88,8 @@ pub(crate) struct Step<'a> {
 const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// How long after a master has answered a competing advert it may answer further ones without gratuitous ARP.
 const ANNOUNCE_BACKOFF: Duration = Duration::from_secs(20);
+/// The 5 s for which a conflict outlasts its last advert, plus the 2 s for which unanswered probes continue.
+const PROBE_PERIOD: Duration = Duration::from_secs(7);
 
 type CheckResult = Result<(), String>;
 
@@ -107,6 +111,7 @@ impl Record {
             deadline: None,
             changed: Instant::ZERO,
             answered: Instant::ZERO,
+            may_probe_until: Instant::ZERO,
             interval: Duration::ZERO,
             stall_limit: Duration::ZERO,
         }
@@ -118,6 +123,10 @@ impl Record {
             rule(step.actions.is_empty(), "a rejected packet had a consequence")?;
             rule(self.state == step.after, "a rejected packet changed the state")?;
             return rule(self.deadline == step.deadline, "a rejected packet moved a deadline");
+        }
+        if let Cause::Received(ReceivedAdvert { has_other_vips: true, interval, .. }) = step.cause {
+            let longest = interval.duration().max(step.conf.interval.duration());
+            self.may_probe_until = step.now + longest * 3 + PROBE_PERIOD;
         }
         self.check_addresses(step)?;
         self.check_notices(step)?;
@@ -189,7 +198,9 @@ impl Record {
         let was_stalled = self.was_stalled(step);
         let mut actions = vrrp_actions(step);
         // The probes after a takeover from a master with other VIPs have their own timer, and attract no client.
-        actions.retain(|action| step.cause != Cause::Due || *action != ActionKind::Probe);
+        if step.cause == Cause::Due && step.now < self.may_probe_until {
+            actions.retain(|action| *action != ActionKind::Probe);
+        }
         match step.cause {
             Cause::Due if was_stalled && self.listening_until.is_some_and(|until| step.now >= until) => {
                 self.listening_until = None;

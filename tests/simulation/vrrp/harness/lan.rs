@@ -423,6 +423,11 @@ impl Monitor {
                 priority: packet.advert.priority.byte(),
                 interval: packet.advert.interval,
                 is_invalid: self.is_injecting_invalid,
+                has_other_vips: !packet
+                    .advert
+                    .addresses
+                    .iter()
+                    .eq(self.nodes[seen.host].conf.virtual_addresses()),
                 waited,
             }),
             lan::Cause::Link(link) if link.up => Cause::LinkUp,
