@@ -17,6 +17,9 @@ use crate::api::VipStatus;
 /// differs from this one, or `None` if two other electable nodes differ.
 pub(super) type LatentSplits<'a> = HashMap<(&'a str, Option<usize>), String>;
 
+/// The masters that hold a VIP of this node under another VRID, by the name of this node's virtual router.
+pub(super) type Rivals<'a> = HashMap<&'a str, Member<'a>>;
+
 /// The virtual routers of a cluster and what is wrong with them.
 #[derive(Debug)]
 pub struct Assessment<'a> {
@@ -27,6 +30,7 @@ pub struct Assessment<'a> {
     /// The findings, the most serious kind first.
     pub findings: Vec<Finding>,
     pub(super) latent_splits: LatentSplits<'a>,
+    pub(super) rivals: Rivals<'a>,
     pub(super) cluster: Cluster<'a>,
 }
 
@@ -43,7 +47,7 @@ impl<'a> Assessment<'a> {
         let table = Table::new(views, &known, &comparison);
 
         let mut findings: Vec<Finding> = cluster.unknown_nodes().collect();
-        let mut shared = HashMap::new();
+        let (mut shared, mut rivals) = (HashMap::new(), HashMap::new());
         for &ContestedVip { vip, first, second } in comparison.contested_vips() {
             let position = |(node, one): NodeInstance<'_>| table.position(known[node].0, &one.name);
             let (Some(first), Some(second)) = (position(first), position(second)) else { continue };
@@ -52,7 +56,12 @@ impl<'a> Assessment<'a> {
                 .filter_map(|position| table.routers[*position].masters().next())
                 .collect();
             let split_brain = cluster.split_brain(&vip.to_string(), &masters).map(SharedVip::SplitBrain);
+            let rival = masters.iter().find(|(node, _)| !cluster.is_local(*node));
             for position in [first, second] {
+                let router = &table.routers[position];
+                if router.members().any(|(node, _)| cluster.is_local(node)) {
+                    rivals.extend(rival.map(|rival| (router.name, *rival)));
+                }
                 if let Some(split_brain) = &split_brain {
                     shared.insert(position, split_brain.clone());
                 } else if let Some(master) = masters.first() {
@@ -99,7 +108,7 @@ impl<'a> Assessment<'a> {
             }
         }
         findings.sort_by_key(|finding| finding.kind);
-        Self { routers: table.routers, vips, findings, latent_splits, cluster }
+        Self { routers: table.routers, vips, findings, latent_splits, rivals, cluster }
     }
 }
 

@@ -64,11 +64,6 @@ impl<'a> Cluster<'a> {
         self.settings[node].get(instance.name.as_str()).copied()
     }
 
-    pub(super) fn share_a_vip(&self, one: Member<'_>, other: Member<'_>) -> bool {
-        let (Some(one), Some(other)) = (self.settings(one), self.settings(other)) else { return false };
-        one.vips().any(|vip| other.vips().any(|theirs| theirs == vip))
-    }
-
     /// Describes the VIPs of `other` that are on no node while `master` is MASTER. Returns `None` if there are none, or
     /// if either node marks the difference as intended.
     pub(super) fn missing_vips(&self, master: Member<'_>, other: Member<'_>) -> Option<String> {

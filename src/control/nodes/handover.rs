@@ -100,7 +100,7 @@ impl HandoverQuery {
         let Some((local, report)) = local.and_then(|local| Some((local, views[local].report()?))) else {
             return HandoverAnswer::Unverified;
         };
-        let Assessment { mut routers, latent_splits, cluster, .. } = Assessment::of(views);
+        let Assessment { mut routers, latent_splits, rivals, cluster, .. } = Assessment::of(views);
         add_election_peers(&mut routers, &cluster, local);
         let own = routers.iter().filter(|router| router.instances[local].is_some());
         let mut ungrouped: HashMap<&str, _> = own.clone().map(|router| (router.name, router)).collect();
@@ -125,7 +125,7 @@ impl HandoverQuery {
                 let foreign: Vec<_> =
                     routers.iter().filter(|router| router.instances[local].is_none()).collect();
                 conclude(&select(&units, names), false, |unit| {
-                    succession.forecast_rejoin(&unit.routers, &foreign)
+                    succession.forecast_rejoin(&unit.routers, &foreign, &rivals)
                 })
             }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),

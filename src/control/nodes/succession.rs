@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap};
 use vrrpd_model::cluster::{InstanceSettings, ServerSettings};
 use vrrpd_proto::vrrp::State;
 
-use super::assessment::LatentSplits;
+use super::assessment::{LatentSplits, Rivals};
 use super::cluster::{Cluster, Member};
 use super::report::InstanceReport;
 use super::router::{Obstacle, VirtualRouter, shorten};
@@ -87,20 +87,28 @@ impl<'a> Succession<'a> {
 
     /// Judges the end of a maintenance or hold. It is never refused unless another node reports that it is MASTER.
     /// `foreign` has the virtual routers that only other nodes have.
-    pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>, foreign: &Routers<'_>) -> Forecast {
+    pub(super) fn forecast_rejoin(
+        &self,
+        routers: &Routers<'_>,
+        foreign: &Routers<'_>,
+        rivals: &Rivals<'_>,
+    ) -> Forecast {
         // A sync group stays BACKUP while any member accepts a master.
         let mut members = routers.iter().filter_map(|router| router.instances[self.local]);
         let accepts_master = members.any(|own| own.master.is_some() && !own.rejects_master);
         let refusal = routers.iter().find_map(|router| {
             let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
-            // With another VRID, the master belongs to another virtual router.
-            let mut others = foreign.iter().flat_map(|other| other.masters());
-            let is_rival = |other: &Member<'_>| {
-                (own.rejects_master && own.master == Some(self.cluster.source(*other)))
-                    || self.cluster.share_a_vip((self.local, own), *other)
+            // `rivals` has only one of the instances whose VIPs a master combines under another VRID.
+            let rejected = || {
+                let sender = own.master.filter(|_| own.rejects_master)?;
+                foreign
+                    .iter()
+                    .flat_map(|other| other.masters())
+                    .find(|other| self.cluster.source(*other) == sender)
             };
             let mut masters = router.masters().filter(|(node, _)| *node != self.local);
-            let (node, master) = masters.next().or_else(|| others.find(is_rival))?;
+            let (node, master) =
+                masters.next().or_else(|| rivals.get(router.name).copied()).or_else(rejected)?;
             let second_master = self.refuse_second_master(router, own, node, accepts_master);
             second_master.or_else(|| {
                 let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
@@ -121,26 +129,25 @@ impl<'a> Succession<'a> {
         master: usize,
         accepts_master: bool,
     ) -> Option<Forecast> {
+        if !own.maintenance {
+            return None;
+        }
         let name = self.cluster.label(master);
+        // The adverts show the effect of a reload only after a master down interval.
+        if let Some(difference) = self.latent_splits.get(&(router.name, Some(master))) {
+            return Some(Forecast::Refused {
+                reason: format!(
+                    "{name} is MASTER, and this node could become MASTER too, because {difference}"
+                ),
+                remedy: "Correct the difference and reload, or add --force to go ahead anyway",
+            });
+        }
         let is_cut_off = !accepts_master && (own.no_master || own.rejects_master || own.is_listening());
-        let (reason, remedy) = if !own.maintenance {
-            return None;
-        } else if let Some(difference) = self.latent_splits.get(&(router.name, Some(master))) {
-            // The adverts show the effect of a reload only after a master down interval.
-            (
-                format!("{name} is MASTER, and this node could become MASTER too, because {difference}"),
-                "Correct the difference and reload, or add --force to go ahead anyway",
-            )
-        } else if is_cut_off {
-            let verb = if own.rejects_master { "rejects" } else { "does not receive" };
-            (
-                format!("{name} is MASTER, but this node {verb} its adverts and would become MASTER too"),
-                "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
-            )
-        } else {
-            return None;
-        };
-        Some(Forecast::Refused { reason, remedy })
+        let verb = if own.rejects_master { "rejects" } else { "does not receive" };
+        is_cut_off.then(|| Forecast::Refused {
+            reason: format!("{name} is MASTER, but this node {verb} its adverts and would become MASTER too"),
+            remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+        })
     }
 
     /// Describes why clients would be interrupted if `own` preempted `master`.

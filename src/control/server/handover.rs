@@ -25,13 +25,13 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
             let views = service.cache().node_views();
             let own = views.iter().filter(|view| view.is_local()).filter_map(NodeView::report);
             let mut instances = own.flat_map(|report| &report.instances);
-            let (answer, is_listening) =
-                (query.answer(&views), instances.clone().any(InstanceReport::is_listening));
+            let is_listening = instances.clone().any(InstanceReport::is_listening);
             // Leaving maintenance may end an outage. It then waits for the other nodes only to confirm a refusal.
-            if (is_listening || instances.any(|one| one.no_master))
-                && !matches!(answer, HandoverAnswer::Refused(_))
-            {
-                return answer;
+            if is_listening || instances.any(|one| one.no_master) {
+                let answer = query.answer(&views);
+                if !matches!(answer, HandoverAnswer::Refused(_)) {
+                    return answer;
+                }
             }
             if !is_listening || Instant::now() >= until {
                 break;
