@@ -67,7 +67,7 @@ mod vanished_tests;
 
 pub use self::consequence::{Class, Consequence};
 pub use self::digest::digest;
-pub use self::excerpt::Excerpt;
+pub use self::excerpt::{Excerpt, takes_command};
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::invalid_probe::InvalidProbe;
 pub use self::keyword::{Listed, Status, keywords};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
-use super::excerpt::{Excerpt, takes_secret};
+use super::excerpt::{Excerpt, mask_queries, takes_secret};
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
 use super::text::{Lines, Position};
@@ -242,6 +242,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         (ProblemKind::Expected { .. } | ProblemKind::NodeAddress { .. }, Some(keyword)) => {
             format!("invalid value for `{keyword}`: {kind}")
         }
+        (ProblemKind::Probe { .. }, _) => mask_queries(&kind.to_string()),
         _ => kind.to_string(),
     };
     let mut problem = warning(lines, *position, kind.code(), &text)?;
@@ -257,7 +258,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
     Some(Problem {
         severity,
         keepalived: kind.keepalived_message().map(|words| visible(&words).into_owned()),
-        suggestion: kind.suggestion().map(|word| visible(&word).into_owned()),
+        suggestion: kind.suggestion().map(|word| visible(&mask_queries(&word)).into_owned()),
         consequence,
         related: related.and_then(|(position, label)| to_related(lines, position, label)),
         ..problem

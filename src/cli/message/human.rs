@@ -28,14 +28,14 @@ fn group(problem: &Problem) -> Group<'_> {
     let group = match &problem.excerpt {
         Some(excerpt) => {
             let label = problem.suggestion.as_ref().map(|similar| format!("did you mean `{similar}`?"));
-            let Excerpt { line, span } = escaped(excerpt);
+            let Excerpt { line, span } = escaped(&excerpt.for_display(problem.suggestion.as_deref()));
             let mark = AnnotationKind::Primary.span(span).label(label);
             group.element(snippet(&problem.file, problem.line, line).annotation(mark))
         }
         None => group.element(Origin::path(visible_path(&problem.file))),
     };
     let Some(related) = &problem.related else { return group };
-    let Excerpt { line, span } = escaped(&related.excerpt);
+    let Excerpt { line, span } = escaped(&related.excerpt.for_display(None));
     let mark = AnnotationKind::Context.span(span).label(related.label);
     group.element(snippet(&related.file, related.line, line).annotation(mark))
 }
@@ -183,6 +183,23 @@ vrrp_instance VI_2 {
         1 | vrrp_instance VI_1 {
           |               ---- first defined here
         ");
+    }
+
+    #[test]
+    fn script_arguments_and_url_queries_are_not_shown() {
+        for (line, visible) in [
+            ("script \"/bin/mysql -phunter2 | grep x\"", "script \"/bin/mysql <hidden>"),
+            ("script \"/bin/mysql -phunter2", "script \"/bin/mysql <hidden>"),
+            ("scirpt \"/bin/mysql -phunter2\"", "scirpt \"/bin/mysql <hidden>"),
+            ("@node1 notify_master '/bin/page hunter2'", "'/bin/page <hidden>"),
+            ("probe htp://127.0.0.1/?k=hunter2", "did you mean `http://127.0.0.1/?*********`?"),
+            ("probe 127.0.0.1/?k=hunter2", "found `127.0.0.1/?*********`"),
+            ("probe http://127.0.0.1/?k=hunter2 ca_file x", "/?********* ca_file x"),
+            ("probe \"http://127.0.0.1/é?k=éhunter2\" status 200", "*\" status 200"),
+        ] {
+            let text = shown(&format!("vrrp_script db {{\n{line}\n}}\n"), false);
+            assert!(text.contains(visible) && !text.contains("hunter2"), "{text}");
+        }
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-use vrrpd_config::{Problem, keywords};
+use vrrpd_config::{Problem, keywords, takes_command};
 use vrrpd_model::text::may_contain_arguments;
 
 /// A configuration line that contains one of these may contain a secret. `$` may expand to one.
@@ -66,13 +66,4 @@ fn script_message(text: &str) -> Option<String> {
     } else {
         text.to_owned()
     })
-}
-
-/// Whether a command line follows `keyword`.
-fn takes_command(keyword: &str) -> bool {
-    match keyword {
-        "vrrp_script" | "track_script" => false,
-        "script" | "misc_path" | "quorum_up" | "quorum_down" => true,
-        _ => keyword.starts_with("notify") || keyword.ends_with("_script"),
-    }
 }
