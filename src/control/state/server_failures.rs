@@ -31,7 +31,7 @@ impl Failure {
             None => true,
             // A master may wait for its first checks (`alpha`), but a backup could not replace one meanwhile.
             Some(Unusable::NoQuorum) => state == State::Backup,
-            Some(Unusable::Missing | Unusable::Emptied) => matches!(state, State::Backup | State::Master),
+            Some(Unusable::Missing) => matches!(state, State::Backup | State::Master),
         }
     }
 }
@@ -49,7 +49,7 @@ impl ServerFailures {
         for (name, reason) in cache.virtual_servers.unusable() {
             let what = match reason {
                 Unusable::NoQuorum => InstanceReport::lost_quorum(name),
-                Unusable::Missing | Unusable::Emptied => InstanceReport::broken_table(name),
+                Unusable::Missing => InstanceReport::broken_table(name),
             };
             failures.add(name, Failure { what, reason: Some(reason) });
         }
@@ -76,7 +76,7 @@ impl ServerFailures {
 
     /// Whether a master with `vips` fails the clients of a virtual server.
     pub(super) fn is_outage<'v>(&self, vips: impl Iterator<Item = &'v str>) -> bool {
-        self.on_vips(vips).any(|failure| matches!(failure.reason, None | Some(Unusable::Emptied)))
+        self.on_vips(vips).any(|failure| failure.reason.is_none())
     }
 
     fn on_vips<'v>(&self, vips: impl Iterator<Item = &'v str>) -> impl Iterator<Item = &Failure> {

@@ -30,8 +30,6 @@ pub(super) enum Unusable {
     /// The kernel has rejected its services, or another program has removed them.
     Missing,
     NoQuorum,
-    /// Another program has removed all real servers that are up, or set their weights to 0.
-    Emptied,
 }
 
 #[derive(Debug, Default)]
@@ -107,14 +105,11 @@ impl ServerCache {
 
     /// Iterates over the names of the virtual servers that cannot balance, each with the reason.
     pub(super) fn unusable(&self) -> impl Iterator<Item = (&str, Unusable)> {
-        self.current.servers.iter().filter_map(|CachedServer { status, reals, .. }| {
+        self.current.servers.iter().filter_map(|CachedServer { status, .. }| {
             let reason = if status.is_missing {
                 Unusable::Missing
-            } else if !status.has_quorum {
-                (!status.is_suspended).then_some(Unusable::NoQuorum)?
             } else {
-                let has_no_weight = reals.iter().all(|real| real.weight.unwrap_or(0) == 0);
-                (status.weight > 0 && has_no_weight).then_some(Unusable::Emptied)?
+                (!status.has_quorum && !status.is_suspended).then_some(Unusable::NoQuorum)?
             };
             Some((&*status.name, reason))
         })

@@ -272,21 +272,13 @@ fn a_backup_reports_a_missing_quorum_before_that_is_a_problem() {
 }
 
 #[test]
-fn a_virtual_server_that_the_kernel_lacks_or_that_was_emptied_by_hand_is_failing() {
-    for (is_missing, weight, is_failing, is_outage) in [
-        (false, Some(1), false, false),
-        (false, Some(0), true, true),
-        (false, None, true, true),
-        (true, None, true, false),
-    ] {
+fn a_virtual_server_that_the_kernel_lacks_is_failing() {
+    for is_missing in [false, true] {
         for state in [State::Master, State::Backup] {
-            let mut items = vec![server("10.0.0.100:80/tcp", true), real("10.0.0.5:80", true, "")];
-            let [StatusItem::Server(server), StatusItem::Real(real)] = &mut items[..] else { unreachable!() };
-            server.is_missing = is_missing;
-            real.weight = weight;
-            let web = report_of(state, items);
-            assert_eq!(web.failing, Vec::from_iter(is_failing.then_some("IPVS service 10.0.0.100:80/tcp")));
-            assert_eq!(web.service_down, is_outage && state == State::Master);
+            let StatusItem::Server(server) = server("10.0.0.100:80/tcp", true) else { unreachable!() };
+            let web = report_of(state, vec![StatusItem::Server(ServerStatus { is_missing, ..server })]);
+            assert_eq!(web.failing, Vec::from_iter(is_missing.then_some("IPVS service 10.0.0.100:80/tcp")));
+            assert!(!web.service_down);
         }
     }
 }

@@ -45,6 +45,17 @@ struct Service {
     destinations: FxHashMap<DestinationId, Slot<DestinationSettings>>,
 }
 
+impl Service {
+    /// Whether the service should accept connections, but none of its destinations has a weight in the kernel.
+    fn is_emptied(&self) -> bool {
+        let has_weight = |settings: Option<&DestinationSettings>| settings.is_some_and(|one| one.weight > 0);
+        let slots = || self.destinations.values();
+        self.slot.presence != Presence::Absent
+            && !slots().any(|slot| slot.presence == Presence::Unknown || has_weight(slot.settings()))
+            && slots().any(|slot| has_weight(slot.heaviest()))
+    }
+}
+
 #[derive(Debug)]
 struct Slot<S> {
     presence: Presence<S>,
@@ -113,6 +124,11 @@ impl Table {
     /// Whether the kernel has the IPVS service.
     pub(super) fn has(&self, service: &ServiceId) -> bool {
         self.services.get(service).is_some_and(|service| service.slot.presence != Presence::Absent)
+    }
+
+    /// Whether the IPVS service exists and should accept connections, but has no destination with a weight.
+    pub(super) fn is_emptied(&self, service: &ServiceId) -> bool {
+        self.services.get(service).is_some_and(Service::is_emptied)
     }
 
     /// The settings that a service has in the kernel; `None` if it is absent.
@@ -295,12 +311,14 @@ impl Table {
         configured().find(|id| self.has(id)).or_else(|| configured().find(|id| !self.is_rejected(id)))
     }
 
-    /// Whether the kernel has every IPVS service and destination that the configuration needs.
+    /// Whether the kernel has every IPVS service and destination that the configuration needs, and no service is emptied.
     pub(super) fn is_complete(&self) -> bool {
         let is_present =
             |slot: &Slot<DestinationSettings>| slot.claims.is_empty() || slot.settings().is_some();
         self.configured().all(|(_, service)| {
-            service.slot.presence != Presence::Absent && service.destinations.values().all(is_present)
+            service.slot.presence != Presence::Absent
+                && service.destinations.values().all(is_present)
+                && !service.is_emptied()
         })
     }
 

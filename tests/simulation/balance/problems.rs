@@ -1,9 +1,10 @@
 //! The health problems of virtual servers, real servers and health checks.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vrrpd_model::units::Family;
-use vrrpd_proto::balancer::{Event, Outcome, OverrideKind, RealServerOverride, StatusCursor};
+use vrrpd_proto::balancer::{Event, Outcome, OverrideKind, RealServerOverride, StatusCursor, TableEntry};
 use vrrpd_proto::health::{Problem, Severity, merge};
 
 use super::harness::Harness;
@@ -76,10 +77,34 @@ fn a_real_server_with_alpha_is_a_problem_only_if_its_first_check_fails_or_is_lat
     let (mut failing, mut slow) = (Harness::new(&text), Harness::new(&text));
     failing.fails("10.1.0.1:80");
     slow.probe_duration = Duration::from_secs(60);
-    for (harness, seconds) in [(&mut failing, 6), (&mut slow, 11)] {
+    for (harness, seconds) in [(&mut failing, 6), (&mut slow, 16)] {
         harness.run(seconds);
         assert_eq!(names(harness), ["quorum_lost 10.0.0.1:80/tcp", "real_server_down 10.1.0.1:80"]);
     }
+}
+
+#[test]
+fn a_long_warmup_is_a_problem_only_while_no_real_server_gets_the_clients() {
+    for (lines, is_problem) in [("quorum 2", false), ("quorum 2\nsorry_server 10.1.9.9 80", true)] {
+        let text = config(&format!("lb_algo rr\nalpha\n{lines}"), 2, TCP_CHECK);
+        let mut harness = Harness::new(&text.replace("delay_loop 5", "delay_loop 60"));
+        let mut seen = BTreeSet::new();
+        for _ in 0..90 {
+            harness.run(1);
+            seen.extend(names(&mut harness));
+        }
+        assert_eq!(seen, BTreeSet::from_iter(is_problem.then(|| format!("quorum_lost {SERVER}"))), "{lines}");
+    }
+}
+
+#[test]
+fn a_warmup_does_not_hide_a_quorum_that_is_out_of_reach() {
+    let text = config("lb_algo rr\nalpha\nquorum 3", 3, TCP_CHECK);
+    let mut harness = Harness::new(&text.replace("delay_loop 5", "delay_loop 60"));
+    // The first checks are due after 1, 38 and 15 s.
+    harness.fails("10.1.0.3:80");
+    harness.run(20);
+    assert_eq!(names(&mut harness), ["quorum_lost 10.0.0.1:80/tcp", "real_server_down 10.1.0.3:80"]);
 }
 
 #[test]
@@ -112,10 +137,10 @@ fn a_rejected_service_keeps_its_start_time_across_retries() {
 
 #[test]
 fn entries_that_another_program_removed_are_problems() {
-    let mut harness = running(&config("lb_algo rr", 1, ""));
+    let mut harness = running(&config("lb_algo rr", 2, ""));
     let complete = harness.kernel.entries();
     let mut without_real = complete.clone();
-    without_real[0].destinations.clear();
+    without_real[0].destinations.retain(|(id, _)| id.address.to_string() != "10.1.0.1");
     for (table, expected) in [
         (without_real, &["real_server_down 10.1.0.1:80"][..]),
         (Vec::new(), &["ipvs_rejected 10.0.0.1:80/tcp"]),
@@ -125,6 +150,30 @@ fn entries_that_another_program_removed_are_problems() {
         assert_eq!(names(&mut harness), expected);
         let is_critical = problems(&mut harness).iter().any(|one| one.severity() == Severity::Critical);
         assert_eq!(is_critical, table.is_empty());
+    }
+}
+
+#[test]
+fn any_service_that_another_program_has_emptied_is_critical() {
+    let group = "virtual_server_group web {\n10.0.0.1 80\n10.0.0.2 80\n}\n";
+    for (block, name) in [("10.0.0.1 80", SERVER), ("fwmark 3", "fwmark:3"), ("group web", "group:web")] {
+        let mut harness =
+            running(&(group.to_owned() + &config("lb_algo rr", 2, "").replace("10.0.0.1 80", block)));
+        let complete = harness.kernel.entries();
+        let mut is_critical = |edit: fn(&mut TableEntry)| {
+            let mut table = complete.clone();
+            edit(table.last_mut().unwrap());
+            harness.balancer.observe_table(&table);
+            problems(&mut harness)
+                .iter()
+                .any(|one| one.severity() == Severity::Critical && one.object().name == name)
+        };
+        assert!(is_critical(|service| service.destinations.clear()), "{block}");
+        assert!(
+            is_critical(|service| service.destinations.iter_mut().for_each(|(_, one)| one.weight = 0)),
+            "{block}"
+        );
+        assert!(!is_critical(|service| service.destinations[0].1.weight = 0), "{block}");
     }
 }
 

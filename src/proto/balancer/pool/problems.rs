@@ -17,8 +17,9 @@ use crate::balancer::table::Table;
 use crate::health::{Code, ObjectKind, Problem, STARTUP_GRACE, Severity};
 use crate::notify::ScriptFailure;
 
-/// How long a real server with `alpha` may wait for its first health check before it counts as down.
+/// How long after its `warmup` a real server with `alpha` may wait for its first health check before it counts as down.
 const FIRST_CHECK_GRACE: Duration = Duration::from_secs(10);
+const SERVICE_EMPTIED: &str = "all real servers of a service were removed or set to weight 0";
 const RESTORE_TABLE: &str = "Run `vrrpd reload`. To take a real server out of service, use `vrrpd server`.";
 
 impl Pool {
@@ -77,10 +78,8 @@ impl ProblemView<'_> {
     fn quorum(&self) -> Option<Problem> {
         let pool = self.pool;
         let since = pool.history.quorum.since();
-        let awaits_check =
-            || self.is_in_grace(since) && pool.reals.iter().any(|real| self.awaits_check(real));
         // `ha_suspend` stops the checks on a backup, which could therefore never regain the quorum.
-        if pool.has_quorum || pool.is_suspended || awaits_check() {
+        if pool.has_quorum || pool.is_suspended || self.awaits_quorum(since) {
             return None;
         }
         let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
@@ -91,30 +90,43 @@ impl ProblemView<'_> {
         Some(Problem::new(Code::QuorumLost, ObjectKind::VirtualServer, name, since, cause))
     }
 
+    /// Whether first health checks may still bring the quorum that has been missing `since` that time. They get their
+    /// whole `warmup` only while other real servers receive the clients.
+    fn awaits_quorum(&self, since: Instant) -> bool {
+        let pool = self.pool;
+        let unchecked = pool.reals.iter().filter(|real| self.awaits_check(real));
+        let Some(pending) = unchecked.map(|real| u64::from(real.weight)).reduce(u64::saturating_add) else {
+            return false;
+        };
+        let alive = pool.alive_weight();
+        self.is_in_grace(since, Duration::ZERO)
+            || (alive > 0 && !pool.is_sorry_active() && alive + pending >= pool.plan.quorum)
+    }
+
     /// Returns the problem of an IPVS entry that the kernel has rejected, or of a service or sorry server that another
-    /// program has removed.
+    /// program has removed or emptied.
     fn ipvs(&self) -> Option<Problem> {
         let plan = &self.pool.plan;
-        let (since, error, severity) = match self.rejection() {
-            Some((since, error)) => (since, error, Severity::Warning),
-            None => {
-                let since = self.incomplete_since?;
-                let sorry = plan.sorry.as_ref().filter(|_| self.pool.is_sorry_active());
-                if !plan.services.iter().all(|service| self.table.has(service)) {
-                    (since, SERVICE_MISSING, Severity::Critical)
-                } else if sorry.is_some_and(|sorry| self.is_missing(sorry)) {
-                    (since, SORRY_SERVER_MISSING, Severity::Warning)
-                } else {
-                    return None;
-                }
-            }
-        };
-        let name = plan.title();
-        let cause = format!("Virtual server {name} is not in IPVS as configured: {error}");
-        Some(
+        let problem = |since, error: &str, is_outage| {
+            let name = plan.title();
+            let cause = format!("Virtual server {name} is not in IPVS as configured: {error}");
             Problem::new(Code::IpvsRejected, ObjectKind::VirtualServer, name, since, cause)
-                .with_severity(severity),
-        )
+                .with_severity(if is_outage { Severity::Critical } else { Severity::Warning })
+        };
+        let is_emptied = || plan.services.iter().any(|service| self.table.is_emptied(service));
+        if let Some((since, error)) = self.rejection() {
+            return Some(problem(since, error, is_emptied()));
+        }
+        let since = self.incomplete_since?;
+        let sorry = plan.sorry.as_ref().filter(|_| self.pool.is_sorry_active());
+        let (error, is_outage) = if !plan.services.iter().all(|service| self.table.has(service)) {
+            (SERVICE_MISSING, true)
+        } else if sorry.is_some_and(|sorry| self.is_missing(sorry)) {
+            (SORRY_SERVER_MISSING, false)
+        } else {
+            (is_emptied().then_some(SERVICE_EMPTIED)?, true)
+        };
+        Some(problem(since, error, is_outage).with_remedy(RESTORE_TABLE))
     }
 
     /// Returns since when and why the kernel rejects an IPVS entry of the virtual server.
@@ -162,8 +174,8 @@ impl ProblemView<'_> {
     }
 
     /// Whether a server that has been down `since` that time may still wait for its first health check.
-    fn is_in_grace(&self, since: Instant) -> bool {
-        self.now < since.max(self.pool.resumed_at) + FIRST_CHECK_GRACE
+    fn is_in_grace(&self, since: Instant, warmup: Duration) -> bool {
+        self.now < since.max(self.pool.resumed_at) + warmup + FIRST_CHECK_GRACE
     }
 
     /// Whether a real server is down only for lack of a current result: its health checks are suspended or have not run
@@ -173,7 +185,9 @@ impl ProblemView<'_> {
         let awaits_check = |check: &Check| match check.plan.subject {
             Subject::Session(_) => self.now < since.min(self.configured_at) + STARTUP_GRACE,
             Subject::Probes { .. } if self.pool.is_suspended => true,
-            Subject::Probes { .. } | Subject::File { .. } => !check.has_result && self.is_in_grace(since),
+            Subject::Probes { .. } | Subject::File { .. } => {
+                !check.has_result && self.is_in_grace(since, check.plan.timing.warmup)
+            }
         };
         !real.is_alive && real.checks.iter().filter(|check| !check.is_up).all(awaits_check)
     }
