@@ -1,12 +1,13 @@
 //! The nodes of a cluster: their names in sentences, which are unknown, and whether their reports are simultaneous.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap};
 use std::net::{IpAddr, SocketAddr};
 
 use chrono::TimeDelta;
-use vrrpd_model::cluster::{GroupSettings, InstanceSettings, ServerSettings};
+use vrrpd_model::cluster::{GroupSettings, InstanceSettings};
 
 use super::finding::{Finding, FindingKind};
+use super::missing_servers::MissingServers;
 use super::report::InstanceReport;
 use super::router::{Obstacle, VirtualRouter, shorten};
 use super::view::{Contact, NodeView};
@@ -24,6 +25,8 @@ pub(super) struct Cluster<'a> {
     labels: Vec<String>,
     /// For each node, the settings of each instance by its name.
     settings: Vec<HashMap<&'a str, &'a InstanceSettings>>,
+    /// The virtual servers that are lost in a move, by the nodes `(from, to)`.
+    missing_servers: HashMap<(usize, usize), MissingServers<'a>>,
     /// Whether `views` come from a `nodes` line. Otherwise there may be any number of other nodes.
     is_listed: bool,
 }
@@ -35,7 +38,18 @@ impl<'a> Cluster<'a> {
             let instances = view.report().into_iter().flat_map(|report| &report.settings.instances);
             instances.map(|one| (one.name.as_str(), one)).collect::<HashMap<_, _>>()
         });
-        Self { views, labels, settings: settings.collect(), is_listed: true }
+        let known =
+            || views.iter().enumerate().filter_map(|(node, view)| Some((node, &view.report()?.settings)));
+        let missing_servers = known().flat_map(|(from, wanted)| {
+            known().filter_map(move |(to, held)| Some(((from, to), MissingServers::between(wanted, held)?)))
+        });
+        Self {
+            views,
+            labels,
+            settings: settings.collect(),
+            missing_servers: missing_servers.collect(),
+            is_listed: true,
+        }
     }
 
     /// Creates the cluster of a node without a `nodes` line.
@@ -113,27 +127,12 @@ impl<'a> Cluster<'a> {
         })
     }
 
-    /// Returns the virtual servers of the node `from` that `to` lacks, unless either allows the difference.
-    pub(super) fn missing_servers(&self, from: usize, to: usize) -> Vec<&'a ServerSettings> {
-        let (Some(from), Some(to)) = (self.views[from].report(), self.views[to].report()) else {
-            return Vec::new();
-        };
-        let (Some(wanted), Some(held)) = (&from.settings.virtual_servers, &to.settings.virtual_servers)
-        else {
-            return Vec::new();
-        };
-        let only_in = |these: &'a [ServerSettings], others: &[ServerSettings]| -> Vec<&'a ServerSettings> {
-            let others: HashSet<&str> = others.iter().map(ServerSettings::name).collect();
-            these.iter().filter(|one| !others.contains(one.name())).collect()
-        };
-        // Another firewall mark or group may have replaced them.
-        if only_in(held, wanted).iter().any(|one| one.address().is_none()) {
-            return Vec::new();
-        }
-        let allowed = [from, to].map(|report| report.settings.allowed_lints.get("servers-differ"));
-        let mut missing = only_in(wanted, held);
-        missing.retain(|one| !allowed.iter().flatten().any(|blocks| blocks.contains(one.name())));
-        missing
+    /// Describes the virtual servers that may be on a VIP of `other`, and that the node `master` lacks.
+    pub(super) fn missing_servers(&self, master: usize, other: Member<'_>) -> Option<String> {
+        let names = self.missing_servers.get(&(other.0, master))?.on(self.settings(other)?.vips());
+        (!names.is_empty()).then(|| {
+            format!("the configuration of {} lacks virtual server {}", self.label(master), shorten(&names))
+        })
     }
 
     pub(super) fn sync_group(&self, (node, instance): Member<'_>) -> Option<&'a GroupSettings> {

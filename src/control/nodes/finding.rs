@@ -29,7 +29,8 @@ pub enum FindingKind {
     NoMaster,
     /// A check has been failing on the master, and no failover has followed.
     ServiceDown,
-    /// Something else that the master tracks is failing, a failover may still follow, or only backups have a VIP.
+    /// Something else that the master tracks is failing, a failover may still follow, or only backups have a VIP or a
+    /// virtual server.
     MasterFailing,
     /// No other node could take over from the master.
     NoStandby,

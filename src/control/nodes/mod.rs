@@ -8,6 +8,7 @@ mod drift;
 mod finding;
 mod handover;
 mod holder;
+mod missing_servers;
 mod overview;
 mod overview_cache;
 mod reload;

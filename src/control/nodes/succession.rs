@@ -1,14 +1,14 @@
 //! Predicts which node wins the election if this node gives up its VIPs, and whether that node is fit to hold them.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-use vrrpd_model::cluster::{InstanceSettings, ServerSettings};
+use vrrpd_model::cluster::InstanceSettings;
 use vrrpd_proto::vrrp::State;
 
 use super::assessment::{LatentSplits, Rivals};
 use super::cluster::{Cluster, Member};
 use super::report::InstanceReport;
-use super::router::{Obstacle, VirtualRouter, shorten};
+use super::router::{Obstacle, VirtualRouter};
 use super::view::NodeView;
 
 /// The virtual routers that move together: those of a sync group, or a single one.
@@ -38,8 +38,6 @@ pub(super) struct Succession<'a> {
     /// Whether the command has `--release`.
     release: bool,
     latent_splits: LatentSplits<'a>,
-    /// The virtual servers that are lost in a move between this node and another, by the nodes `(from, to)`.
-    missing_servers: HashMap<(usize, usize), Vec<&'a ServerSettings>>,
 }
 
 impl<'a> Succession<'a> {
@@ -50,11 +48,7 @@ impl<'a> Succession<'a> {
         release: bool,
         latent_splits: LatentSplits<'a>,
     ) -> Self {
-        let moves =
-            (0..views.len()).filter(|node| *node != local).flat_map(|node| [(local, node), (node, local)]);
-        let missing_servers =
-            moves.map(|(from, to)| ((from, to), cluster.missing_servers(from, to))).collect();
-        Self { cluster, views, local, release, latent_splits, missing_servers }
+        Self { cluster, views, local, release, latent_splits }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
@@ -142,10 +136,15 @@ impl<'a> Succession<'a> {
                 remedy: "Correct the difference and reload, or add --force to go ahead anyway",
             });
         }
-        let is_cut_off = !accepts_master && (own.no_master || own.rejects_master || own.is_listening());
-        let verb = if own.rejects_master { "rejects" } else { "does not receive" };
-        is_cut_off.then(|| Forecast::Refused {
-            reason: format!("{name} is MASTER, but this node {verb} its adverts and would become MASTER too"),
+        let cause = if own.rejects_master {
+            "rejects its adverts"
+        } else if own.no_master {
+            "does not receive its adverts"
+        } else {
+            own.is_listening().then_some("does not receive its adverts, or rejects them,")?
+        };
+        (!accepts_master).then(|| Forecast::Refused {
+            reason: format!("{name} is MASTER, but this node {cause} and would become MASTER too"),
             remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
         })
     }
@@ -181,24 +180,8 @@ impl<'a> Succession<'a> {
         };
         let peer = if from == self.local { to } else { from };
         missing
-            .or_else(|| self.describe_missing_servers(router, from, to))
+            .or_else(|| self.cluster.missing_servers(to, (from, router.instances[from]?)))
             .or_else(|| self.latent_splits.get(&(router.name, Some(peer))).cloned())
-    }
-
-    /// Describes the virtual servers that `to` lacks, and that may be on a VIP of `router`.
-    fn describe_missing_servers(&self, router: &VirtualRouter<'_>, from: usize, to: usize) -> Option<String> {
-        let settings = self.cluster.settings((from, router.instances[from]?))?;
-        let is_on_vip =
-            |one: &&&ServerSettings| one.address().is_none_or(|at| settings.vips().any(|vip| vip == at));
-        let names: Vec<&str> =
-            self.missing_servers.get(&(from, to))?.iter().filter(is_on_vip).map(|one| one.name()).collect();
-        (!names.is_empty()).then(|| {
-            format!(
-                "the configuration of {} lacks virtual server {}",
-                self.cluster.label(to),
-                shorten(&names)
-            )
-        })
     }
 
     fn refuse_move(&self, to: usize, obstacle: &str, remedy: &'static str) -> Forecast {

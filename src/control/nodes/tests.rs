@@ -663,7 +663,7 @@ fn a_member_that_only_the_backup_has_does_not_make_its_sync_group_flap() {
 }
 
 #[test]
-fn a_handover_is_refused_if_the_next_master_lacks_a_virtual_server_of_the_vip() {
+fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
     let node = |number, servers: &[&str], state| {
         let server = |name: &&str| {
             format!(
@@ -683,6 +683,13 @@ fn a_handover_is_refused_if_the_next_master_lacks_a_virtual_server_of_the_vip() 
         let mut views = views([node(1, ours, "master"), node(2, theirs, "backup")]);
         let text = before(&views, &[], None, false);
         assert!(text.contains(expected), "{ours:?}, {theirs:?}: {text}");
+        let after_failover =
+            findings(&self::views([node(1, ours, "backup"), node(2, theirs, "master")])).concat();
+        assert_eq!(
+            after_failover.contains("only partly served by lb2"),
+            expected != "Verified",
+            "{after_failover}"
+        );
         edit_local(&mut views[0].contact, |report| {
             let blocks = ["192.0.2.100 443", "fwmark 3"].map(str::to_owned).into();
             report.settings.allowed_lints.insert("servers-differ".to_owned(), blocks);

@@ -145,9 +145,12 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
-    /// Reports the VIPs that only backups have. That is no outage if they are being added, backups first.
+    /// Reports the VIPs and virtual servers that only backups have. That is no outage if they are being added, backups
+    /// first.
     fn check_vips(&mut self, master: Member<'_>) {
-        let missing = self.router.members().find_map(|other| self.cluster.missing_vips(master, other));
+        let missing = self.router.members().find_map(|other| {
+            self.cluster.missing_vips(master, other).or_else(|| self.cluster.missing_servers(master.0, other))
+        });
         if let Some(missing) = missing {
             let text = format!("is only partly served by {}: {missing}", self.cluster.label(master.0));
             let finding = self.finding(FindingKind::MasterFailing, [master.0], &text);

@@ -9,7 +9,8 @@ use super::poll::Needs;
 use super::service::ControlService;
 use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, NodeView, ReloadQuery};
 
-/// How long a node that has just started waits for the master's first advert before it refuses to leave maintenance.
+/// How long a node waits for an acceptable advert before it refuses to leave maintenance. It may just have started or
+/// reloaded.
 const FIRST_ADVERT_TIMEOUT: Duration = Duration::from_secs(3);
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
@@ -27,13 +28,14 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
             let mut instances = own.flat_map(|report| &report.instances);
             let is_listening = instances.clone().any(InstanceReport::is_listening);
             // Leaving maintenance may end an outage. It then waits for the other nodes only to confirm a refusal.
-            if is_listening || instances.any(|one| one.no_master) {
+            if is_listening || instances.clone().any(|one| one.no_master) {
                 let answer = query.answer(&views);
                 if !matches!(answer, HandoverAnswer::Refused(_)) {
                     return answer;
                 }
             }
-            if !is_listening || Instant::now() >= until {
+            // A reload may just have corrected the reason for a rejection.
+            if !(is_listening || instances.any(|one| one.rejects_master)) || Instant::now() >= until {
                 break;
             }
             sleep(FIRST_ADVERT_POLL_INTERVAL).await;

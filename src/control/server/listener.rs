@@ -252,6 +252,7 @@ async fn json_response<T: serde::Serialize + Redact>(
     if !service.refresh(Needs::Health(name), MAX_STATUS_AGE).await {
         return http::json(503, &view(service, client, service.cache().unavailable()));
     }
+    service.confirm_outage().await;
     match build(&service.cache()) {
         Ok(value) => http::json(200, &view(service, client, value)),
         Err(error) => http::json(404, &error),

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use tokio::sync::{broadcast, mpsc, watch};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
 use vrrpd_proto::vrrp::Rejection;
@@ -14,7 +14,7 @@ use vrrpd_proto::vrrp::Rejection;
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
-use crate::api::Change;
+use crate::api::{Change, Verdict};
 use crate::dbus::InstanceEvent;
 use crate::snmp::{TrapEvent, group_changed};
 use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
@@ -23,6 +23,8 @@ use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_
 const EVENT_QUEUE_LEN: usize = 1024;
 /// Maximum age of the cached status in a report for other nodes. An old state would look like a split brain.
 pub const MAX_REPORT_AGE: Duration = Duration::from_millis(100);
+/// How long a status request waits for the other nodes to confirm an outage.
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What the latest health problems imply for the cached status.
 #[derive(Clone, Copy, Debug, Default)]
@@ -226,6 +228,16 @@ impl ControlService {
             }
             Needs::Nodes if self.cache().nodes.is_enabled() => self.poll(nodes, since).await,
             Needs::Nodes => true,
+        }
+    }
+
+    /// Polls the other nodes again if their last reports show an outage, which may have ended since. Like
+    /// [`Needs::Nodes`], this is not for TCP clients.
+    pub(super) async fn confirm_outage(&self) {
+        let is_outage = self.cache().cluster().is_some_and(|cluster| cluster.verdict == Verdict::Critical);
+        if is_outage {
+            // Each reply is recorded as it arrives, so a timeout loses only those of slow or dead nodes.
+            drop(timeout(CONFIRMATION_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
         }
     }
 

@@ -43,6 +43,8 @@ pub struct Instance {
     notifier: Notifier,
     log_limiter: PacketLogLimiter,
     is_from_reload: bool,
+    /// A reload has changed the authentication, and no advert has been accepted since.
+    has_untried_authentication: bool,
 }
 
 /// Queries and settings.
@@ -60,6 +62,7 @@ impl Instance {
             notifier: Notifier::default(),
             log_limiter: PacketLogLimiter::default(),
             is_from_reload: false,
+            has_untried_authentication: false,
         }
     }
 
@@ -144,6 +147,7 @@ impl Instance {
             && self.election.last_master().is_none();
         match self.election.adverts(now) {
             Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
+            Adverts::From(..) if self.has_untried_authentication => Adverts::Unknown,
             adverts => adverts,
         }
     }
@@ -249,6 +253,7 @@ impl Instance {
         out: &mut Vec<Action>,
     ) {
         self.advert_cache.invalidate();
+        self.has_untried_authentication |= settings.authentication != self.settings().authentication;
         self.codec.reconfigure(self.election.settings(), &settings);
         self.vips().reconfigure(&settings, out);
         self.run_election(now, out, |election, out| election.reconfigure(now, settings, conditions, out));
@@ -303,6 +308,7 @@ impl Instance {
         }
         if state == State::Fault {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
+                self.has_untried_authentication = false;
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
             return;
@@ -316,6 +322,7 @@ impl Instance {
             Ok(None) => return,
             Err(error) => return self.monitor.record_rejected_advert(datagram, error, cx),
         };
+        self.has_untried_authentication = false;
         let is_consistent = check_consistency(from, &advert, cx);
         let has_our_addresses = self.codec.check_addresses(from, &advert, cx);
         if has_our_addresses {

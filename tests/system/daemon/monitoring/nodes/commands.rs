@@ -92,6 +92,35 @@ fn a_node_does_not_return_to_drop_a_vip_that_the_master_has_just_added() {
     assert_command(&first, "switchover --back web", 1, "the configuration of lb1 lacks 10.0.0.101");
 }
 
+#[test]
+fn the_end_of_maintenance_is_judged_by_the_password_that_was_just_loaded() {
+    let site = Site::new(2);
+    let configuration = |number, password| {
+        let lines = format!("version 2\nauthentication {{\nauth_type PASS\nauth_pass {password}\n}}");
+        site.configuration(number, "", &lines)
+    };
+    let [_first, second] = start_pair(&site, |number, _| configuration(number, "right"));
+    assert_command(&second, "maintenance on web", 0, "lb1 is MASTER");
+    second.write_configuration(&configuration(2, "wrong"));
+    assert_command(&second, "reload", 0, "");
+    assert_command(&second, "maintenance off web", 1, "would become MASTER too");
+    second.write_configuration(&configuration(2, "right"));
+    assert_command(&second, "reload", 0, "");
+    assert_command(&second, "maintenance off web", 0, "lb1 is MASTER");
+}
+
+#[test]
+fn a_backup_is_not_critical_once_the_master_has_recovered() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text.replace("haproxy\n}", "haproxy weight -5\n}"));
+    let check = |node| run_command(node, &["status", "--check"]).0;
+    site.set_check(1, false);
+    site.lab.wait(LIMIT, "lb2 reports the outage", || check(&second) == Some(2));
+    site.set_check(1, true);
+    site.lab.wait(LIMIT, "lb1 recovers", || check(&first) == Some(0));
+    assert_command(&second, "status --check", 0, "OK");
+}
+
 /// Starts a pair in which lb2 has a service whose start runs the shell command `start`. The service is running while
 /// `$file` exists.
 fn start_pair_with_service(site: &Site, start: &str) -> [Node; 2] {
