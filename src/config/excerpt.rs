@@ -4,6 +4,9 @@ use std::ops::Range;
 
 use vrrpd_model::units::any_bytes::readable;
 
+use super::secrets::{
+    arguments, command_arguments_start, mask_credentials, mask_queries, secret_start, takes_command,
+};
 use super::text::{Physical, is_blank};
 
 /// A source line and the byte range that a problem refers to.
@@ -33,7 +36,7 @@ impl Excerpt {
         })
     }
 
-    /// Returns the excerpt without script arguments and URL queries, which may be secret. `meant` is the keyword that the
+    /// Returns the excerpt without script arguments, URL queries and credentials. `meant` is the keyword that the
     /// marked word is a misspelling of, if any.
     #[must_use]
     pub fn for_display(&self, meant: Option<&str>) -> Self {
@@ -43,7 +46,8 @@ impl Excerpt {
         // In an `include` pattern or a regular expression, a question mark begins no query.
         let has_url = self.line.contains("://")
             || self.line.split(is_blank).any(|word| matches!(word, "probe" | "path"));
-        let line = if has_url { mask_queries(&self.line) } else { self.line.clone() };
+        let line = mask_credentials(&self.line);
+        let line = if has_url { mask_queries(&line) } else { line };
         let excerpt = Self { line, span: self.span.clone() };
         match arguments {
             Some(start) => excerpt.hidden_from(start),
@@ -80,59 +84,6 @@ impl Excerpt {
         }
         self
     }
-}
-
-/// Whether the arguments of this keyword or agent parameter are a password or key.
-pub(super) fn takes_secret(word: &str) -> bool {
-    matches!(word, "auth_pass" | "key") || word.ends_with("password") || word.ends_with("passwd")
-}
-
-/// Whether a command line follows `keyword`.
-pub fn takes_command(keyword: &str) -> bool {
-    match keyword {
-        "vrrp_script" | "track_script" => false,
-        "script" | "misc_path" | "quorum_up" | "quorum_down" => true,
-        _ => keyword.starts_with("notify") || keyword.ends_with("_script"),
-    }
-}
-
-/// Returns where the arguments of a command begin in `line`. The command follows a keyword for which `is_keyword` holds.
-fn command_arguments_start(line: &str, is_keyword: impl Fn(&str) -> bool) -> Option<usize> {
-    let mut rest = line;
-    let mut next_word = || {
-        let (word, after) = rest.trim_start_matches(is_blank).split_once(is_blank)?;
-        rest = after;
-        Some(word)
-    };
-    while !is_keyword(next_word()?) {}
-    let _program = next_word()?;
-    let arguments = rest.trim_start_matches(is_blank);
-    (!arguments.is_empty()).then(|| line.len() - arguments.len())
-}
-
-/// Replaces each byte of the URL queries in `text` by an asterisk, so that byte offsets stay valid.
-pub(super) fn mask_queries(text: &str) -> String {
-    let mut masked = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some((before, after)) = rest.split_once('?') {
-        let length = after.find(|c| is_blank(c) || matches!(c, '"' | '`')).unwrap_or(after.len());
-        masked.extend([before, "?", &"*".repeat(length)]);
-        rest = &after[length..];
-    }
-    masked + rest
-}
-
-/// Returns where the arguments of a keyword that [`takes_secret`] begin in `line`.
-fn secret_start(line: &str) -> Option<usize> {
-    let statement = line.trim_start_matches(is_blank);
-    let (first, rest) = statement.split_at(statement.find(is_blank)?);
-    let rest = if takes_secret(first) { rest } else { line.split_once("auth_pass")?.1 };
-    Some(line.len() - arguments(rest)?.len())
-}
-
-/// Returns the arguments in `rest`, the part of a line that follows a keyword.
-fn arguments(rest: &str) -> Option<&str> {
-    Some(rest.strip_prefix(is_blank)?.trim_start_matches(is_blank)).filter(|arguments| !arguments.is_empty())
 }
 
 /// Number of bytes that an excerpt keeps after the marked position. A line may be as large as the file, and

@@ -53,6 +53,7 @@ mod repeated_tests;
 mod request;
 #[cfg(test)]
 mod routing_tests;
+mod secrets;
 mod setting;
 mod source;
 #[cfg(test)]
@@ -67,7 +68,7 @@ mod vanished_tests;
 
 pub use self::consequence::{Class, Consequence};
 pub use self::digest::digest;
-pub use self::excerpt::{Excerpt, takes_command};
+pub use self::excerpt::Excerpt;
 pub use self::incremental::{BaseModel, Fingerprint, ModelUpdate, Origin, ServerUpdate};
 pub use self::invalid_probe::InvalidProbe;
 pub use self::keyword::{Listed, Status, keywords};
@@ -79,5 +80,6 @@ pub use self::read::read_again;
 pub use self::read::{read, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
+pub use self::secrets::takes_command;
 pub use self::setting::Setting;
 pub use self::source::{Sources, Unreadable, decode_password, format, read_file};

@@ -8,9 +8,10 @@ use std::sync::Arc;
 use vrrpd_model::text::{visible, visible_path};
 
 use super::consequence::{Class, Consequence};
-use super::excerpt::{Excerpt, mask_queries, takes_secret};
+use super::excerpt::Excerpt;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
+use super::secrets::{mask_credentials, mask_queries, takes_secret};
 use super::text::{Lines, Position};
 
 /// The severity of a configuration problem.
@@ -274,7 +275,7 @@ pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, tex
         column: if physical.number == 0 { 0 } else { physical.column() },
         severity: Severity::Warning,
         code,
-        text: visible(text).into_owned(),
+        text: visible(&mask_credentials(text)).into_owned(),
         keepalived: None,
         suggestion: None,
         consequence: Consequence::Noted,

@@ -186,13 +186,17 @@ vrrp_instance VI_2 {
     }
 
     #[test]
-    fn script_arguments_and_url_queries_are_not_shown() {
+    fn script_arguments_url_queries_and_credentials_are_not_shown() {
         for (line, visible) in [
             ("script \"/bin/mysql -phunter2 | grep x\"", "script \"/bin/mysql <hidden>"),
             ("script \"/bin/mysql -phunter2", "script \"/bin/mysql <hidden>"),
             ("scirpt \"/bin/mysql -phunter2\"", "scirpt \"/bin/mysql <hidden>"),
             ("@node1 notify_master '/bin/page hunter2'", "'/bin/page <hidden>"),
             ("probe htp://127.0.0.1/?k=hunter2", "did you mean `http://127.0.0.1/?*********`?"),
+            ("auth_pass=hunter2", "`auth_pass=*******`"),
+            ("script \"PGPASSWORD=hunter2 /bin/psql > x\"", "PGPASSWORD=******* <hidden>"),
+            ("interval https://u:hunter2@10.0.0.9", "`https://*********@10.0.0.9`"),
+            ("interval=5 a@b://c", "`interval=5`"),
             ("probe 127.0.0.1/?k=hunter2", "found `127.0.0.1/?*********`"),
             ("probe http://127.0.0.1/?k=hunter2 ca_file x", "/?********* ca_file x"),
             ("probe \"http://127.0.0.1/é?k=éhunter2\" status 200", "*\" status 200"),
