@@ -5,8 +5,7 @@ use std::net::IpAddr;
 
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 
-/// The names of the virtual servers that are lost when VIPs move from one node to another, by their address. Firewall
-/// marks and groups have none.
+/// The virtual servers and group entries that are lost when VIPs move from one node to another, by their address.
 #[derive(Debug)]
 pub(super) struct MissingServers<'a>(HashMap<Option<IpAddr>, Vec<&'a str>>);
 
@@ -15,15 +14,15 @@ impl<'a> MissingServers<'a> {
     /// equal or cannot be compared.
     pub(super) fn between(from: &'a NodeSettings, to: &NodeSettings) -> Option<Self> {
         let (wanted, held) = (from.virtual_servers.as_ref()?, to.virtual_servers.as_ref()?);
-        // Another firewall mark or group may have replaced them.
-        if wanted == held || only_in(held, wanted).any(|one| one.address().is_none()) {
+        // Another firewall mark, range or group may have replaced them.
+        if wanted == held || only_in(held, wanted).any(|(_, service)| address(service).is_none()) {
             return None;
         }
         let allowed = [from, to].map(|settings| settings.allowed_lints.get("servers-differ"));
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
-        for server in only_in(wanted, held) {
-            if !allowed.iter().flatten().any(|blocks| blocks.contains(server.name())) {
-                names.entry(server.address()).or_default().push(server.name());
+        for (block, service) in only_in(wanted, held) {
+            if !allowed.iter().flatten().any(|blocks| blocks.contains(block)) {
+                names.entry(address(service)).or_default().push(service);
             }
         }
         Some(Self(names))
@@ -36,10 +35,21 @@ impl<'a> MissingServers<'a> {
     }
 }
 
+/// Iterates over the services of `these` that `others` lack, each after the name of its block.
 fn only_in<'a>(
     these: &'a [ServerSettings],
     others: &[ServerSettings],
-) -> impl Iterator<Item = &'a ServerSettings> {
-    let others: HashSet<&str> = others.iter().map(ServerSettings::name).collect();
-    these.iter().filter(move |one| !others.contains(one.name()))
+) -> impl Iterator<Item = (&'a str, &'a str)> {
+    let blocks: HashSet<&str> = others.iter().map(ServerSettings::name).collect();
+    let services: HashSet<&str> = others.iter().flat_map(ServerSettings::services).collect();
+    let all = these.iter().flat_map(|one| one.services().map(|service| (one.name(), service)));
+    // If either node does not report the entries of a group, its name stands for all of them.
+    all.filter(move |(block, service)| {
+        !(services.contains(service) || services.contains(block) || blocks.contains(service))
+    })
+}
+
+/// Returns the address of a service; `None` for a firewall mark, a range or a whole group.
+fn address(service: &str) -> Option<IpAddr> {
+    service.split_once(' ')?.0.parse().ok()
 }

@@ -36,28 +36,29 @@ pub(super) fn check_partners(
     }
 }
 
-/// Checks that all nodes have the same virtual servers and real servers.
+/// Checks that all nodes have the same virtual servers, real servers and group entries.
 pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
     let mut known = nodes.iter().enumerate().filter_map(|(node, Node { settings, .. })| {
         let servers = settings.virtual_servers.as_ref()?.iter();
-        Some((node, servers.map(|one| (&one.name, one.real_servers)).collect::<BTreeMap<_, _>>()))
+        Some((node, servers.map(|one| (&one.name, one)).collect::<BTreeMap<_, _>>()))
     });
     let Some((first, theirs)) = known.next() else { return };
     for (node, ours) in known {
         let (a, b) = (nodes[first].name, nodes[node].name);
         let names: BTreeSet<&String> = theirs.keys().chain(ours.keys()).copied().collect();
+        let lacks = |has, lacks| {
+            (format!("is defined on {has} but not on {lacks}"), format!("{has} has it and {lacks} does not"))
+        };
+        let differs = |what| {
+            (format!("has different {what} on {a} and {b}"), format!("{a} and {b} have different {what}"))
+        };
         for name in names.into_iter().filter(|name| theirs.get(name) != ours.get(name)) {
-            let (text, summary) = match (theirs.contains_key(name), ours.contains_key(name)) {
-                (true, false) => {
-                    (format!("is defined on {a} but not on {b}"), format!("{a} has it and {b} does not"))
-                }
-                (false, _) => {
-                    (format!("is defined on {b} but not on {a}"), format!("{b} has it and {a} does not"))
-                }
-                (true, true) => (
-                    format!("has different real servers on {a} and {b}"),
-                    format!("{a} and {b} have different real servers"),
-                ),
+            let (text, summary) = match (theirs.get(name), ours.get(name)) {
+                (_, None) => lacks(a, b),
+                (None, _) => lacks(b, a),
+                (Some(one), Some(other)) if one.real_servers != other.real_servers => differs("real servers"),
+                (Some(one), Some(other)) if one.entries.is_empty() || other.entries.is_empty() => continue,
+                (Some(_), Some(_)) => differs("`virtual_server_group` entries"),
             };
             let code = "servers-differ";
             let text = format!("virtual server {name} {text}");

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::priority_range::PriorityRange;
 use super::takeovers::TakeoverSettings;
+use crate::config::virtual_server::{GroupEntry, Service};
 use crate::config::{
     AllowedLints, Authentication, HmacMode, Model, OwnKind, Preemption, StoreLoss, SyncDaemon, Transport,
     VirtualAddress, VirtualServer, VrrpInstance,
@@ -149,6 +150,9 @@ pub struct ServerSettings {
     pub(super) name: String,
     /// A hash of the real servers' addresses and ports, of which there can be too many to send.
     pub(super) real_servers: u64,
+    /// The sorted entries of its `virtual_server_group`. Empty without one, and from a version that does not report them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) entries: Vec<String>,
 }
 
 /// The options of `lvs_sync_daemon` that must be equal for two nodes to exchange connections in both directions.
@@ -186,7 +190,9 @@ impl NodeSettings {
             sync_groups: groups
                 .map(|group| GroupSettings { name: group.name.clone(), members: group.members.clone() })
                 .collect(),
-            virtual_servers: Some(model.virtual_servers.iter().map(ServerSettings::of).collect()),
+            virtual_servers: Some(
+                model.virtual_servers.iter().map(|server| ServerSettings::of(server, model)).collect(),
+            ),
             takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
             sync_daemon: model.global.balancing.sync_daemon.as_ref().map(SyncSettings::of),
             nodes: model.global.nodes.clone(),
@@ -202,7 +208,11 @@ impl NodeSettings {
         });
         let groups = self.sync_groups.iter_mut();
         let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
-        let servers = self.virtual_servers.iter_mut().flatten().map(|server| &mut server.name);
+        let servers = self
+            .virtual_servers
+            .iter_mut()
+            .flatten()
+            .flat_map(|server| std::iter::once(&mut server.name).chain(&mut server.entries));
         let takeovers = self.takeovers.iter_mut().flatten().flat_map(TakeoverSettings::texts_mut);
         instances.chain(groups).chain(servers).chain(takeovers)
     }
@@ -274,12 +284,22 @@ impl InstanceSettings {
 }
 
 impl ServerSettings {
-    /// Extracts the settings of a virtual server.
-    pub fn of(server: &VirtualServer) -> Self {
+    /// Extracts the settings of a virtual server. `model` supplies its `virtual_server_group`.
+    pub fn of(server: &VirtualServer, model: &Model) -> Self {
         let real_servers: BTreeSet<SocketAddr> =
             server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
         let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
-        Self { name: server.service.block_name(), real_servers: stable_hash(bytes) }
+        let group = match &server.service {
+            Service::Group(name) => model.virtual_server_groups.iter().find(|group| group.name == *name),
+            Service::Address { .. } | Service::Fwmark(_) => None,
+        };
+        let entries = group.into_iter().flat_map(|group| &group.entries).map(|entry| match *entry {
+            GroupEntry::Range { first, last, port } if first != last => format!("{first}-{last} {port}"),
+            GroupEntry::Range { first: address, port, .. } => Service::Address { address, port }.block_name(),
+            GroupEntry::Fwmark { mark, .. } => Service::Fwmark(mark).block_name(),
+        });
+        let entries = Vec::from_iter(entries.collect::<BTreeSet<_>>());
+        Self { name: server.service.block_name(), real_servers: stable_hash(bytes), entries }
     }
 
     /// Returns what follows `virtual_server` in the configuration.
@@ -287,9 +307,9 @@ impl ServerSettings {
         &self.name
     }
 
-    /// Returns the address of the virtual server; `None` for a firewall mark or a group.
-    pub fn address(&self) -> Option<IpAddr> {
-        self.name.split_once(' ')?.0.parse().ok()
+    /// Iterates over the entries of its group, written like [`Self::name`]. Without any, it yields that name.
+    pub fn services(&self) -> impl Iterator<Item = &str> {
+        self.entries.iter().map(String::as_str).chain(self.entries.is_empty().then(|| self.name()))
     }
 }
 
