@@ -17,7 +17,8 @@ use crate::api::VipStatus;
 /// differs from this one, or `None` if two other electable nodes differ.
 pub(super) type LatentSplits<'a> = HashMap<(&'a str, Option<usize>), String>;
 
-/// The masters that hold a VIP of this node under another VRID, by the name of this node's virtual router.
+/// The instances that hold a VIP of this node under another VRID, or else could be elected to, by the name of this
+/// node's virtual router.
 pub(super) type Rivals<'a> = HashMap<&'a str, Member<'a>>;
 
 /// The virtual routers of a cluster and what is wrong with them.
@@ -56,11 +57,13 @@ impl<'a> Assessment<'a> {
                 .filter_map(|position| table.routers[*position].masters().next())
                 .collect();
             let split_brain = cluster.split_brain(&vip.to_string(), &masters).map(SharedVip::SplitBrain);
-            let rival = masters.iter().find(|(node, _)| !cluster.is_local(*node));
+            let members = [first, second].into_iter().flat_map(|position| table.routers[position].members());
+            let mut candidates = masters.iter().copied().chain(members.filter(|(_, one)| one.is_electable()));
+            let rival = candidates.find(|(node, _)| !cluster.is_local(*node));
             for position in [first, second] {
                 let router = &table.routers[position];
                 if router.members().any(|(node, _)| cluster.is_local(node)) {
-                    rivals.extend(rival.map(|rival| (router.name, *rival)));
+                    rivals.extend(rival.map(|rival| (router.name, rival)));
                 }
                 if let Some(split_brain) = &split_brain {
                     shared.insert(position, split_brain.clone());

@@ -79,7 +79,7 @@ impl<'a> Succession<'a> {
         self.winners(routers).into_iter().find_map(refusal).unwrap_or(forecast)
     }
 
-    /// Judges the end of a maintenance or hold. It is never refused unless another node reports that it is MASTER.
+    /// Judges the end of a maintenance or hold. It is never refused unless another node is MASTER or can be elected.
     /// `foreign` has the virtual routers that only other nodes have.
     pub(super) fn forecast_rejoin(
         &self,
@@ -100,9 +100,15 @@ impl<'a> Succession<'a> {
                     .flat_map(|other| other.masters())
                     .find(|other| self.cluster.source(*other) == sender)
             };
-            let mut masters = router.masters().filter(|(node, _)| *node != self.local);
-            let (node, master) =
-                masters.next().or_else(|| rivals.get(router.name).copied()).or_else(rejected)?;
+            let peers = router.members().filter(|(node, _)| *node != self.local);
+            let peers: Vec<_> = peers.chain(rivals.get(router.name).copied()).collect();
+            let master = peers.iter().copied().find(|(_, one)| one.is(State::Master));
+            let Some((node, master)) = master.or_else(rejected) else {
+                // A reload may just have restarted the master's instance.
+                let mut electable = peers.iter().filter(|(_, one)| own.maintenance && one.is_electable());
+                return electable
+                    .find_map(|(node, _)| self.refuse_latent_split(router, *node, "can be elected"));
+            };
             let second_master = self.refuse_second_master(router, own, node, accepts_master);
             second_master.or_else(|| {
                 let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
@@ -128,13 +134,8 @@ impl<'a> Succession<'a> {
         }
         let name = self.cluster.label(master);
         // The adverts show the effect of a reload only after a master down interval.
-        if let Some(difference) = self.latent_splits.get(&(router.name, Some(master))) {
-            return Some(Forecast::Refused {
-                reason: format!(
-                    "{name} is MASTER, and this node could become MASTER too, because {difference}"
-                ),
-                remedy: "Correct the difference and reload, or add --force to go ahead anyway",
-            });
+        if let Some(refusal) = self.refuse_latent_split(router, master, "is MASTER") {
+            return Some(refusal);
         }
         let cause = if own.rejects_master {
             "rejects its adverts"
@@ -146,6 +147,23 @@ impl<'a> Succession<'a> {
         (!accepts_master).then(|| Forecast::Refused {
             reason: format!("{name} is MASTER, but this node {cause} and would become MASTER too"),
             remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+        })
+    }
+
+    /// Refuses to end a maintenance if the configurations keep this node from exchanging adverts with `peer`.
+    fn refuse_latent_split(
+        &self,
+        router: &VirtualRouter<'_>,
+        peer: usize,
+        predicate: &str,
+    ) -> Option<Forecast> {
+        let (name, difference) =
+            (self.cluster.label(peer), self.latent_splits.get(&(router.name, Some(peer)))?);
+        Some(Forecast::Refused {
+            reason: format!(
+                "{name} {predicate}, and this node could become MASTER too, because {difference}"
+            ),
+            remedy: "Correct the difference and reload, or add --force to go ahead anyway",
         })
     }
 

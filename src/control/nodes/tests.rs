@@ -731,3 +731,51 @@ fn the_remedy_for_a_changed_ipvs_table_is_a_reload() {
     let vip = local_verdicts(&views([Some(master)])[0]).remove(0);
     assert!(vip.remedy.unwrap().contains("`vrrpd reload`"));
 }
+
+#[test]
+fn leaving_maintenance_is_refused_beside_a_node_that_holds_a_separate_election() {
+    for (vrid, lines, peer, is_refused) in [
+        (61, "", "backup", true),
+        (51, "advert_int 2", "backup", true),
+        (51, "", "backup", false),
+        (61, "", "backup maintenance", false),
+        (61, "", "fault a", false),
+    ] {
+        let own = report(1, &block(("web", vrid, WEB.2), lines), "backup maintenance");
+        let views = views([Some(own), Some(report(2, &block(WEB, ""), peer))]);
+        let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+        assert_eq!(matches!(answer, HandoverAnswer::Refused(_)), is_refused, "{vrid} {peer}: {answer:?}");
+    }
+}
+
+#[test]
+fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them() {
+    let node = |number, entries: &str, state| {
+        let servers = format!(
+            "virtual_server_group g {{\n{entries}\n}}\n\
+             virtual_server group g {{\nlb_algo rr\nlb_kind DR\nprotocol TCP\nreal_server 10.0.0.1 {{\n}}\n}}\n"
+        );
+        report(number, &(block(WEB, "") + &servers), state)
+    };
+    let as_older_version = |report: &NodeReport| {
+        let json = serde_json::to_string(report).unwrap().replace("\"entries\"", "\"ignored\"");
+        NodeReport::parse(json.as_bytes()).ok()
+    };
+    let master = node(1, "192.0.2.100 82\n192.0.2.100 83", "master");
+    for (entries, expected, is_drift) in [
+        ("192.0.2.100 82", "lb2 lacks virtual server 192.0.2.100 83\n", true),
+        ("192.0.2.100 83\n192.0.2.100 82", "Verified", false),
+        ("192.0.2.100 82\n192.0.2.100-101 83", "Verified", true),
+    ] {
+        let backup = node(2, entries, "backup");
+        let mixed = views([Some(master.clone()), as_older_version(&backup)]);
+        assert_eq!((before(&mixed, &[], None, false).as_str(), findings(&mixed)), ("Verified", Vec::new()));
+        let views = views([Some(master.clone()), Some(backup)]);
+        assert!(before(&views, &[], None, false).contains(expected), "{entries}");
+        assert_eq!(
+            findings(&views).concat().contains("`virtual_server_group` entries"),
+            is_drift,
+            "{entries}"
+        );
+    }
+}

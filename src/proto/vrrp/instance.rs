@@ -43,8 +43,8 @@ pub struct Instance {
     notifier: Notifier,
     log_limiter: PacketLogLimiter,
     is_from_reload: bool,
-    /// A reload has changed the authentication, and no advert has been accepted since.
-    has_untried_authentication: bool,
+    /// Since the last valid advert, one from the master was rejected or a reload has changed the authentication.
+    may_reject_master: bool,
 }
 
 /// Queries and settings.
@@ -62,7 +62,7 @@ impl Instance {
             notifier: Notifier::default(),
             log_limiter: PacketLogLimiter::default(),
             is_from_reload: false,
-            has_untried_authentication: false,
+            may_reject_master: false,
         }
     }
 
@@ -140,14 +140,16 @@ impl Instance {
     /// Returns whether another router is advertising as MASTER.
     pub fn adverts(&self, now: Instant) -> Adverts {
         let rejects_some = || self.conflicts().any(|(_, conflict)| conflict.shows_holder());
+        let is_in_maintenance = self.election.conditions().admin_state == AdminState::Maintenance;
         // The safe order for a move to unicast recreates the instance in maintenance, before the master has the edit.
         let may_be_ahead = self.is_from_reload
-            && self.election.conditions().admin_state == AdminState::Maintenance
+            && is_in_maintenance
             && self.election.reason() == Reason::Start
             && self.election.last_master().is_none();
         match self.election.adverts(now) {
             Adverts::Absent if may_be_ahead || rejects_some() => Adverts::Unknown,
-            Adverts::From(..) if self.has_untried_authentication => Adverts::Unknown,
+            // The maintenance must not end on the evidence of earlier adverts.
+            Adverts::From(..) if is_in_maintenance && self.may_reject_master => Adverts::Unknown,
             adverts => adverts,
         }
     }
@@ -253,7 +255,7 @@ impl Instance {
         out: &mut Vec<Action>,
     ) {
         self.advert_cache.invalidate();
-        self.has_untried_authentication |= settings.authentication != self.settings().authentication;
+        self.may_reject_master |= settings.authentication != self.settings().authentication;
         self.codec.reconfigure(self.election.settings(), &settings);
         self.vips().reconfigure(&settings, out);
         self.run_election(now, out, |election, out| election.reconfigure(now, settings, conditions, out));
@@ -308,7 +310,7 @@ impl Instance {
         }
         if state == State::Fault {
             if let Ok(Some(advert)) = self.codec.inspect(now, &self.election, datagram) {
-                self.has_untried_authentication = false;
+                self.may_reject_master = false;
                 self.run_election(now, out, |election, out| election.receive(now, datagram, &advert, out));
             }
             return;
@@ -320,9 +322,13 @@ impl Instance {
         let advert = match self.codec.accept(datagram, cx) {
             Ok(Some(advert)) => advert,
             Ok(None) => return,
-            Err(error) => return self.monitor.record_rejected_advert(datagram, error, cx),
+            Err(error) => {
+                self.may_reject_master |=
+                    matches!(self.election.adverts(now), Adverts::From(master, _) if master == from);
+                return self.monitor.record_rejected_advert(datagram, error, cx);
+            }
         };
-        self.has_untried_authentication = false;
+        self.may_reject_master = false;
         let is_consistent = check_consistency(from, &advert, cx);
         let has_our_addresses = self.codec.check_addresses(from, &advert, cx);
         if has_our_addresses {

@@ -99,14 +99,17 @@ fn the_end_of_maintenance_is_judged_by_the_password_that_was_just_loaded() {
         let lines = format!("version 2\nauthentication {{\nauth_type PASS\nauth_pass {password}\n}}");
         site.configuration(number, "", &lines)
     };
-    let [_first, second] = start_pair(&site, |number, _| configuration(number, "right"));
-    assert_command(&second, "maintenance on web", 0, "lb1 is MASTER");
-    second.write_configuration(&configuration(2, "wrong"));
-    assert_command(&second, "reload", 0, "");
-    assert_command(&second, "maintenance off web", 1, "would become MASTER too");
-    second.write_configuration(&configuration(2, "right"));
-    assert_command(&second, "reload", 0, "");
-    assert_command(&second, "maintenance off web", 0, "lb1 is MASTER");
+    let nodes = start_pair(&site, |number, _| configuration(number, "right"));
+    for edited in [2, 1] {
+        assert_command(&nodes[1], "maintenance on web", 0, "lb1 is MASTER");
+        for (password, status, expected) in
+            [("wrong", 1, "would become MASTER too"), ("right", 0, "lb1 is MASTER")]
+        {
+            nodes[edited - 1].write_configuration(&configuration(edited, password));
+            assert_command(&nodes[edited - 1], "reload", 0, "");
+            assert_command(&nodes[1], "maintenance off web", status, expected);
+        }
+    }
 }
 
 #[test]
