@@ -249,10 +249,9 @@ async fn json_response<T: serde::Serialize + Redact>(
     name: Option<&str>,
     build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
 ) -> Response {
-    if !service.refresh(Needs::Health(name), MAX_STATUS_AGE).await {
+    if !service.refresh_and_confirm(Needs::Health(name), MAX_STATUS_AGE).await {
         return http::json(503, &view(service, client, service.cache().unavailable()));
     }
-    service.confirm_outage().await;
     match build(&service.cache()) {
         Ok(value) => http::json(200, &view(service, client, value)),
         Err(error) => http::json(404, &error),

@@ -231,14 +231,19 @@ impl ControlService {
         }
     }
 
-    /// Polls the other nodes again if their last reports show an outage, which may have ended since. Like
-    /// [`Needs::Nodes`], this is not for TCP clients.
-    pub(super) async fn confirm_outage(&self) {
-        let is_outage = self.cache().cluster().is_some_and(|cluster| cluster.verdict == Verdict::Critical);
-        if is_outage {
-            // Each reply is recorded as it arrives, so a timeout loses only those of slow or dead nodes.
-            drop(timeout(CONFIRMATION_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
+    /// Like [`Self::refresh`], but polls the other nodes too if their last reports show an outage, which may have ended
+    /// since. Like [`Needs::Nodes`], this is not for TCP clients.
+    pub(super) async fn refresh_and_confirm(&self, needs: Needs<'_>, max_age: Duration) -> bool {
+        if !self.refresh(needs, max_age).await {
+            return false;
         }
+        if self.cache().cluster().is_none_or(|cluster| cluster.verdict != Verdict::Critical) {
+            return true;
+        }
+        // Each reply is recorded as it arrives, so a timeout loses only those of slow or dead nodes.
+        drop(timeout(CONFIRMATION_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
+        // This node's state may have changed meanwhile.
+        self.refresh(needs, max_age).await
     }
 
     /// The health problems are polled whatever their age, and are up to date even if the VRRP process does not respond.
