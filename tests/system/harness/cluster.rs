@@ -178,6 +178,15 @@ impl EtcdCluster {
         Self { members: ETCD_NODES.map(start).into(), _data: data }
     }
 
+    /// Waits until every member has joined. One that starts late can cause an election, which extends all leases.
+    fn wait_for_members(lab: &Lab) {
+        for number in ETCD_NODES {
+            let retry = "--max-time 10 --retry 30 --retry-delay 1 --retry-connrefused";
+            lab.host(number)
+                .output(&format!("curl --silent --fail {retry} http://10.0.0.{number}:2379/health"));
+        }
+    }
+
     fn kill(&mut self) {
         for member in &mut self.members {
             let _ = member.kill().and_then(|()| member.wait());
@@ -238,6 +247,7 @@ impl Cluster {
     pub(crate) fn of(configuration: impl Fn(usize, u8) -> String) -> Self {
         let lab = Lab::new(5);
         let etcd = EtcdCluster::start(&lab);
+        EtcdCluster::wait_for_members(&lab);
         let start = |number: usize, priority: u8| {
             lab.host(number).start(Program::Subject, &configuration(number, priority))
         };

@@ -144,8 +144,9 @@ fn cut_off_from_clients() -> Disruption {
 
 fn isolate_master() -> (Cluster, Instant) {
     let cluster = Cluster::new();
-    let started_at = Instant::now();
     cluster.lab.bridge.ip("link set port1 nomaster");
+    // The command may wait for the RTNL lock, and the master renews its lease meanwhile.
+    let started_at = Instant::now();
     cluster.wait_for_holder(1, started_at);
     cluster.lab.bridge.ip("link set port1 master br0");
     cluster.assert_holder_stays(Duration::from_secs(5), 1);
