@@ -80,6 +80,6 @@ pub use self::read::read_again;
 pub use self::read::{read, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
-pub use self::secrets::takes_command;
+pub use self::secrets::{public_message, reply_line};
 pub use self::setting::Setting;
 pub use self::source::{Sources, Unreadable, decode_password, format, read_file};

@@ -4,11 +4,9 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{Reading, digest};
+use vrrpd_config::{Reading, digest, public_message};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
-
-use super::public_message::public_message;
 
 /// Number of errors that one summary quotes. The others are only counted.
 const MAX_QUOTED: usize = 3;

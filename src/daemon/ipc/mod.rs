@@ -11,7 +11,6 @@ pub(super) mod control;
 pub(super) mod etcd;
 pub(super) mod host_id;
 pub(super) mod probes;
-pub(crate) mod public_message;
 pub(super) mod split_model;
 pub(super) mod state_file;
 pub(super) mod state_records;

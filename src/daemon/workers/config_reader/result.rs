@@ -4,13 +4,12 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use tracing::{error, warn};
-use vrrpd_config::{BaseModel, Problem, ServerUpdate, Sources};
+use vrrpd_config::{BaseModel, Problem, ServerUpdate, Sources, reply_line};
 use vrrpd_model::config::{GlobalDefs, InstanceKey, Model, Place, TimedCommand, VrrpInstance};
 use vrrpd_sys::notify::Envelope;
 use vrrpd_sys::script::ScriptPermissions;
 
 use crate::daemon::ipc::config_errors::ConfigErrors;
-use crate::daemon::ipc::public_message::reply_line;
 use crate::daemon::ipc::split_model::SplitModel;
 use crate::daemon::ipc::vrrp::{PackedServer, PackedServers};
 use crate::daemon::process::account::Account;

@@ -3,8 +3,10 @@
 use std::collections::HashSet;
 use std::sync::LazyLock;
 
-use vrrpd_config::{Problem, keywords, takes_command};
 use vrrpd_model::text::may_contain_arguments;
+
+use super::takes_command;
+use crate::{Problem, keywords};
 
 /// A configuration line that contains one of these may contain a secret. `$` may expand to one.
 const SECRET_LINES: [&str; 6] = ["pass", "secret", "key", "auth", "token", "$"];
@@ -12,7 +14,7 @@ const SECRET_LINES: [&str; 6] = ["pass", "secret", "key", "auth", "token", "$"];
 const SECRET_MESSAGES: [&str; 5] = ["authentication", "auth_hmac", "SSL", "params", "://"];
 
 /// Returns the message of `problem` without any secret, or `None` if only its code may be shown.
-pub(super) fn public_message(problem: &Problem) -> Option<String> {
+pub fn public_message(problem: &Problem) -> Option<String> {
     let (line, marked) =
         problem.excerpt.as_ref().map_or(("", 0), |excerpt| (excerpt.line.as_str(), excerpt.span.start));
     let lowercase = line.to_lowercase();
@@ -34,7 +36,7 @@ pub(super) fn public_message(problem: &Problem) -> Option<String> {
 
 /// Formats `problem` for the output of `vrrpd reload`, which deployment tools record. If its line may contain a secret,
 /// only keywords and paths are quoted.
-pub(crate) fn reply_line(problem: &Problem) -> String {
+pub fn reply_line(problem: &Problem) -> String {
     static KEYWORDS: LazyLock<HashSet<&str>> =
         LazyLock::new(|| keywords().iter().map(|one| one.name).collect());
     if public_message(problem).is_some_and(|text| text.starts_with(&problem.text)) {

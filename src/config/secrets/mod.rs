@@ -1,7 +1,10 @@
 //! Finds the parts of configuration lines and messages that may be secret, so that diagnostics can omit them.
 
+mod messages;
+
 use std::ops::Range;
 
+pub use self::messages::{public_message, reply_line};
 use super::text::is_blank;
 
 /// The value in `NAME=VALUE` is taken for a secret if the name contains one of these.
@@ -13,7 +16,7 @@ pub(super) fn takes_secret(word: &str) -> bool {
 }
 
 /// Whether a command line follows `keyword`.
-pub fn takes_command(keyword: &str) -> bool {
+pub(super) fn takes_command(keyword: &str) -> bool {
     match keyword {
         "vrrp_script" | "track_script" => false,
         "script" | "misc_path" | "quorum_up" | "quorum_down" => true,
