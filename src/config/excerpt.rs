@@ -4,9 +4,7 @@ use std::ops::Range;
 
 use vrrpd_model::units::any_bytes::readable;
 
-use super::secrets::{
-    arguments, command_arguments_start, mask_credentials, mask_queries, secret_start, takes_command,
-};
+use super::secrets::{arguments, command_arguments_start, mask, secret_start, takes_command};
 use super::text::{Physical, is_blank};
 
 /// A source line and the byte range that a problem refers to.
@@ -43,12 +41,8 @@ impl Excerpt {
         let misspelled = self.line.get(self.span.clone()).filter(|_| meant.is_some_and(takes_command));
         let arguments =
             command_arguments_start(&self.line, |word| takes_command(word) || Some(word) == misspelled);
-        // In an `include` pattern or a regular expression, a question mark begins no query.
-        let has_url = self.line.contains("://")
-            || self.line.split(is_blank).any(|word| matches!(word, "probe" | "path"));
-        let line = mask_credentials(&self.line);
-        let line = if has_url { mask_queries(&line) } else { line };
-        let excerpt = Self { line, span: self.span.clone() };
+        let expects_url = self.line.split(is_blank).any(|word| matches!(word, "probe" | "path"));
+        let excerpt = Self { line: mask(&self.line, expects_url), span: self.span.clone() };
         match arguments {
             Some(start) => excerpt.hidden_from(start),
             None => excerpt,

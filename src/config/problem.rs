@@ -11,7 +11,7 @@ use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
-use super::secrets::{mask_credentials, mask_queries, takes_secret};
+use super::secrets::{mask, takes_secret};
 use super::text::{Lines, Position};
 
 /// The severity of a configuration problem.
@@ -243,7 +243,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         (ProblemKind::Expected { .. } | ProblemKind::NodeAddress { .. }, Some(keyword)) => {
             format!("invalid value for `{keyword}`: {kind}")
         }
-        (ProblemKind::Probe { .. }, _) => mask_queries(&kind.to_string()),
+        (ProblemKind::Probe { .. }, _) => mask(&kind.to_string(), true),
         _ => kind.to_string(),
     };
     let mut problem = warning(lines, *position, kind.code(), &text)?;
@@ -259,7 +259,7 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
     Some(Problem {
         severity,
         keepalived: kind.keepalived_message().map(|words| visible(&words).into_owned()),
-        suggestion: kind.suggestion().map(|word| visible(&mask_queries(&word)).into_owned()),
+        suggestion: kind.suggestion().map(|word| visible(&mask(&word, true)).into_owned()),
         consequence,
         related: related.and_then(|(position, label)| to_related(lines, position, label)),
         ..problem
@@ -275,7 +275,7 @@ pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, tex
         column: if physical.number == 0 { 0 } else { physical.column() },
         severity: Severity::Warning,
         code,
-        text: visible(&mask_credentials(text)).into_owned(),
+        text: visible(&mask(text, false)).into_owned(),
         keepalived: None,
         suggestion: None,
         consequence: Consequence::Noted,

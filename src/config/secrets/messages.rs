@@ -5,11 +5,9 @@ use std::sync::LazyLock;
 
 use vrrpd_model::text::may_contain_arguments;
 
-use super::takes_command;
+use super::{MASK, mentions_secret, takes_command};
 use crate::{Problem, keywords};
 
-/// A configuration line that contains one of these may contain a secret. `$` may expand to one.
-const SECRET_LINES: [&str; 6] = ["pass", "secret", "key", "auth", "token", "$"];
 /// A message that contains one of these may quote a URL, or a word from a block that holds secrets.
 const SECRET_MESSAGES: [&str; 5] = ["authentication", "auth_hmac", "SSL", "params", "://"];
 
@@ -17,8 +15,8 @@ const SECRET_MESSAGES: [&str; 5] = ["authentication", "auth_hmac", "SSL", "param
 pub fn public_message(problem: &Problem) -> Option<String> {
     let (line, marked) =
         problem.excerpt.as_ref().map_or(("", 0), |excerpt| (excerpt.line.as_str(), excerpt.span.start));
-    let lowercase = line.to_lowercase();
-    if SECRET_LINES.iter().any(|word| lowercase.contains(word)) {
+    // `$` may expand to a secret.
+    if mentions_secret(line) || line.contains('$') {
         return None;
     }
     let mut before = line.get(..marked).unwrap_or(line).split([' ', '\t', '{', '}', '"']);
@@ -45,12 +43,15 @@ pub fn reply_line(problem: &Problem) -> String {
     let line = problem.excerpt.as_ref().map_or("", |excerpt| &excerpt.line);
     let may_be_secret = |word: &str| {
         let is_path = word.starts_with('/') && !may_contain_arguments(word);
-        (line.contains(word) || line.contains('$')) && !is_path && !KEYWORDS.contains(word)
+        // A word that has been masked, escaped or expanded is no longer found in its line.
+        let is_from_line = line.contains(word) || word.contains([MASK, '\\']) || line.contains('$');
+        is_from_line && !is_path && !KEYWORDS.contains(word)
     };
     let parts = problem.text.split('`').enumerate();
     let parts: Vec<_> =
         parts.map(|(index, part)| if index % 2 == 1 && may_be_secret(part) { "..." } else { part }).collect();
-    Problem { text: parts.join("`"), ..problem.clone() }.to_string()
+    let suggestion = problem.suggestion.clone().filter(|word| !may_contain_arguments(word));
+    Problem { text: parts.join("`"), suggestion, ..problem.clone() }.to_string()
 }
 
 /// Reduces the message of a disabled script to its program and the reason. The first two arguments of an unquoted
@@ -68,4 +69,44 @@ fn script_message(text: &str) -> Option<String> {
     } else {
         text.to_owned()
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Request, read};
+
+    /// Returns the first problem of `line` in a `vrrp_script` block.
+    fn problem_of(line: &str) -> Problem {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(file.path(), format!("vrrp_script db {{\n{line}\n}}\n")).unwrap();
+        let problems = read(&Request::offline(file.path())).problems;
+        problems.into_iter().find(|problem| problem.line == 2).unwrap()
+    }
+
+    #[test]
+    fn no_part_of_a_value_that_may_be_secret_is_quoted() {
+        let lines = [
+            "interval https://10.0.0.9/hunter2",
+            "interval https://u:x@10.0.0.9/hunter2",
+            "interval https://10.0.0.9/hunter2\u{7}",
+            "interval REDISCLI_AUTH=hunter2",
+            "interval pw:hunter2",
+            "probe htp://10.0.0.9/hunter2?k=x",
+            "probe 10.0.0.9/hunter2",
+        ];
+        let texts =
+            lines.map(problem_of).map(|one| format!("{} {:?}", reply_line(&one), public_message(&one)));
+        assert!(texts.iter().all(|text| text.contains("`...`") && !text.contains("hunter2")), "{texts:#?}");
+    }
+
+    #[test]
+    fn ordinary_values_and_suggested_keywords_are_quoted() {
+        for (line, expected) in
+            [("interval often", "`often`"), ("scirpt /bin/passwd", "did you mean `script`?")]
+        {
+            let text = reply_line(&problem_of(line));
+            assert!(text.contains(expected), "{text}");
+        }
+    }
 }

@@ -2,13 +2,20 @@
 
 mod messages;
 
+use std::iter::repeat_n;
 use std::ops::Range;
 
 pub use self::messages::{public_message, reply_line};
 use super::text::is_blank;
 
-/// The value in `NAME=VALUE` is taken for a secret if the name contains one of these.
-const SECRET_NAMES: [&str; 5] = ["pass", "pw", "secret", "token", "key"];
+/// Replaces each byte of a secret, so that offsets stay valid.
+const MASK: char = '*';
+
+/// Whether a configuration line, or the name in `NAME=VALUE`, suggests that its value is a secret.
+fn mentions_secret(text: &str) -> bool {
+    let text = text.to_ascii_lowercase();
+    ["pass", "pw", "secret", "token", "key", "auth"].iter().any(|part| text.contains(part))
+}
 
 /// Whether the arguments of this keyword or agent parameter are a password or key.
 pub(super) fn takes_secret(word: &str) -> bool {
@@ -38,31 +45,34 @@ pub(super) fn command_arguments_start(line: &str, is_keyword: impl Fn(&str) -> b
     (!arguments.is_empty()).then(|| line.len() - arguments.len())
 }
 
-/// Masks the URL queries in `text`.
-pub(super) fn mask_queries(text: &str) -> String {
-    mask(text, |word| Some(word.find('?')? + 1..word.len()))
-}
-
-/// Masks the credentials in `SCHEME://USER:PASSWORD@HOST`, and the values of assignments such as `PGPASSWORD=x`.
-pub(super) fn mask_credentials(text: &str) -> String {
-    let text = mask(text, |word| Some(word.find("://")? + "://".len()..word.rfind('@')?));
-    mask(&text, |word| {
-        let (name, _) = word.split_once('=')?;
-        let name = name.to_ascii_lowercase();
-        SECRET_NAMES.iter().any(|part| name.contains(part)).then_some(name.len() + 1..word.len())
-    })
-}
-
-/// Replaces the part of each word that `find_secret` returns by one asterisk per byte, so that offsets stay valid.
-fn mask(text: &str, find_secret: impl Fn(&str) -> Option<Range<usize>>) -> String {
+/// Masks the credentials and queries of URLs, and the values of assignments such as `PGPASSWORD=x`.
+///
+/// A word without a scheme has a query only with `expects_url`, because a question mark also occurs in `include` patterns
+/// and regular expressions.
+pub(super) fn mask(text: &str, expects_url: bool) -> String {
     let ends_word = |c| is_blank(c) || matches!(c, '"' | '`');
     let mut masked = String::with_capacity(text.len());
     for word in text.split_inclusive(ends_word) {
-        let secret = find_secret(word.trim_end_matches(ends_word)).filter(|secret| !secret.is_empty());
-        let secret = secret.unwrap_or_default();
-        masked.extend([&word[..secret.start], &"*".repeat(secret.len()), &word[secret.end..]]);
+        let secrets = secret_ranges(word.trim_end_matches(ends_word), expects_url);
+        for (offset, character) in word.char_indices() {
+            if secrets.iter().flatten().any(|secret| secret.contains(&offset)) {
+                masked.extend(repeat_n(MASK, character.len_utf8()));
+            } else {
+                masked.push(character);
+            }
+        }
     }
     masked
+}
+
+/// The ranges can overlap, as when a query contains `@` or a password contains `?`.
+fn secret_ranges(word: &str, expects_url: bool) -> [Option<Range<usize>>; 3] {
+    let after = |separator: usize| separator + 1..word.len();
+    let authority = word.find("://").map(|scheme_len| scheme_len + "://".len());
+    let credentials = authority.zip(word.rfind('@')).map(|(start, end)| start..end);
+    let query = word.find('?').filter(|_| expects_url || authority.is_some()).map(after);
+    let value = word.find('=').filter(|name_len| mentions_secret(&word[..*name_len])).map(after);
+    [credentials, query, value]
 }
 
 /// Returns where the arguments of a keyword that [`takes_secret`] begin in `line`.
