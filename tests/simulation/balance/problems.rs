@@ -77,7 +77,9 @@ fn a_real_server_with_alpha_is_a_problem_only_if_its_first_check_fails_or_is_lat
     let (mut failing, mut slow) = (Harness::new(&text), Harness::new(&text));
     failing.fails("10.1.0.1:80");
     slow.probe_duration = Duration::from_secs(60);
-    for (harness, seconds) in [(&mut failing, 6), (&mut slow, 16)] {
+    slow.run(11);
+    assert_eq!(names(&mut slow), ["quorum_lost 10.0.0.1:80/tcp"], "the real server also gets its warmup");
+    for (harness, seconds) in [(&mut failing, 6), (&mut slow, 5)] {
         harness.run(seconds);
         assert_eq!(names(harness), ["quorum_lost 10.0.0.1:80/tcp", "real_server_down 10.1.0.1:80"]);
     }
@@ -99,12 +101,19 @@ fn a_long_warmup_is_a_problem_only_while_no_real_server_gets_the_clients() {
 
 #[test]
 fn a_warmup_does_not_hide_a_quorum_that_is_out_of_reach() {
-    let text = config("lb_algo rr\nalpha\nquorum 3", 3, TCP_CHECK);
-    let mut harness = Harness::new(&text.replace("delay_loop 5", "delay_loop 60"));
-    // The first checks are due after 1, 38 and 15 s.
-    harness.fails("10.1.0.3:80");
-    harness.run(20);
-    assert_eq!(names(&mut harness), ["quorum_lost 10.0.0.1:80/tcp", "real_server_down 10.1.0.3:80"]);
+    for quorum in ["quorum 3", "quorum 2\nhysteresis 1"] {
+        let text = config(&format!("lb_algo rr\nalpha\n{quorum}"), 3, TCP_CHECK);
+        let mut harness = Harness::new(&text.replace("delay_loop 5", "delay_loop 60"));
+        // The first checks are due after 1, 38 and 15 s.
+        harness.fails("10.1.0.3:80");
+        harness.run(20);
+        assert_eq!(
+            names(&mut harness),
+            ["quorum_lost 10.0.0.1:80/tcp", "real_server_down 10.1.0.3:80"],
+            "{quorum}"
+        );
+        assert!(problems(&mut harness)[0].cause().ends_with("(weight 1 of 3)"), "{quorum}");
+    }
 }
 
 #[test]

@@ -65,13 +65,18 @@ impl Weights {
         plan.hysteresis.min(self.total.saturating_sub(plan.quorum))
     }
 
-    fn meet_quorum(self, plan: &Plan, had_quorum: bool) -> bool {
+    /// Returns the weight that keeps the quorum, or without `had_quorum` the one that gains it.
+    fn threshold(self, plan: &Plan, had_quorum: bool) -> u64 {
         let needed = if had_quorum {
             plan.quorum.saturating_sub(plan.hysteresis)
         } else {
             plan.quorum + self.margin(plan)
         };
-        self.alive > 0 && self.alive >= needed
+        needed.max(1)
+    }
+
+    fn meet_quorum(self, plan: &Plan, had_quorum: bool) -> bool {
+        self.alive >= self.threshold(plan, had_quorum)
     }
 
     /// Adjusts the virtual server's sums after the weights of one real server have changed from `before` to `after`.
@@ -589,6 +594,11 @@ impl Pool {
         } else {
             QuorumChange::Repeated { alive: test.alive }
         }
+    }
+
+    /// Returns the weight that keeps the quorum, or gains it if it is lost.
+    pub(super) fn needed_weight(&self) -> u64 {
+        self.weights.threshold(&self.plan, self.has_quorum)
     }
 
     /// Compares the total weight of the real servers that are up with the quorum, adjusted by the hysteresis.

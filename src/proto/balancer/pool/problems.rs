@@ -82,7 +82,7 @@ impl ProblemView<'_> {
         if pool.has_quorum || pool.is_suspended || self.awaits_quorum(since) {
             return None;
         }
-        let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.plan.quorum);
+        let (name, weight, quorum) = (pool.plan.title(), pool.alive_weight(), pool.needed_weight());
         let mut cause = format!("Virtual server {name} has no quorum (weight {weight} of {quorum})");
         if let Some(sorry) = &pool.plan.sorry {
             cause += &format!(", so its sorry server {} gets all new connections", sorry.title());
@@ -100,7 +100,7 @@ impl ProblemView<'_> {
         };
         let alive = pool.alive_weight();
         self.is_in_grace(since, Duration::ZERO)
-            || (alive > 0 && !pool.is_sorry_active() && alive + pending >= pool.plan.quorum)
+            || (alive > 0 && !pool.is_sorry_active() && alive + pending >= pool.needed_weight())
     }
 
     /// Returns the problem of an IPVS entry that the kernel has rejected, or of a service or sorry server that another

@@ -263,7 +263,7 @@ pub(in crate::balancer) fn describe_real(pool: &Pool, real: &Real) -> String {
     if pool.has_quorum {
         return state;
     }
-    let (weight, quorum) = (pool.alive_weight(), pool.plan.quorum);
+    let (weight, quorum) = (pool.alive_weight(), pool.needed_weight());
     let consequence = match &pool.plan.sorry {
         Some(sorry) => format!("its sorry server {} gets all new connections", sorry.title()),
         None if weight == 0 => "no server gets new connections".to_owned(),
