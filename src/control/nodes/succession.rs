@@ -92,24 +92,14 @@ impl<'a> Succession<'a> {
         let accepts_master = members.any(|own| own.master.is_some() && !own.rejects_master);
         let refusal = routers.iter().find_map(|router| {
             let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
-            // `rivals` has only one of the instances whose VIPs a master combines under another VRID.
-            let rejected = || {
-                let sender = own.master.filter(|_| own.rejects_master)?;
-                foreign
-                    .iter()
-                    .flat_map(|other| other.masters())
-                    .find(|other| self.cluster.source(*other) == sender)
-            };
             let peers = router.members().filter(|(node, _)| *node != self.local);
             let peers: Vec<_> = peers.chain(rivals.get(router.name).copied()).collect();
-            let master = peers.iter().copied().find(|(_, one)| one.is(State::Master));
-            let Some((node, master)) = master.or_else(rejected) else {
+            let Some((node, master)) = self.find_master(own, &peers, foreign) else {
                 // A reload may just have restarted the master's instance.
                 let mut electable = peers.iter().filter(|(_, one)| own.maintenance && one.is_electable());
-                return electable
-                    .find_map(|(node, _)| self.refuse_latent_split(router, *node, "can be elected"));
+                return electable.find_map(|peer| self.refuse_latent_split(router, *peer, "can be elected"));
             };
-            let second_master = self.refuse_second_master(router, own, node, accepts_master);
+            let second_master = self.refuse_second_master(router, own, (node, master), accepts_master);
             second_master.or_else(|| {
                 let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
                 let remedy =
@@ -121,18 +111,33 @@ impl<'a> Succession<'a> {
         refusal.unwrap_or(Forecast::Unknown)
     }
 
-    /// Refuses to end the maintenance of `own` if it would become MASTER beside the node `master`.
+    /// Returns the master among `peers`, or else the one whose adverts `own` rejects. `peers` can lack that one if the nodes
+    /// use more than two VRIDs for a VIP.
+    fn find_master<'m>(
+        &self,
+        own: &InstanceReport,
+        peers: &[Member<'m>],
+        foreign: &Routers<'m>,
+    ) -> Option<Member<'m>> {
+        peers.iter().copied().find(|(_, one)| one.is(State::Master)).or_else(|| {
+            let sender = own.master.filter(|_| own.rejects_master)?;
+            let mut masters = foreign.iter().flat_map(|other| other.masters());
+            masters.find(|other| self.cluster.source(*other) == sender)
+        })
+    }
+
+    /// Refuses to end the maintenance of `own` if it would become MASTER beside `master`.
     fn refuse_second_master(
         &self,
         router: &VirtualRouter<'_>,
         own: &InstanceReport,
-        master: usize,
+        master: Member<'_>,
         accepts_master: bool,
     ) -> Option<Forecast> {
         if !own.maintenance {
             return None;
         }
-        let name = self.cluster.label(master);
+        let name = self.cluster.label(master.0);
         // The adverts show the effect of a reload only after a master down interval.
         if let Some(refusal) = self.refuse_latent_split(router, master, "is MASTER") {
             return Some(refusal);
@@ -154,11 +159,13 @@ impl<'a> Succession<'a> {
     fn refuse_latent_split(
         &self,
         router: &VirtualRouter<'_>,
-        peer: usize,
+        (peer, instance): Member<'_>,
         predicate: &str,
     ) -> Option<Forecast> {
-        let (name, difference) =
-            (self.cluster.label(peer), self.latent_splits.get(&(router.name, Some(peer)))?);
+        // A different VRID is recorded for only one of the two virtual routers, whose names may differ.
+        let recorded_for = |name| self.latent_splits.get(&(name, Some(peer)));
+        let difference = recorded_for(router.name).or_else(|| recorded_for(&instance.name))?;
+        let name = self.cluster.label(peer);
         Some(Forecast::Refused {
             reason: format!(
                 "{name} {predicate}, and this node could become MASTER too, because {difference}"

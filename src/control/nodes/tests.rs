@@ -749,6 +749,36 @@ fn leaving_maintenance_is_refused_beside_a_node_that_holds_a_separate_election()
 }
 
 #[test]
+fn each_instance_knows_the_master_that_combines_its_vip_with_others() {
+    let separate = block(WEB, "") + &block(("db", 52, "192.0.2.101"), "");
+    for vrid in [61, 41] {
+        let combined = block(("all", vrid, "192.0.2.100 192.0.2.101"), "");
+        let reports = [report(1, &separate, "backup maintenance +from2"), report(2, &combined, "master")];
+        let views = views(reports.map(Some));
+        for vip in &Assessment::of(&views).vips[..2] {
+            assert_eq!(vip.holder.as_deref(), Some("lb2"), "{vrid}: {vip:?}");
+            let answer = HandoverQuery::Rejoin { names: vec![vip.name.clone()] }.answer(&views);
+            assert!(
+                format!("{answer:?}").contains("could become MASTER too"),
+                "{vrid} {}: {answer:?}",
+                vip.name
+            );
+        }
+    }
+}
+
+#[test]
+fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
+    let nodes =
+        [(1, 61, "backup maintenance +from3 +rejects"), (2, 51, "backup maintenance"), (3, 71, "master")];
+    let views = views(
+        nodes.map(|(number, vrid, state)| Some(report(number, &block(("web", vrid, WEB.2), ""), state))),
+    );
+    let answer = HandoverQuery::Rejoin { names: Vec::new() }.answer(&views);
+    assert!(format!("{answer:?}").contains("lb3 is MASTER, but this node rejects"), "{answer:?}");
+}
+
+#[test]
 fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them() {
     let node = |number, entries: &str, state| {
         let servers = format!(

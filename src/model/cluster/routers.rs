@@ -1,7 +1,7 @@
 //! Matches the instances of several nodes to the virtual routers that they form.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet, VecDeque};
 use std::net::IpAddr;
 
 use super::settings::{InstanceSettings, Node};
@@ -156,11 +156,14 @@ pub struct ContestedVip<'s> {
 }
 
 /// Finds the virtual routers in which different nodes list the same VIP. Each elects its own MASTER, so the VIP is on two nodes.
+///
+/// Each entry adds a virtual router that the earlier entries lack, so the list stays short however many VIPs are shared.
 pub(super) fn contested_vips<'s>(groups: &[Vec<Router<'s>>]) -> Vec<ContestedVip<'s>> {
-    let mut listed: HashMap<Key<'s>, Vec<(&Router<'s>, NodeInstance<'s>)>> = HashMap::new();
+    let mut listed: HashMap<Key<'s>, Vec<(usize, &Router<'s>, NodeInstance<'s>)>> = HashMap::new();
     let mut contested = Vec::new();
-    for router in groups.iter().flatten() {
-        let (mut found, mut link_locals) = (None, 0);
+    let mut reported = HashSet::new();
+    for (position, router) in groups.iter().flatten().enumerate() {
+        let mut link_locals = 0;
         for (&vip, members) in &router.vips {
             let Some(&member) = members.first() else { continue };
             let key = if is_link_local(vip) {
@@ -178,16 +181,15 @@ pub(super) fn contested_vips<'s>(groups: &[Vec<Router<'s>>]) -> Vec<ContestedVip
                 !(router.reuses_on_one_node(other, vip)
                     || is_link_local(vip) && router.is_distinct_from(other))
             };
-            if found.is_none()
-                && let Some(&(_, rival)) =
-                    others.iter().take(MAX_CANDIDATES).find(|(other, _)| is_rival(other))
-            {
+            let is_new = |other: &usize| !reported.contains(&position) || !reported.contains(other);
+            let mut candidates = others.iter().take(MAX_CANDIDATES).filter(|(other, ..)| is_new(other));
+            if let Some(&(other, _, rival)) = candidates.find(|(_, other, _)| is_rival(other)) {
                 let (first, second) = if rival.0 < member.0 { (rival, member) } else { (member, rival) };
-                found = Some(ContestedVip { vip, first, second });
+                contested.push(ContestedVip { vip, first, second });
+                reported.extend([position, other]);
             }
-            others.push((router, member));
+            others.push((position, router, member));
         }
-        contested.extend(found);
     }
     contested
 }
