@@ -3,7 +3,7 @@
 use std::collections::VecDeque;
 use std::net::IpAddr;
 
-use vrrpd_model::config::{InitialState, NameWish, OwnInterface, OwnKind};
+use vrrpd_model::config::{InitialState, IpvlanMode, NameWish, OwnInterface, OwnKind};
 use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};
 
 use super::tests::{healthy, settings};
@@ -37,6 +37,21 @@ fn node(priority: u8, now: Instant, base: VrrpInstance) -> Instance {
     let mut instance = Instance::new(Arc::new(settings), Instant::ZERO);
     instance.update(now, conditions, &mut Vec::new());
     instance
+}
+
+const VMAC: OwnKind = OwnKind::Vmac(MacAddr([0, 0, 0x5e, 0, 1, 51]));
+
+fn own_interface(kind: OwnKind) -> Box<OwnInterface> {
+    Box::new(OwnInterface {
+        name: IfName::new("vrrp.51").unwrap(),
+        parent: IfName::new("eth0").unwrap(),
+        kind,
+        family: Family::V4,
+        keeps_ipv6: false,
+        copies_link_local: false,
+        group: None,
+        wish: NameWish { given: None, prefix: "vrrp".to_owned(), vrid: settings().vrid },
+    })
 }
 
 impl Pair {
@@ -203,21 +218,28 @@ fn probes_after_an_ordinary_failover_raise_no_conflict() {
 
 #[test]
 fn a_preemption_is_announced_once_more_only_with_a_vmac() {
-    let vrid = settings().vrid;
-    let vmac = OwnInterface {
-        name: IfName::new("vrrp.51").unwrap(),
-        parent: IfName::new("eth0").unwrap(),
-        kind: OwnKind::Vmac(MacAddr([0, 0, 0x5e, 0, 1, 51])),
-        family: Family::V4,
-        keeps_ipv6: false,
-        copies_link_local: false,
-        group: None,
-        wish: NameWish { given: None, prefix: "vrrp".to_owned(), vrid },
-    };
-    for (own_interface, bursts) in [(None, 1), (Some(Box::new(vmac)), 2)] {
+    for (own_interface, bursts) in [(None, 1), (Some(own_interface(VMAC)), 2)] {
         let mut pair = Pair::settled();
         pair.nodes[1] = Some(node(200, pair.now, VrrpInstance { own_interface, ..settings() }));
         assert_eq!(pair.run(4, [Received; 2]), [1]);
         assert_eq!(pair.announcers.len(), bursts);
+    }
+}
+
+#[test]
+fn a_new_master_probes_for_the_former_one_unless_a_reply_would_move_a_virtual_mac() {
+    let ipvlan = OwnKind::Ipvlan { mode: IpvlanMode::default(), address: None };
+    for (kind, expected) in [(None, true), (Some(ipvlan), true), (Some(VMAC), false)] {
+        let mut pair = Pair::settled();
+        let own_interface = kind.clone().map(own_interface);
+        pair.nodes[1] = Some(node(100, pair.now, VrrpInstance { own_interface, ..settings() }));
+        pair.run(2, [Received; 2]);
+        pair.nodes[0] = None;
+        assert_eq!(pair.run(4, [Lost; 2]), [1]);
+
+        pair.arp(1, Evidence::Probe);
+        let mut out = Vec::new();
+        pair.nodes[1].as_mut().unwrap().due(pair.now + Duration::from_secs(1), &mut out);
+        assert_eq!(out.iter().any(|action| matches!(action, Action::Probe(_))), expected, "{kind:?}");
     }
 }
