@@ -22,7 +22,6 @@ use super::routes::{self, Route};
 use super::service::{ControlService, MAX_REPORT_AGE};
 use crate::api::{self, ErrorBody, HealthEvent, Node, WaitCondition};
 use crate::privacy::{Client, Redact};
-use crate::state::StateCache;
 use crate::{metrics, web};
 
 /// Time limit for a whole exchange with a network client, however slowly it reads. A response can have
@@ -145,7 +144,8 @@ async fn serve_local_request(
         Ok(Route::Status(name)) => status_response(service, client, name.as_deref()).await,
         Ok(Route::Events { .. }) => status_response(service, client, None).await,
         Ok(Route::Why(name)) => {
-            json_response(service, client, name.as_deref(), |cache| cache.explain(name.as_deref())).await
+            let name = name.as_deref();
+            json_response(service, client, name, |node| service.cache().explain(name, node)).await
         }
         Ok(Route::Metrics { names, is_public }) => {
             metrics_response(service, if is_public { &Client::Anonymous } else { client }, names).await
@@ -247,14 +247,12 @@ async fn json_response<T: serde::Serialize + Redact>(
     service: &ControlService,
     client: &Client,
     name: Option<&str>,
-    build: impl FnOnce(&StateCache) -> Result<T, ErrorBody>,
+    reply: impl FnOnce(Node) -> T,
 ) -> Response {
-    if !service.refresh_and_confirm(Needs::Health(name), MAX_STATUS_AGE).await {
-        return http::json(503, &view(service, client, service.cache().unavailable()));
-    }
-    match build(&service.cache()) {
-        Ok(value) => http::json(200, &view(service, client, value)),
-        Err(error) => http::json(404, &error),
+    match service.confirmed_status(name, MAX_STATUS_AGE).await {
+        Some(Ok(node)) => http::json(200, &view(service, client, reply(node))),
+        Some(Err(error)) => http::json(404, &error),
+        None => http::json(503, &view(service, client, service.cache().unavailable())),
     }
 }
 
@@ -298,7 +296,7 @@ async fn stream_events(
 }
 
 async fn status_response(service: &ControlService, client: &Client, name: Option<&str>) -> Response {
-    json_response(service, client, name, |cache| cache.node(name)).await
+    json_response(service, client, name, |node| node).await
 }
 
 async fn wait(

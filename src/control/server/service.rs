@@ -14,7 +14,7 @@ use vrrpd_proto::vrrp::Rejection;
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
 use super::queries::{QueryQueue, StatusQuery};
-use crate::api::{Change, Verdict};
+use crate::api::{Change, ErrorBody, Node, Verdict};
 use crate::dbus::InstanceEvent;
 use crate::snmp::{TrapEvent, group_changed};
 use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_round, server_change};
@@ -231,19 +231,23 @@ impl ControlService {
         }
     }
 
-    /// Like [`Self::refresh`], but polls the other nodes too if their last reports show an outage, which may have ended
-    /// since. Like [`Needs::Nodes`], this is not for TCP clients.
-    pub(super) async fn refresh_and_confirm(&self, needs: Needs<'_>, max_age: Duration) -> bool {
-        if !self.refresh(needs, max_age).await {
-            return false;
-        }
-        if self.cache().cluster().is_none_or(|cluster| cluster.verdict != Verdict::Critical) {
-            return true;
+    /// Returns the current [`StateCache::node`], or `None` if the VRRP process does not respond. It polls the other nodes
+    /// if their last reports show an outage, which may have ended since. Like [`Needs::Nodes`], this is not for TCP clients.
+    pub(super) async fn confirmed_status(
+        &self,
+        name: Option<&str>,
+        max_age: Duration,
+    ) -> Option<Result<Node, ErrorBody>> {
+        let current =
+            async || self.refresh(Needs::Health(name), max_age).await.then(|| self.cache().node(name));
+        let status = current().await?;
+        let has_outage = |node: &Node| node.vips.iter().any(|vip| vip.severity == Verdict::Critical);
+        if !self.cache().nodes.is_enabled() || !status.as_ref().is_ok_and(has_outage) {
+            return Some(status);
         }
         // Each reply is recorded as it arrives, so a timeout loses only those of slow or dead nodes.
         drop(timeout(CONFIRMATION_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
-        // This node's state may have changed meanwhile.
-        self.refresh(needs, max_age).await
+        current().await
     }
 
     /// The health problems are polled whatever their age, and are up to date even if the VRRP process does not respond.

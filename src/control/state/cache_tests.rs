@@ -62,7 +62,6 @@ fn an_unknown_name_gets_a_suggestion() {
     for (name, suggestion) in [("wbe", Some("web")), ("boht", Some("both")), ("quite another", None)] {
         let body = cache.node(Some(name)).unwrap_err();
         assert_eq!(body.error.did_you_mean.as_deref(), suggestion, "{name}");
-        assert!(cache.explain(Some(name)).is_err());
     }
 }
 
@@ -169,14 +168,15 @@ fn other_nodes_learn_of_a_master_that_cannot_be_fenced_and_a_backup_without_adve
 }
 
 #[test]
-fn a_deleted_ipvs_service_is_an_outage_only_on_the_master() {
+fn a_deleted_or_emptied_ipvs_service_is_an_outage_only_on_the_master() {
     for (state, severity) in [(State::Master, Severity::Critical), (State::Backup, Severity::Warning)] {
         let mut cache = director(state, Code::IpvsRejected, &["10.0.0.100:80/tcp"]);
         cache.set_problems(
             cache.problems().iter().map(|one| one.clone().with_severity(Severity::Critical)).collect(),
         );
         let web = cache.node_report().instances.remove(0);
-        assert_eq!((web.failing.len(), web.service_down), (1, state == State::Master));
+        assert_eq!(web.failing, ["IPVS service 10.0.0.100:80/tcp"]);
+        assert_eq!(web.service_down, state == State::Master);
         assert_eq!(cache.health(&[]).problems[0].severity, severity);
     }
 }

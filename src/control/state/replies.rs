@@ -73,20 +73,16 @@ impl StateCache {
         })
     }
 
-    /// Returns the status and recent state changes of what `name` selects. Without a name, that is the only
+    /// Adds the recent state changes to `node`, which is [`Self::node`] for `name`. Without a name, this explains the only
     /// instance, or else the whole node.
-    ///
-    /// # Errors
-    /// Nothing matches `name`.
-    pub fn explain(&self, name: Option<&str>) -> Result<Explanation, ErrorBody> {
-        let mut node = self.node(name)?;
+    pub fn explain(&self, name: Option<&str>, mut node: Node) -> Explanation {
         // An instance may have the same name as a sync group.
         let position = node.instances.iter().position(|one| Some(&*one.name) == name);
         if let Some(position) = position.or((node.instances.len() == 1).then_some(0)) {
             let instance = node.instances.swap_remove(position);
             let changes = self.changes_of(&instance.name).rev().cloned();
             let changes = changes.chain(self.earlier_changes_of(&instance.name)).take(MAX_CHANGES).collect();
-            return Ok(Explanation::Instance(InstanceExplanation {
+            return Explanation::Instance(InstanceExplanation {
                 schema: SCHEMA,
                 vips: node.vips.into_iter().filter(|vip| vip.name == instance.name).collect(),
                 health: node.health,
@@ -94,7 +90,7 @@ impl StateCache {
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
                 monitors: node.monitors,
                 instance,
-            }));
+            });
         }
         // The IPv4 and IPv6 services of a fwmark share one name.
         if let [first, others @ ..] = &node.virtual_servers[..]
@@ -102,15 +98,15 @@ impl StateCache {
             && node.instances.is_empty()
             && others.iter().all(|other| other.name == first.name)
         {
-            return Ok(Explanation::Server(ServerExplanation {
+            return Explanation::Server(ServerExplanation {
                 schema: SCHEMA,
                 changes: self.recent_changes(&node, usize::MAX),
                 virtual_server: first.clone(),
                 bfd_problems: self.bfd_problems(&node.monitors.bfd_sessions),
                 health: node.health,
-            }));
+            });
         }
-        Ok(Explanation::Node(NodeExplanation { changes: self.recent_changes(&node, MAX_CHANGES), node }))
+        Explanation::Node(NodeExplanation { changes: self.recent_changes(&node, MAX_CHANGES), node })
     }
 
     /// Returns what this node tells other nodes about itself.

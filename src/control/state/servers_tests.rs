@@ -174,7 +174,11 @@ fn why_explains_the_state_of_a_virtual_server() {
     ]);
     let mut cache = StateCache::default();
     cache.virtual_servers = servers;
-    let shown = text::explanation(&cache.explain(Some("fwmark:3")).unwrap(), now(), text::Style::PLAIN);
+    let shown = text::explanation(
+        &cache.explain(Some("fwmark:3"), cache.node(Some("fwmark:3")).unwrap()),
+        now(),
+        text::Style::PLAIN,
+    );
     // Mask the times, which depend on the local time zone.
     let shown = shown.replace(&CLOCK.at(at(900)).to_string(), "X");
     let shown = shown.replace(&text::format::time(CLOCK.at(at(500))), "X");
@@ -251,7 +255,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
         errors: vec![error.clone()],
     };
     cache.set_bfd_sessions(vec![session("uplink"), session("backend")]);
-    let why = cache.explain(Some("fwmark:3")).unwrap();
+    let why = cache.explain(Some("fwmark:3"), cache.node(Some("fwmark:3")).unwrap());
     let text = text::explanation(&why, now(), text::Style::PLAIN);
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([

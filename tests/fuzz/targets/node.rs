@@ -155,7 +155,7 @@ pub(super) fn assert_status_is_printable(service: &ControlService) {
         assert_printable(&text::table(&node, now, style));
         assert_printable(&text::check(&node, &[]).0);
         for name in [None, Some("web"), Some("db"), Some("192.0.2.101:80/tcp")] {
-            assert_printable(&text::explanation(&cache.explain(name).unwrap(), now, style));
+            assert_printable(&text::explanation(&cache.explain(name, cache.node(name).unwrap()), now, style));
         }
     });
 }
