@@ -41,7 +41,8 @@ impl<'a> Cluster<'a> {
         let known =
             || views.iter().enumerate().filter_map(|(node, view)| Some((node, &view.report()?.settings)));
         let missing_servers = known().flat_map(|(from, wanted)| {
-            known().filter_map(move |(to, held)| Some(((from, to), MissingServers::between(wanted, held)?)))
+            let others = known().filter(move |(to, _)| *to != from);
+            others.filter_map(move |(to, held)| Some(((from, to), MissingServers::between(wanted, held)?)))
         });
         Self {
             views,

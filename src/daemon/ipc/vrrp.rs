@@ -129,7 +129,8 @@ impl WorkerConfig {
         if model.global.snmp.checkers {
             return Description::of(&self.clone().into_model(), node);
         }
-        let servers = self.virtual_servers.iter().map(|one| ServerSettings::of(&one.server.unpack(), model));
+        let servers =
+            ServerSettings::of_each(self.virtual_servers.iter().map(|one| one.server.unpack()), model);
         Description::of(model, node)
             .with_virtual_servers(!self.virtual_servers.is_empty())
             .with_compared_servers(servers)

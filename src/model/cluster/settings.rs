@@ -2,6 +2,7 @@
 //!
 //! Nodes exchange these types as JSON, also between versions, so fields may only be added and need a default.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeSet, HashMap};
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -190,9 +191,7 @@ impl NodeSettings {
             sync_groups: groups
                 .map(|group| GroupSettings { name: group.name.clone(), members: group.members.clone() })
                 .collect(),
-            virtual_servers: Some(
-                model.virtual_servers.iter().map(|server| ServerSettings::of(server, model)).collect(),
-            ),
+            virtual_servers: Some(ServerSettings::of_each(model.virtual_servers.iter(), model).collect()),
             takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
             sync_daemon: model.global.balancing.sync_daemon.as_ref().map(SyncSettings::of),
             nodes: model.global.nodes.clone(),
@@ -284,16 +283,26 @@ impl InstanceSettings {
 }
 
 impl ServerSettings {
-    /// Extracts the settings of a virtual server. `model` supplies its `virtual_server_group`.
-    pub fn of(server: &VirtualServer, model: &Model) -> Self {
+    /// Extracts the settings of each virtual server. `model` supplies the `virtual_server_group` blocks.
+    pub fn of_each(
+        servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
+        model: &Model,
+    ) -> impl Iterator<Item = Self> {
+        // Of two groups with one name, the first applies.
+        let groups = model.virtual_server_groups.iter().rev();
+        let groups = groups.map(|group| (group.name.as_str(), group.entries.as_slice())).collect();
+        servers.map(move |server| Self::of(server.borrow(), &groups))
+    }
+
+    fn of(server: &VirtualServer, groups: &HashMap<&str, &[GroupEntry]>) -> Self {
         let real_servers: BTreeSet<SocketAddr> =
             server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
         let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
         let group = match &server.service {
-            Service::Group(name) => model.virtual_server_groups.iter().find(|group| group.name == *name),
+            Service::Group(name) => groups.get(name.as_str()).copied(),
             Service::Address { .. } | Service::Fwmark(_) => None,
         };
-        let entries = group.into_iter().flat_map(|group| &group.entries).map(|entry| match *entry {
+        let entries = group.into_iter().flatten().map(|entry| match *entry {
             GroupEntry::Range { first, last, port } if first != last => format!("{first}-{last} {port}"),
             GroupEntry::Range { first: address, port, .. } => Service::Address { address, port }.block_name(),
             GroupEntry::Fwmark { mark, .. } => Service::Fwmark(mark).block_name(),

@@ -323,8 +323,8 @@ impl Instance {
             Ok(Some(advert)) => advert,
             Ok(None) => return,
             Err(error) => {
-                self.may_reject_master |=
-                    matches!(self.election.adverts(now), Adverts::From(master, _) if master == from);
+                self.may_reject_master = self.may_reject_master
+                    || matches!(self.election.adverts(now), Adverts::From(master, _) if master == from);
                 return self.monitor.record_rejected_advert(datagram, error, cx);
             }
         };

@@ -72,7 +72,7 @@ impl Review {
         let [old, new] = running.config.unpack_with(&next.model, &next.servers);
         let checks = plan::changed_probes(&old, &new);
         let answer = (!old.global.nodes.is_empty() && old != new).then(|| {
-            let servers = next.servers.iter().map(|one| ServerSettings::of(&one.server.unpack(), &new));
+            let servers = ServerSettings::of_each(next.servers.iter().map(|one| one.server.unpack()), &new);
             let settings =
                 NodeSettings { virtual_servers: Some(servers.collect()), ..NodeSettings::of(&new) };
             running
