@@ -1,6 +1,7 @@
 //! Draws conclusions from the reports of all nodes.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 
 use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Effect, Node, NodeInstance};
 
@@ -48,30 +49,14 @@ impl<'a> Assessment<'a> {
         let table = Table::new(views, &known, &comparison);
 
         let mut findings: Vec<Finding> = cluster.unknown_nodes().collect();
-        let (mut shared, mut rivals) = (HashMap::new(), HashMap::new());
+        let mut overlaps = Overlaps::default();
         for &ContestedVip { vip, first, second } in comparison.contested_vips() {
             let position = |(node, one): NodeInstance<'_>| table.position(known[node].0, &one.name);
-            let (Some(first), Some(second)) = (position(first), position(second)) else { continue };
-            let masters: Vec<Member<'_>> = [first, second]
-                .iter()
-                .filter_map(|position| table.routers[*position].masters().next())
-                .collect();
-            let split_brain = cluster.split_brain(&vip.to_string(), &masters).map(SharedVip::SplitBrain);
-            let members = [first, second].into_iter().flat_map(|position| table.routers[position].members());
-            let mut candidates = masters.iter().copied().chain(members.filter(|(_, one)| one.is_electable()));
-            let rival = candidates.find(|(node, _)| !cluster.is_local(*node));
-            for position in [first, second] {
-                let router = &table.routers[position];
-                if router.members().any(|(node, _)| cluster.is_local(node)) {
-                    rivals.extend(rival.map(|rival| (router.name, rival)));
-                }
-                if let Some(split_brain) = &split_brain {
-                    shared.insert(position, split_brain.clone());
-                } else if let Some(master) = masters.first() {
-                    shared.entry(position).or_insert(SharedVip::HeldBy(*master));
-                }
+            if let (Some(first), Some(second)) = (position(first), position(second)) {
+                overlaps.add(&cluster, &table.routers, vip, [first, second]);
             }
         }
+        let Overlaps { shared, rivals } = overlaps;
         // Virtual routers with one name but different VRIDs can yield the same sentence. This node's comes first.
         let (mut sentences, mut vips) = (HashSet::new(), Vec::new());
         for (position, router) in table.routers.iter().enumerate() {
@@ -112,6 +97,45 @@ impl<'a> Assessment<'a> {
         }
         findings.sort_by_key(|finding| finding.kind);
         Self { routers: table.routers, vips, findings, latent_splits, rivals, cluster }
+    }
+}
+
+/// What follows from the VIPs that belong to two virtual routers.
+#[derive(Default)]
+struct Overlaps<'a> {
+    /// The state of a shared VIP, by the position of each virtual router.
+    shared: HashMap<usize, SharedVip<'a>>,
+    rivals: Rivals<'a>,
+}
+
+impl<'a> Overlaps<'a> {
+    /// Records that the two `routers` at `positions` both have `vip`, though possibly not on all their nodes.
+    fn add(
+        &mut self,
+        cluster: &Cluster<'_>,
+        routers: &[VirtualRouter<'a>],
+        vip: IpAddr,
+        positions: [usize; 2],
+    ) {
+        let pair = positions.map(|position| &routers[position]);
+        let masters: Vec<Member<'_>> = pair.iter().filter_map(|router| router.masters().next()).collect();
+        let split_brain = cluster.split_brain(&vip.to_string(), &masters).map(SharedVip::SplitBrain);
+        let electable = pair.iter().flat_map(|router| router.members()).filter(|(_, one)| one.is_electable());
+        let rival = masters.iter().copied().chain(electable).find(|(node, _)| !cluster.is_local(*node));
+        let lists_vip =
+            |member: Member<'_>| cluster.settings(member).is_some_and(|one| one.vips().any(|own| own == vip));
+        let holder = masters.iter().copied().find(|master| lists_vip(*master));
+        for (position, router) in positions.into_iter().zip(pair) {
+            let local = router.members().find(|(node, _)| cluster.is_local(*node));
+            self.rivals.extend(local.and(rival).map(|rival| (router.name, rival)));
+            // The holder of `vip` must not hide that this node's own VIPs have no master.
+            let is_unserved = router.masters().next().is_none() && !local.is_none_or(lists_vip);
+            if let Some(split_brain) = &split_brain {
+                self.shared.insert(position, split_brain.clone());
+            } else if let Some(holder) = holder.filter(|_| !is_unserved) {
+                self.shared.entry(position).or_insert(SharedVip::HeldBy(holder));
+            }
+        }
     }
 }
 

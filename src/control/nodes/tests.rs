@@ -768,6 +768,32 @@ fn each_instance_knows_the_master_that_combines_its_vip_with_others() {
 }
 
 #[test]
+fn a_master_does_not_hold_the_vips_that_only_a_backup_has_combined_with_its_own() {
+    let separate = block(WEB, "") + &block(("db", 52, "192.0.2.101"), "");
+    for vrid in [51, 52] {
+        for (state, expected) in [("backup maintenance +silence", None), ("master", Some("lb1"))] {
+            let mut own = report(1, &separate, "master");
+            own.instances[1] = report(1, &separate, state).instances.remove(1);
+            let combined = block(("web", vrid, "192.0.2.100 192.0.2.101"), "");
+            let views = views([Some(own), Some(report(2, &combined, "backup maintenance"))]);
+            let db = Assessment::of(&views).vips.remove(1);
+            assert_eq!(db.holder.as_deref(), expected, "{vrid}: {db:?}");
+            let text = findings(&views).join("\n");
+            assert_eq!(text.contains("db is on no node"), expected.is_none(), "{vrid}: {text}");
+            assert!(expected.is_none() || !text.contains("only partly served"), "{vrid}: {text}");
+        }
+    }
+}
+
+#[test]
+fn a_node_that_rejects_adverts_follows_a_handover_between_the_others() {
+    let views = cluster("backup maintenance +from2 +rejects, backup maintenance +from3, master");
+    let vip = Assessment::of(&views).vips.remove(0);
+    assert_eq!(vip.holder.as_deref(), Some("lb3"));
+    assert!(vip.message.contains("has no standby"), "{vip:?}");
+}
+
+#[test]
 fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     let nodes =
         [(1, 61, "backup maintenance +from3 +rejects"), (2, 51, "backup maintenance"), (3, 71, "master")];
