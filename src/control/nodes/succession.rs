@@ -151,7 +151,7 @@ impl<'a> Succession<'a> {
         };
         (!accepts_master).then(|| Forecast::Refused {
             reason: format!("{name} is MASTER, but this node {cause} and would become MASTER too"),
-            remedy: "Run `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+            remedy: "Run `vrrpd status` and `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
         })
     }
 

@@ -19,30 +19,34 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
     if matches!(query, HandoverQuery::After { moved, .. } if moved.is_empty()) {
         return query.answer(&service.cache().node_views());
     }
-    if matches!(query, HandoverQuery::Rejoin { .. }) {
-        service.refresh(Needs::Report, Duration::ZERO).await;
-        let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
-        loop {
-            let views = service.cache().node_views();
-            let own = views.iter().filter(|view| view.is_local()).filter_map(NodeView::report);
-            let mut instances = own.flat_map(|report| &report.instances);
-            let is_listening = instances.clone().any(InstanceReport::is_listening);
-            // Leaving maintenance may end an outage. It then waits for the other nodes only to confirm a refusal.
-            if is_listening || instances.clone().any(|one| one.no_master) {
-                let answer = query.answer(&views);
-                if !matches!(answer, HandoverAnswer::Refused(_)) {
-                    return answer;
-                }
-            }
-            // A reload may just have corrected the reason for a rejection.
-            if !(is_listening || instances.any(|one| one.rejects_master)) || Instant::now() >= until {
-                break;
-            }
-            sleep(FIRST_ADVERT_POLL_INTERVAL).await;
-            service.refresh(Needs::Instances, Duration::ZERO).await;
-        }
+    if matches!(query, HandoverQuery::Rejoin { .. })
+        && let Some(answer) = allow_or_await_adverts(service, query).await
+    {
+        return answer;
     }
     fresh_views(service).await.map_or(HandoverAnswer::Unverified, |views| query.answer(&views))
+}
+
+/// Returns an early answer if leaving maintenance is allowed and may end an outage, which a dead node must not prolong.
+/// Otherwise it waits for acceptable adverts.
+async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery) -> Option<HandoverAnswer> {
+    let any_instance =
+        |matches: fn(&InstanceReport) -> bool| service.cache().node_report().instances.iter().any(matches);
+    service.refresh(Needs::Report, Duration::ZERO).await;
+    let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
+    if any_instance(|one| one.is_listening() || one.no_master) {
+        service.poll_nodes_briefly().await;
+        let answer = query.answer(&service.cache().node_views());
+        if !matches!(answer, HandoverAnswer::Refused(_)) {
+            return Some(answer);
+        }
+    }
+    // A reload may just have corrected the reason for a rejection.
+    while any_instance(|one| one.is_listening() || one.rejects_master) && Instant::now() < until {
+        sleep(FIRST_ADVERT_POLL_INTERVAL).await;
+        service.refresh(Needs::Instances, Duration::ZERO).await;
+    }
+    None
 }
 
 /// Polls all nodes, and answers `query` from their reports.

@@ -23,8 +23,8 @@ use crate::state::{Description, InstanceTransition, PollRound, StateCache, poll_
 const EVENT_QUEUE_LEN: usize = 1024;
 /// Maximum age of the cached status in a report for other nodes. An old state would look like a split brain.
 pub const MAX_REPORT_AGE: Duration = Duration::from_millis(100);
-/// How long a status request waits for the other nodes to confirm an outage.
-const CONFIRMATION_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long a request waits for the other nodes during a possible outage.
+const BRIEF_POLL_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// What the latest health problems imply for the cached status.
 #[derive(Clone, Copy, Debug, Default)]
@@ -245,9 +245,13 @@ impl ControlService {
         if !self.cache().nodes.is_enabled() || !status.as_ref().is_ok_and(has_outage) {
             return Some(status);
         }
-        // Each reply is recorded as it arrives, so a timeout loses only those of slow or dead nodes.
-        drop(timeout(CONFIRMATION_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
+        self.poll_nodes_briefly().await;
         current().await
+    }
+
+    /// Polls the other nodes without waiting for slow or dead ones. Each reply is recorded as it arrives.
+    pub(super) async fn poll_nodes_briefly(&self) {
+        drop(timeout(BRIEF_POLL_TIMEOUT, self.refresh(Needs::Nodes, Duration::ZERO)).await);
     }
 
     /// The health problems are polled whatever their age, and are up to date even if the VRRP process does not respond.

@@ -113,6 +113,20 @@ fn the_end_of_maintenance_is_judged_by_the_password_that_was_just_loaded() {
 }
 
 #[test]
+fn a_node_without_adverts_polls_the_others_before_it_leaves_maintenance() {
+    let site = Site::new(2);
+    let [first, second] = start_pair(&site, |_, text| text);
+    assert_command(&second, "maintenance on web", 0, "lb1 is MASTER");
+    assert_command(&first, "maintenance on web --force --release", 0, "");
+    first.write_configuration(&site.configuration(1, "", "").replace("router_id 51", "router_id 61"));
+    assert_command(&first, "reload", 0, "");
+    wait_for_view(&site, &second, "web is on no node");
+
+    assert_command(&first, "maintenance off web", 0, "");
+    assert_command(&second, "maintenance off web", 1, "could become MASTER too");
+}
+
+#[test]
 fn a_backup_is_not_critical_once_the_master_has_recovered() {
     let site = Site::new(2);
     let [first, second] = start_pair(&site, |_, text| text.replace("haproxy\n}", "haproxy weight -5\n}"));
