@@ -161,7 +161,7 @@ fn write_virtual_server(page: &mut Page, server: &VirtualServer, state: &Virtual
     page.field("connection timeout", precise_seconds(own.connect_timeout.unwrap_or(CONNECT_TIMEOUT)));
     page.field("delay_loop", precise_seconds(own.delay_loop.unwrap_or(DELAY_LOOP)));
     write_scheduler(page, server);
-    page.field("protocol", server.protocol.map_or("none", protocol_name));
+    page.field("protocol", server.protocol.map_or("none", Protocol::name));
     page.note(format_args!("alpha is {}", on(own.alpha == Some(true))));
     page.note(format_args!("omega is {}", on(server.omega)));
     write_retries(page, own.retry, own.delay_before_retry, own.warmup);
@@ -212,14 +212,6 @@ fn write_scheduler(page: &mut Page, server: &VirtualServer) {
         } else {
             page.field("persistence granularity", Ipv4Addr::from_bits(granularity));
         }
-    }
-}
-
-fn protocol_name(protocol: Protocol) -> &'static str {
-    match protocol {
-        Protocol::Tcp => "TCP",
-        Protocol::Udp => "UDP",
-        Protocol::Sctp => "SCTP",
     }
 }
 

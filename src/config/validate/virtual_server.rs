@@ -402,7 +402,7 @@ pub(super) fn assign_marks(
     let marked: FxHashSet<&str> = marked.map(|group| group.name.as_str()).collect();
     let used = servers.iter().filter_map(|server| match &server.service {
         Service::Group(name) if !marked.contains(&**name) => {
-            Some((name.clone(), server.protocol.unwrap_or(Protocol::Udp)))
+            Some((name.clone(), server.effective_protocol()))
         }
         Service::Group(_) | Service::Address { .. } | Service::Fwmark(_) => None,
     });

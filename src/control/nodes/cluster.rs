@@ -26,7 +26,7 @@ pub(super) struct Cluster<'a> {
     /// For each node, the settings of each instance by its name.
     settings: Vec<HashMap<&'a str, &'a InstanceSettings>>,
     /// The virtual servers that are lost in a move, by the nodes `(from, to)`.
-    missing_servers: HashMap<(usize, usize), MissingServers<'a>>,
+    missing_servers: HashMap<(usize, usize), MissingServers>,
     /// Whether `views` come from a `nodes` line. Otherwise there may be any number of other nodes.
     is_listed: bool,
 }

@@ -674,7 +674,7 @@ fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
     };
     let (http, https) = ("192.0.2.100 80", "192.0.2.100 443");
     for (ours, theirs, expected) in [
-        (&[http, https][..], &[http][..], "lb2 lacks virtual server 192.0.2.100 443\n"),
+        (&[http, https][..], &[http][..], "lb2 lacks virtual server 192.0.2.100 443 (TCP)\n"),
         (&["fwmark 3"], &[], "lb2 lacks virtual server fwmark 3\n"),
         (&[http], &[http, https], "Verified"),
         (&[http], &["fwmark 3"], "Verified"),
@@ -804,24 +804,64 @@ fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     assert!(format!("{answer:?}").contains("lb3 is MASTER, but this node rejects"), "{answer:?}");
 }
 
+/// Returns the report of a node that has a virtual server for each of `protocols`, all with one group.
+fn group_director(number: usize, entries: &str, protocols: &[&str], state: &str) -> NodeReport {
+    let mut text = block(WEB, "") + &format!("virtual_server_group g {{\n{entries}\n}}\n");
+    for protocol in protocols {
+        let real = if *protocol == "TCP" { "10.0.0.1" } else { "10.0.0.2" };
+        text += &format!(
+            "virtual_server group g {{\nlb_algo rr\nlb_kind DR\nprotocol {protocol}\nreal_server {real} {{\n}}\n}}\n"
+        );
+    }
+    report(number, &text, state)
+}
+
+/// Returns `report` without the details of virtual servers that 0.1.0 does not send.
+fn as_older_version(report: &NodeReport) -> Option<NodeReport> {
+    let json = serde_json::to_string(report).unwrap();
+    let json = json.replace("\"entries\"", "\"ignored\"").replace("\"protocol\"", "\"ignored\"");
+    NodeReport::parse(json.as_bytes()).ok()
+}
+
+#[test]
+fn the_protocols_of_a_virtual_server_are_compared_if_both_nodes_report_them() {
+    let node = |number, protocols, state| group_director(number, "192.0.2.100 53", protocols, state);
+    let master = node(1, &["UDP", "TCP"], "master");
+    for (protocols, expected, is_drift) in [
+        (&["TCP"][..], "lb2 lacks virtual server 192.0.2.100 53 (UDP)\n", true),
+        (&["TCP", "UDP"], "Verified", false),
+    ] {
+        let backup = node(2, protocols, "backup");
+        let mixed = views([Some(master.clone()), as_older_version(&backup)]);
+        assert_eq!(before(&mixed, &[], None, false), "Verified");
+        assert!(is_drift || findings(&mixed).is_empty());
+        let views = views([Some(master.clone()), Some(backup)]);
+        assert!(before(&views, &[], None, false).contains(expected), "{protocols:?}");
+        let found = findings(&views).concat();
+        assert_eq!(
+            (found.contains("different protocols"), found.is_empty()),
+            (is_drift, !is_drift),
+            "{found}"
+        );
+    }
+}
+
+#[test]
+fn an_address_range_equals_the_list_of_its_addresses() {
+    let master = group_director(1, "192.0.2.100-101 80", &["TCP"], "master");
+    let backup = group_director(2, "192.0.2.101 80\n192.0.2.100 80", &["TCP"], "backup");
+    let views = views([Some(master), Some(backup)]);
+    assert_eq!((before(&views, &[], None, false).as_str(), findings(&views)), ("Verified", Vec::new()));
+}
+
 #[test]
 fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them() {
-    let node = |number, entries: &str, state| {
-        let servers = format!(
-            "virtual_server_group g {{\n{entries}\n}}\n\
-             virtual_server group g {{\nlb_algo rr\nlb_kind DR\nprotocol TCP\nreal_server 10.0.0.1 {{\n}}\n}}\n"
-        );
-        report(number, &(block(WEB, "") + &servers), state)
-    };
-    let as_older_version = |report: &NodeReport| {
-        let json = serde_json::to_string(report).unwrap().replace("\"entries\"", "\"ignored\"");
-        NodeReport::parse(json.as_bytes()).ok()
-    };
+    let node = |number, entries, state| group_director(number, entries, &["TCP"], state);
     let master = node(1, "192.0.2.100 82\n192.0.2.100 83", "master");
     for (entries, expected, is_drift) in [
-        ("192.0.2.100 82", "lb2 lacks virtual server 192.0.2.100 83\n", true),
+        ("192.0.2.100 82", "lb2 lacks virtual server 192.0.2.100 83 (TCP)\n", true),
         ("192.0.2.100 83\n192.0.2.100 82", "Verified", false),
-        ("192.0.2.100 82\n192.0.2.100-101 83", "Verified", true),
+        ("192.0.2.100 82\n192.0.2.100-200 83", "Verified", true),
     ] {
         let backup = node(2, entries, "backup");
         let mixed = views([Some(master.clone()), as_older_version(&backup)]);

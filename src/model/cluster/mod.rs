@@ -11,6 +11,7 @@ mod leases;
 mod node_wide;
 mod priority_range;
 mod routers;
+mod servers;
 mod settings;
 mod split_brain;
 mod takeovers;
@@ -20,9 +21,10 @@ pub use comparison::Comparison;
 pub use inconsistency::{Block, Effect, Inconsistency};
 pub use priority_range::PriorityRange;
 pub use routers::{ContestedVip, NodeInstance, Router};
+pub use servers::ServerSettings;
 pub use settings::{
     AuthSettings, GroupSettings, HmacSettings, InstanceSettings, LeaseSettings, Node, NodeSettings,
-    ServerSettings, SyncSettings,
+    SyncSettings,
 };
 pub use split_brain::incompatible_keyword;
 pub use takeovers::TakeoverSettings;

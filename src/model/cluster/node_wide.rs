@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::inconsistency::{Block, Effect, Inconsistency, list};
 use super::routers::Router;
+use super::servers::ServerSettings;
 use super::settings::Node;
 
 /// Checks that every node shares a virtual router with another.
@@ -36,16 +37,19 @@ pub(super) fn check_partners(
     }
 }
 
-/// Checks that all nodes have the same virtual servers, real servers and group entries.
+/// Checks that all nodes have the same virtual servers, protocols, real servers and group entries.
 pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
     let mut known = nodes.iter().enumerate().filter_map(|(node, Node { settings, .. })| {
-        let servers = settings.virtual_servers.as_ref()?.iter();
-        Some((node, servers.map(|one| (&one.name, one)).collect::<BTreeMap<_, _>>()))
+        let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for server in settings.virtual_servers.as_ref()? {
+            by_name.entry(server.name()).or_default().push(server);
+        }
+        Some((node, by_name))
     });
     let Some((first, theirs)) = known.next() else { return };
     for (node, ours) in known {
         let (a, b) = (nodes[first].name, nodes[node].name);
-        let names: BTreeSet<&String> = theirs.keys().chain(ours.keys()).copied().collect();
+        let names: BTreeSet<&str> = theirs.keys().chain(ours.keys()).copied().collect();
         let lacks = |has, lacks| {
             (format!("is defined on {has} but not on {lacks}"), format!("{has} has it and {lacks} does not"))
         };
@@ -56,9 +60,10 @@ pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>
             let (text, summary) = match (theirs.get(name), ours.get(name)) {
                 (_, None) => lacks(a, b),
                 (None, _) => lacks(b, a),
-                (Some(one), Some(other)) if one.real_servers != other.real_servers => differs("real servers"),
-                (Some(one), Some(other)) if one.entries.is_empty() || other.entries.is_empty() => continue,
-                (Some(_), Some(_)) => differs("`virtual_server_group` entries"),
+                (Some(one), Some(other)) => match ServerSettings::difference(one, other) {
+                    Some(what) => differs(what),
+                    None => continue,
+                },
             };
             let code = "servers-differ";
             let text = format!("virtual server {name} {text}");

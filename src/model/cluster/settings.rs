@@ -2,21 +2,20 @@
 //!
 //! Nodes exchange these types as JSON, also between versions, so fields may only be added and need a default.
 
-use std::borrow::Borrow;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
 use serde::{Deserialize, Serialize};
 
 use super::priority_range::PriorityRange;
+use super::servers::ServerSettings;
 use super::takeovers::TakeoverSettings;
-use crate::config::virtual_server::{GroupEntry, Service};
 use crate::config::{
     AllowedLints, Authentication, HmacMode, Model, OwnKind, Preemption, StoreLoss, SyncDaemon, Transport,
-    VirtualAddress, VirtualServer, VrrpInstance,
+    VirtualAddress, VrrpInstance,
 };
-use crate::units::{AdvertInterval, Family, IfName, MacAddr, Priority, Version, Vrid, stable_hash};
+use crate::units::{AdvertInterval, Family, IfName, MacAddr, Priority, Version, Vrid};
 
 /// One node of a cluster.
 #[derive(Clone, Copy, Debug)]
@@ -145,17 +144,6 @@ pub struct GroupSettings {
     pub members: Vec<String>,
 }
 
-/// A `virtual_server`.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ServerSettings {
-    pub(super) name: String,
-    /// A hash of the real servers' addresses and ports, of which there can be too many to send.
-    pub(super) real_servers: u64,
-    /// The sorted entries of its `virtual_server_group`. Empty without one, and from a version that does not report them.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(super) entries: Vec<String>,
-}
-
 /// The options of `lvs_sync_daemon` that must be equal for two nodes to exchange connections in both directions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SyncSettings {
@@ -207,11 +195,7 @@ impl NodeSettings {
         });
         let groups = self.sync_groups.iter_mut();
         let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
-        let servers = self
-            .virtual_servers
-            .iter_mut()
-            .flatten()
-            .flat_map(|server| std::iter::once(&mut server.name).chain(&mut server.entries));
+        let servers = self.virtual_servers.iter_mut().flatten().flat_map(ServerSettings::texts_mut);
         let takeovers = self.takeovers.iter_mut().flatten().flat_map(TakeoverSettings::texts_mut);
         instances.chain(groups).chain(servers).chain(takeovers)
     }
@@ -279,46 +263,6 @@ impl InstanceSettings {
 
     pub(super) fn is_multicast(&self) -> bool {
         matches!(self.transport, Transport::Multicast { .. })
-    }
-}
-
-impl ServerSettings {
-    /// Extracts the settings of each virtual server. `model` supplies the `virtual_server_group` blocks.
-    pub fn of_each(
-        servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
-        model: &Model,
-    ) -> impl Iterator<Item = Self> {
-        // Of two groups with one name, the first applies.
-        let groups = model.virtual_server_groups.iter().rev();
-        let groups = groups.map(|group| (group.name.as_str(), group.entries.as_slice())).collect();
-        servers.map(move |server| Self::of(server.borrow(), &groups))
-    }
-
-    fn of(server: &VirtualServer, groups: &HashMap<&str, &[GroupEntry]>) -> Self {
-        let real_servers: BTreeSet<SocketAddr> =
-            server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
-        let bytes = real_servers.iter().flat_map(|real| format!("{real} ").into_bytes());
-        let group = match &server.service {
-            Service::Group(name) => groups.get(name.as_str()).copied(),
-            Service::Address { .. } | Service::Fwmark(_) => None,
-        };
-        let entries = group.into_iter().flatten().map(|entry| match *entry {
-            GroupEntry::Range { first, last, port } if first != last => format!("{first}-{last} {port}"),
-            GroupEntry::Range { first: address, port, .. } => Service::Address { address, port }.block_name(),
-            GroupEntry::Fwmark { mark, .. } => Service::Fwmark(mark).block_name(),
-        });
-        let entries = Vec::from_iter(entries.collect::<BTreeSet<_>>());
-        Self { name: server.service.block_name(), real_servers: stable_hash(bytes), entries }
-    }
-
-    /// Returns what follows `virtual_server` in the configuration.
-    pub fn name(&self) -> &str {
-        &self.name
-    }
-
-    /// Iterates over the entries of its group, written like [`Self::name`]. Without any, it yields that name.
-    pub fn services(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(String::as_str).chain(self.entries.is_empty().then(|| self.name()))
     }
 }
 

@@ -3,12 +3,12 @@
 
 use std::borrow::Borrow;
 use std::collections::HashSet;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use tracing::warn;
 use vrrpd_model::config::virtual_server::{
-    Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer, VirtualServer,
+    Forwarding, GroupEntry, Protocol, RealServer, Service, SorryServer, VirtualServer, addresses_between,
 };
 use vrrpd_model::config::{Command, Model};
 use vrrpd_model::units::{Family, stable_hash};
@@ -234,7 +234,7 @@ fn ranges(entries: &[GroupEntry]) -> Vec<(IpAddr, IpAddr)> {
 
 /// The IPVS services of a virtual server: first those with addresses, then those with firewall marks.
 fn services(model: &Model, server: &VirtualServer, name: &str) -> Vec<ServiceId> {
-    let protocol = server.protocol.unwrap_or(Protocol::Udp);
+    let protocol = server.effective_protocol();
     if let Service::Address { address, port } = server.service {
         let selector = Selector::Address { protocol, address, port };
         return vec![ServiceId { family: Family::of(address), selector }];
@@ -280,18 +280,6 @@ fn marked(mark: u32, entries: &[GroupEntry]) -> Vec<ServiceId> {
     let has = |family: &Family| ranges.iter().any(|(first, _)| Family::of(*first) == *family);
     let families = [Family::V4, Family::V6].into_iter().filter(has);
     families.map(|family| ServiceId { family, selector: Selector::Fwmark(mark) }).collect()
-}
-
-fn addresses_between(first: IpAddr, last: IpAddr) -> Box<dyn Iterator<Item = IpAddr>> {
-    match (first, last) {
-        (IpAddr::V4(first), IpAddr::V4(last)) => {
-            Box::new((first.to_bits()..=last.to_bits()).map(|bits| Ipv4Addr::from_bits(bits).into()))
-        }
-        (IpAddr::V6(first), IpAddr::V6(last)) => {
-            Box::new((first.to_bits()..=last.to_bits()).map(|bits| Ipv6Addr::from_bits(bits).into()))
-        }
-        (IpAddr::V4(_) | IpAddr::V6(_), _) => Box::new(std::iter::once(first)),
-    }
 }
 
 fn sorry_member(server: &VirtualServer, sorry: &SorryServer) -> Member {

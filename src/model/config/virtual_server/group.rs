@@ -1,6 +1,6 @@
 //! `virtual_server_group`: addresses and firewall marks that virtual servers share.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use serde::{Deserialize, Serialize};
 
@@ -44,6 +44,19 @@ impl GroupEntry {
             IpAddr::V6(address) => address.to_bits(),
         };
         number(last).saturating_sub(number(first)).saturating_add(1)
+    }
+}
+
+/// Iterates over the addresses of a [`GroupEntry::Range`].
+pub fn addresses_between(first: IpAddr, last: IpAddr) -> Box<dyn Iterator<Item = IpAddr>> {
+    match (first, last) {
+        (IpAddr::V4(first), IpAddr::V4(last)) => {
+            Box::new((first.to_bits()..=last.to_bits()).map(|bits| Ipv4Addr::from_bits(bits).into()))
+        }
+        (IpAddr::V6(first), IpAddr::V6(last)) => {
+            Box::new((first.to_bits()..=last.to_bits()).map(|bits| Ipv6Addr::from_bits(bits).into()))
+        }
+        (IpAddr::V4(_) | IpAddr::V6(_), _) => Box::new(std::iter::once(first)),
     }
 }
 

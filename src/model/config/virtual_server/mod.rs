@@ -12,6 +12,6 @@ pub use checker::{
     PingCheck, Schedule, SmtpCheck, TcpCheck, UdpCheck, Url,
 };
 pub use forwarding::{Checksum, Forwarding, Tunnel};
-pub use group::{GroupEntry, VirtualServerGroup};
+pub use group::{GroupEntry, VirtualServerGroup, addresses_between};
 pub use real_server::{Defaults, RealServer};
 pub use server::{CONNECT_TIMEOUT, DELAY_LOOP, Protocol, Service, SorryServer, VirtualServer};

@@ -52,6 +52,17 @@ pub enum Protocol {
     Sctp,
 }
 
+impl Protocol {
+    /// Returns the name that follows `protocol` in the configuration.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "TCP",
+            Self::Udp => "UDP",
+            Self::Sctp => "SCTP",
+        }
+    }
+}
+
 /// The fallback server that receives traffic while the real servers lack a quorum.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SorryServer {
@@ -114,6 +125,11 @@ pub struct VirtualServer {
 }
 
 impl VirtualServer {
+    /// Returns the protocol of the services that have an address. As in keepalived, the default is UDP.
+    pub fn effective_protocol(&self) -> Protocol {
+        self.protocol.unwrap_or(Protocol::Udp)
+    }
+
     /// Creates a virtual server for `service` with default settings and no real servers.
     pub fn of(service: Service) -> Self {
         let family = match &service {
