@@ -232,6 +232,7 @@ fn an_invalid_lease_rejects_start_and_reload() {
         ("ttl 10", "cert_file /etc/ssl/vrrpd.pem", "with `cert_file` but without `key_file`"),
         ("ttl 10", "user vrrpd", "with `user` but without `password_file`"),
         ("ttl 10", "password_file /key", "with `password_file` but without `user`"),
+        ("ttl 10", "user vrrpd\npassword_file hunter2", "`password_file` `...` is unreadable"),
         ("ttl 10", "user vrrpd\npassword_file /gone", "`/gone` is unreadable or contains no password"),
     ] {
         let text = backup().replacen(right, wrong, 1);

@@ -11,7 +11,8 @@ use crate::context::TrackDefaults;
 use crate::draft::Located;
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
-use crate::text::{Position, Word};
+use crate::secrets::mask;
+use crate::text::{Position, Word, is_blank};
 
 /// Largest weight that does not overflow a priority.
 const MAX_WEIGHT: i16 = 253;
@@ -39,12 +40,14 @@ pub(super) fn script(
 ) -> LineResult {
     let first = line.all().first().ok_or_else(|| line.missing("a script"))?;
     add_script(known, first, line).inspect_err(|_| {
-        let reason = if line.context.scripts.contains_key(&**first) {
-            "its track_script entry has an invalid option"
+        let (name, reason) = if line.context.scripts.contains_key(&**first) {
+            (first.to_string(), "its track_script entry has an invalid option")
         } else {
-            "no vrrp_script of this name is defined before the track_script entry"
+            // The entry may be a command instead of a name, and every local user can read the name.
+            let program = first.split(is_blank).next().unwrap_or_default();
+            (mask(program, false), "no vrrp_script of this name is defined before the track_script entry")
         };
-        line.context.defined.omitted_scripts.add_entry(first, tracker(), reason);
+        line.context.defined.omitted_scripts.add_entry(&name, tracker(), reason);
     })
 }
 

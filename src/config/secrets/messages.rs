@@ -20,9 +20,12 @@ pub fn public_message(problem: &Problem) -> Option<String> {
         return None;
     }
     let mut before = line.get(..marked).unwrap_or(line).split([' ', '\t', '{', '}', '"']);
+    // A command may have been wrapped onto this line, or written in place of its `vrrp_script`.
+    let may_be_command = line.contains('"') || line.trim_start().starts_with('-');
     let text = match problem.code {
         "script" => script_message(&problem.text)?,
         "unknown-user" => "the user or group for scripts does not exist, so they are disabled".to_owned(),
+        "unknown-keyword" | "undefined" if may_be_command && problem.suggestion.is_none() => return None,
         _ if before.any(takes_command) => return None,
         _ => match &problem.suggestion {
             Some(word) => format!("{} (did you mean `{word}`?)", problem.text),
@@ -45,7 +48,7 @@ pub fn reply_line(problem: &Problem) -> String {
         let is_path = word.starts_with('/') && !may_contain_arguments(word);
         // A word that has been masked, escaped or expanded is no longer found in its line.
         let is_from_line = line.contains(word) || word.contains([MASK, '\\']) || line.contains('$');
-        is_from_line && !is_path && !KEYWORDS.contains(word)
+        is_from_line && word.contains(char::is_alphanumeric) && !is_path && !KEYWORDS.contains(word)
     };
     let parts = problem.text.split('`').enumerate();
     let parts: Vec<_> =
@@ -76,12 +79,12 @@ mod tests {
     use super::*;
     use crate::{Request, read};
 
-    /// Returns the first problem of `line` in a `vrrp_script` block.
+    /// Returns the last problem of `line` in a `vrrp_script` block.
     fn problem_of(line: &str) -> Problem {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), format!("vrrp_script db {{\n{line}\n}}\n")).unwrap();
         let problems = read(&Request::offline(file.path())).problems;
-        problems.into_iter().find(|problem| problem.line == 2).unwrap()
+        problems.into_iter().rfind(|problem| problem.line == 2).unwrap()
     }
 
     #[test]
@@ -102,9 +105,11 @@ mod tests {
 
     #[test]
     fn ordinary_values_and_suggested_keywords_are_quoted() {
-        for (line, expected) in
-            [("interval often", "`often`"), ("scirpt /bin/passwd", "did you mean `script`?")]
-        {
+        for (line, expected) in [
+            ("interval often", "`often`"),
+            ("script \"/bin/true", "missing closing `\"`"),
+            ("scirpt /bin/passwd", "did you mean `script`?"),
+        ] {
             let text = reply_line(&problem_of(line));
             assert!(text.contains(expected), "{text}");
         }

@@ -58,10 +58,10 @@ pub(super) fn complete(
             context.problems.add(file.position, ProblemKind::ExposedSecret { path: file.value.clone() });
         }
         if secret.bytes.and_then(decode_password).is_none() {
-            let what = format!(
-                "has a `lease` whose `password_file` `{}` is unreadable or contains no password",
-                file.value
-            );
+            // The value may be the password itself.
+            let path = if file.value.starts_with('/') { &file.value } else { "..." };
+            let what =
+                format!("has a `lease` whose `password_file` `{path}` is unreadable or contains no password");
             report(lease, &what, None, context);
         }
         StoreUser { name, password_file: file.value.clone() }

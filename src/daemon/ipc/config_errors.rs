@@ -234,6 +234,9 @@ mod tests {
             ("notify_master \"/bin/true 'hunter3\"", ""),
             ("notify_master /bin/true;https://u:hunter3@example.invalid/x", ""),
             ("track_script {;c;}", "vrrp_script c {;script \"PW=hunter3 /bin/true\";}"),
+            ("track_script {;\"/bin/true -phunter3\";}", ""),
+            ("track_script {;\"PW=hunter3 /bin/true\";}", ""),
+            ("notify_master \"/bin/true \\;-phunter3 \\;hunter3\"", ""),
             ("track_script {;c;}", "vrrp_script c {;script /bin/true;user hunter3;}"),
         ] {
             let (errors, reading) = errors_on_host(lines, blocks);
