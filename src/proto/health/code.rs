@@ -335,7 +335,7 @@ impl Code {
                 "quorum_lost",
                 Critical,
                 "Virtual server without quorum",
-                "Repair enough real servers to reach the virtual server's `quorum`.",
+                "Repair enough real servers to reach `quorum` plus any `hysteresis`.",
             ),
             Self::IpvsRejected => (
                 "ipvs_rejected",
