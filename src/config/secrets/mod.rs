@@ -14,7 +14,7 @@ const MASK: char = '*';
 /// Whether a configuration line, or the name in `NAME=VALUE`, suggests that its value is a secret.
 fn mentions_secret(text: &str) -> bool {
     let text = text.to_ascii_lowercase();
-    ["pass", "pw", "secret", "token", "key", "auth"].iter().any(|part| text.contains(part))
+    ["pass", "secret", "token", "key", "auth"].iter().any(|part| text.contains(part))
 }
 
 /// Whether the arguments of this keyword or agent parameter are a password or key.
@@ -71,7 +71,9 @@ fn secret_ranges(word: &str, expects_url: bool) -> [Option<Range<usize>>; 3] {
     let authority = word.find("://").map(|scheme_len| scheme_len + "://".len());
     let credentials = authority.zip(word.rfind('@')).map(|(start, end)| start..end);
     let query = word.find('?').filter(|_| expects_url || authority.is_some()).map(after);
-    let value = word.find('=').filter(|name_len| mentions_secret(&word[..*name_len])).map(after);
+    // In a whole line, `pw` would match too many ordinary words.
+    let is_secret = |name: &str| mentions_secret(name) || name.to_ascii_lowercase().contains("pw");
+    let value = word.find('=').filter(|name_len| is_secret(&word[..*name_len])).map(after);
     [credentials, query, value]
 }
 
