@@ -247,6 +247,8 @@ fn answer_https(stream: &TcpStream, fault: Option<Fault>) -> io::Result<()> {
         Some(Fault::Silent | Fault::Garbage) => answer_http(stream, fault),
         Some(Fault::Trickles) => send_forever(stream, &RECORD, b"x"),
         _ => {
+            // `s_server` serves one connection at a time, and a firewall rule can hide that the probe has closed this one.
+            stream.set_read_timeout(Some(Duration::from_secs(5)))?;
             let server =
                 TcpStream::connect(("127.0.0.1", TLS_PORTS[usize::from(fault == Some(Fault::Wrong))]))?;
             thread::scope(|scope| {
