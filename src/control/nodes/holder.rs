@@ -30,11 +30,7 @@ impl<'a> Holder<'a> {
         let withholds =
             |(_, one): &Member<'_>| !one.is(State::Master) && (one.no_master || one.waits_for.is_some());
         let advertising = received.and_then(sender).filter(|member| !withholds(member));
-        let reported = router.masters().next();
-        // The conflict for rejected adverts keeps naming their first sender after a failover.
-        let may_be_outdated = local.is_some_and(|(_, instance)| instance.rejects_master);
-        let master = if may_be_outdated { reported.or(advertising) } else { advertising.or(reported) };
-        if let Some(member) = master {
+        if let Some(member) = advertising.or_else(|| router.masters().next()) {
             return Self::Node(member);
         }
         let of_peers = router.members().filter_map(|(_, instance)| instance.master);

@@ -786,11 +786,9 @@ fn a_master_does_not_hold_the_vips_that_only_a_backup_has_combined_with_its_own(
 }
 
 #[test]
-fn a_node_that_rejects_adverts_follows_a_handover_between_the_others() {
-    let views = cluster("backup maintenance +from2 +rejects, backup maintenance +from3, master");
-    let vip = Assessment::of(&views).vips.remove(0);
-    assert_eq!(vip.holder.as_deref(), Some("lb3"));
-    assert!(vip.message.contains("has no standby"), "{vip:?}");
+fn rejected_adverts_take_precedence_over_reports_from_before_a_handover() {
+    let views = cluster("backup maintenance +from3 +rejects, master, backup +from2");
+    assert_eq!(Assessment::of(&views).vips[0].holder.as_deref(), Some("lb3"));
 }
 
 #[test]

@@ -66,8 +66,12 @@ impl Timing {
 #[derive(Clone, Copy, Debug)]
 struct Entry {
     what: Conflict,
+    /// The confirmed conflict before another peer continued it. The alerts for its beginning and its end must match.
+    original: Option<Conflict>,
     since: Instant,
     last: Instant,
+    /// When the last packet from the peer of `what` arrived.
+    last_from_peer: Instant,
     timing: Timing,
     is_confirmed: bool,
     /// The probe that makes the other host show whether it still has the VIP, and when to send it next.
@@ -77,6 +81,22 @@ struct Entry {
 }
 
 impl Entry {
+    /// Adopts what a packet shows. A confirmed conflict changes its peer only after that has fallen silent, as after a
+    /// failover, so that it does not alternate between two senders.
+    fn follow(&mut self, now: Instant, what: Conflict) {
+        if self.what.has_peer_of(what) {
+            self.what = self.what.updated(what);
+        } else if !self.is_confirmed {
+            self.what = what;
+        } else if now.since(self.last_from_peer) > self.timing.max_pause {
+            self.original.get_or_insert(self.what);
+            self.what = what;
+        } else {
+            return;
+        }
+        self.last_from_peer = now;
+    }
+
     fn expires_at(&self) -> Instant {
         self.last + if self.is_confirmed { self.timing.timeout } else { self.timing.max_pause }
     }
@@ -110,12 +130,7 @@ impl Conflicts {
         let entry = self.entry(now, what, timing);
         entry.last = now;
         entry.timing = timing;
-        if entry.what.has_peer_of(what) {
-            entry.what = entry.what.updated(what);
-        } else if !entry.is_confirmed {
-            // A confirmed conflict keeps its peer, so that the alerts for its beginning and its end match.
-            entry.what = what;
-        }
+        entry.follow(now, what);
         if entry.is_confirmed {
             return Confirmation::Known;
         }
@@ -127,15 +142,16 @@ impl Conflicts {
     fn entry(&mut self, now: Instant, what: Conflict, timing: Timing) -> &mut Entry {
         self.entries.retain(|entry| entry.is_confirmed || now <= entry.expires_at());
         let index = self.entries.iter().position(|entry| entry.what.is_kind_of(what)).unwrap_or_else(|| {
-            let (probe, sequence) = (None, None);
             self.entries.push(Entry {
                 what,
+                original: None,
                 since: now,
                 last: now,
+                last_from_peer: now,
                 timing,
                 is_confirmed: false,
-                probe,
-                sequence,
+                probe: None,
+                sequence: None,
             });
             self.entries.len() - 1
         });
@@ -226,13 +242,14 @@ impl Conflicts {
         self.entries.iter().filter_map(Entry::deadline).min()
     }
 
-    /// Drops the suspected conflicts that have ended, and removes and returns one confirmed conflict that has.
-    /// `is_over` decides that from the conflict and its expiry time.
+    /// Drops the suspected conflicts that have ended, and removes one confirmed conflict that has, which it returns with
+    /// its first peer. `is_over` decides that from the conflict and its expiry time.
     pub(super) fn take(&mut self, is_over: impl Fn(Conflict, Instant) -> bool) -> Option<Conflict> {
         let has_ended = |entry: &Entry| is_over(entry.what, entry.expires_at());
         self.entries.retain(|entry| entry.is_confirmed || !has_ended(entry));
         let index = self.entries.iter().position(has_ended)?;
-        Some(self.entries.swap_remove(index).what)
+        let ended = self.entries.swap_remove(index);
+        Some(ended.original.unwrap_or(ended.what))
     }
 }
 
@@ -286,6 +303,23 @@ mod tests {
             }
             assert_eq!(conflicts.deadline(), Some(advert(3) + SECOND * timeout));
         }
+    }
+
+    #[test]
+    fn a_conflict_follows_a_new_sender_once_its_peer_is_silent_but_ends_with_the_first() {
+        let (mut conflicts, timing) = (Conflicts::default(), Timing::of_adverts(SECOND, SECOND));
+        let third_master = Conflict::SecondMaster(IpAddr::from([10, 0, 0, 3]), Priority::DEFAULT);
+        for second in 0..20 {
+            if second <= 10 {
+                conflicts.record(at(second * 1000), second_master(), timing);
+            }
+            if second >= 5 {
+                assert_eq!(conflicts.record(at(second * 1000), third_master, timing), Confirmation::Known);
+                let expected = if second < 13 { second_master() } else { third_master };
+                assert_eq!(Vec::from_iter(conflicts.confirmed()), [(at(0), expected)], "after {second} s");
+            }
+        }
+        assert_eq!(conflicts.take(|what, _| what == third_master), Some(second_master()));
     }
 
     #[test]
