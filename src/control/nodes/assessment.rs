@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 use std::net::IpAddr;
 
-use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Effect, Node, NodeInstance};
+use vrrpd_model::cluster::{Block, Comparison, ContestedVip, Effect, Inconsistency, Node, NodeInstance};
 
 use super::cluster::{Cluster, Member};
 use super::drift;
@@ -79,18 +79,8 @@ impl<'a> Assessment<'a> {
             if !(found.may_be_nat && position.is_some_and(|position| behind_nat.contains(&position))) {
                 let router = position.map(|position| &table.routers[position]);
                 let Some(finding) = drift::finding(&cluster, found, nodes, router) else { continue };
-                if let (Effect::SplitBrain, Some(router), (node, Some(other))) = (found.effect, router, nodes)
-                {
-                    let is_electable =
-                        |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
-                    let peer = if cluster.is_local(node) {
-                        Some(other)
-                    } else {
-                        cluster.is_local(other).then_some(node)
-                    };
-                    if peer.is_some() || (is_electable(node) && is_electable(other)) {
-                        latent_splits.entry((router.name, peer)).or_insert_with(|| finding.text.clone());
-                    }
+                if let Some(key) = table.latent_split(&cluster, found, nodes) {
+                    latent_splits.entry(key).or_insert_with(|| finding.text.clone());
                 }
                 findings.push(finding);
             }
@@ -180,5 +170,26 @@ impl<'a> Table<'a> {
 
     fn position(&self, node: usize, name: &str) -> Option<usize> {
         self.positions[node].get(name).copied()
+    }
+
+    /// Returns the key in [`LatentSplits`] for an inconsistency between two nodes, if it belongs there.
+    fn latent_split(
+        &self,
+        cluster: &Cluster<'_>,
+        found: &Inconsistency,
+        (node, other): (usize, Option<usize>),
+    ) -> Option<(&'a str, Option<usize>)> {
+        let other = other.filter(|_| found.effect == Effect::SplitBrain)?;
+        // With different VRIDs, the two instances belong to different virtual routers.
+        let router_of = |node, name| Some(&self.routers[self.position(node, name)?]);
+        if cluster.is_local(other) {
+            return Some((router_of(other, found.rival.as_ref()?)?.name, Some(node)));
+        }
+        let router = router_of(node, &found.name)?;
+        if cluster.is_local(node) {
+            return Some((router.name, Some(other)));
+        }
+        let is_electable = |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
+        (is_electable(node) && is_electable(other)).then_some((router.name, None))
     }
 }

@@ -97,9 +97,10 @@ impl<'a> Succession<'a> {
             let Some((node, master)) = self.find_master(own, &peers, foreign) else {
                 // A reload may just have restarted the master's instance.
                 let mut electable = peers.iter().filter(|(_, one)| own.maintenance && one.is_electable());
-                return electable.find_map(|peer| self.refuse_latent_split(router, *peer, "can be elected"));
+                return electable
+                    .find_map(|(peer, _)| self.refuse_latent_split(router, *peer, "can be elected"));
             };
-            let second_master = self.refuse_second_master(router, own, (node, master), accepts_master);
+            let second_master = self.refuse_second_master(router, own, node, accepts_master);
             second_master.or_else(|| {
                 let obstacle = self.preemption_obstacle(router, foreign, own, (node, master))?;
                 let remedy =
@@ -126,18 +127,18 @@ impl<'a> Succession<'a> {
         })
     }
 
-    /// Refuses to end the maintenance of `own` if it would become MASTER beside `master`.
+    /// Refuses to end the maintenance of `own` if it would become MASTER beside the node `master`.
     fn refuse_second_master(
         &self,
         router: &VirtualRouter<'_>,
         own: &InstanceReport,
-        master: Member<'_>,
+        master: usize,
         accepts_master: bool,
     ) -> Option<Forecast> {
         if !own.maintenance {
             return None;
         }
-        let name = self.cluster.label(master.0);
+        let name = self.cluster.label(master);
         // The adverts show the effect of a reload only after a master down interval.
         if let Some(refusal) = self.refuse_latent_split(router, master, "is MASTER") {
             return Some(refusal);
@@ -159,12 +160,10 @@ impl<'a> Succession<'a> {
     fn refuse_latent_split(
         &self,
         router: &VirtualRouter<'_>,
-        (peer, instance): Member<'_>,
+        peer: usize,
         predicate: &str,
     ) -> Option<Forecast> {
-        // A different VRID is recorded for only one of the two virtual routers, whose names may differ.
-        let recorded_for = |name| self.latent_splits.get(&(name, Some(peer)));
-        let difference = recorded_for(router.name).or_else(|| recorded_for(&instance.name))?;
+        let difference = self.latent_splits.get(&(router.name, Some(peer)))?;
         let name = self.cluster.label(peer);
         Some(Forecast::Refused {
             reason: format!(

@@ -792,6 +792,19 @@ fn rejected_adverts_take_precedence_over_reports_from_before_a_handover() {
 }
 
 #[test]
+fn a_vrid_difference_concerns_only_the_instance_with_the_vip_whatever_its_name_on_the_peer() {
+    let other = |name, vrid, vip| block((name, vrid, vip), "");
+    let own = block(WEB, "") + &other("db", 52, "192.0.2.101");
+    let swapped = other("db", 61, WEB.2) + &other("web", 52, "192.0.2.101");
+    let views =
+        views([report(1, &own, "backup maintenance +from2"), report(2, &swapped, "master")].map(Some));
+    for (name, is_refused) in [("web", true), ("db", false)] {
+        let answer = HandoverQuery::Rejoin { names: vec![name.to_owned()] }.answer(&views);
+        assert_eq!(matches!(answer, HandoverAnswer::Refused(_)), is_refused, "{name}: {answer:?}");
+    }
+}
+
+#[test]
 fn leaving_maintenance_is_refused_if_each_of_three_nodes_has_its_own_vrid() {
     let nodes =
         [(1, 61, "backup maintenance +from3 +rejects"), (2, 51, "backup maintenance"), (3, 71, "master")];

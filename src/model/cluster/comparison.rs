@@ -126,6 +126,7 @@ impl<'s> Conflicts<'_, 's> {
             Effect::SplitBrain
         };
         self.found.push(Inconsistency {
+            rival: Some(counterpart.name.clone()),
             effect,
             may_be_nat,
             ..Inconsistency::of_instance(member, other, code, keyword, text)

@@ -18,6 +18,8 @@ pub struct Inconsistency {
     pub block: Block,
     /// Name of that block on `node`. Empty if the node has no such block.
     pub name: String,
+    /// Name of the instance on `other` that cannot hold a common election with the instance `name`.
+    pub rival: Option<String>,
     /// The keyword to correct.
     pub keyword: &'static str,
     /// The consequence for the cluster.
@@ -89,6 +91,7 @@ impl Inconsistency {
             code,
             block,
             name: name.to_owned(),
+            rival: None,
             keyword,
             effect: Effect::Difference,
             may_be_nat: false,
