@@ -31,6 +31,24 @@ fn a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check() {
 }
 
 #[test]
+fn a_respawn_does_not_report_the_first_success_of_a_check_again() {
+    let text = pool("smtp_alert yes", "MISC_CHECK {\nmisc_path /bin/true\n}", "");
+    let text = format!(
+        "global_defs {{\nsmtp_server 10.9.0.25\nnotification_email {{\nops@a.example\n}}\n}}\n{text}"
+    );
+    let mut harness = Harness::new(&text);
+    let successes = |harness: &mut Harness| {
+        harness.run(30);
+        let mut lines = [harness.log(), harness.actions()].concat();
+        lines.retain(|line| line.contains("succe"));
+        lines
+    };
+    assert_eq!(successes(&mut harness).len(), 4, "a log line for each check, and an email");
+    harness.replace_worker(&text);
+    assert_eq!(successes(&mut harness), [""; 0]);
+}
+
+#[test]
 fn an_adopted_server_has_all_its_retries() {
     let text = pool("smtp_alert no", "", "");
     let mut harness = Harness::new(&text);

@@ -24,6 +24,8 @@ pub(super) enum InitialState {
     Added,
     /// The real server already gets traffic and keeps it until the check fails, even with `alpha`.
     Up,
+    /// Like `Up`, but an earlier checker process has run the health check, so its first success is not reported again.
+    Resumed,
     /// The real server was down before, and stays down until the health check passes.
     Down,
 }
@@ -71,7 +73,9 @@ pub(super) struct Check {
     is_provisional: bool,
     /// The health check has never succeeded, and its failures are ignored until it does.
     is_unproven: bool,
+    /// Only results of this process count: an earlier one may have had its health checks suspended.
     pub(super) has_result: bool,
+    is_resumed: bool,
     /// Number of consecutive failed probes of the health check.
     failures: u32,
     /// Index of the next probe to run, for a health check with several URLs.
@@ -111,7 +115,7 @@ enum WeightEffect {
 impl Check {
     /// Creates a health check. With `is_unproven`, it ignores failures until its first success.
     pub(super) fn new(id: CheckId, plan: CheckPlan, initial: InitialState, is_unproven: bool) -> Self {
-        let alpha = plan.timing.alpha && initial != InitialState::Up;
+        let alpha = plan.timing.alpha && !matches!(initial, InitialState::Up | InitialState::Resumed);
         let may_retry = matches!(plan.first_probe(), Some(ServerProbe { kind: ProbeKind::Smtp { .. }, .. }));
         Self {
             id,
@@ -120,6 +124,7 @@ impl Check {
             is_unproven,
             is_provisional: initial == InitialState::Provisional && !may_retry,
             has_result: false,
+            is_resumed: initial == InitialState::Resumed,
             failures: 0,
             step: 0,
             since: None,
@@ -261,7 +266,8 @@ impl Check {
 
     fn mark_up(&mut self) -> CheckResult {
         let was_unproven = std::mem::take(&mut self.is_unproven);
-        let is_first = !std::mem::replace(&mut self.has_result, true) || was_unproven;
+        let had_result = std::mem::replace(&mut self.has_result, true);
+        let is_first = was_unproven || !(had_result || self.is_resumed);
         self.is_provisional = false;
         CheckResult::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }
