@@ -1,5 +1,7 @@
 //! Decides when the nodes are polled: periodically, after a reload, and on request.
 
+use std::cell::RefCell;
+use std::convert::Infallible;
 use std::future::pending;
 use std::net::SocketAddr;
 use std::rc::Rc;
@@ -70,8 +72,26 @@ async fn poll(service: &ControlService) {
         service.update(|cache| cache.nodes.find_own_addresses(|address| own.contains(address)));
     }
     let others = service.update(|cache| cache.nodes.others());
-    join_all(others.into_iter().map(|address| poll_node(service, address))).await;
-    service.polls().nodes.complete(started);
+    let finished = RefCell::new(Vec::new());
+    let all = join_all(others.into_iter().map(async |address| {
+        poll_node(service, address).await;
+        finished.borrow_mut().push(address);
+    }));
+    tokio::select! {
+        _ = all => service.polls().nodes.complete(started),
+        never = repeat_on_request(service, &finished) => match never {},
+    }
+}
+
+/// Polls the `finished` nodes again on each request, for the clients that do not wait for a silent node. Those that do
+/// repeat their request when the current poll is complete.
+async fn repeat_on_request(service: &ControlService, finished: &RefCell<Vec<SocketAddr>>) -> Infallible {
+    loop {
+        sleep(PAUSE).await;
+        service.polls().nodes.requested().await;
+        let nodes = finished.borrow().clone();
+        join_all(nodes.into_iter().map(|address| poll_node(service, address))).await;
+    }
 }
 
 async fn poll_node(service: &ControlService, address: SocketAddr) {

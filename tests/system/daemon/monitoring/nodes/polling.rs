@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::site::{LIMIT, Site, VIP};
 use crate::daemon::commands::control_process::control_processes;
 use crate::daemon::monitoring::metrics::get;
-use crate::harness::cli::run_command;
+use crate::harness::cli::{self, read_socket, run_command};
 use crate::harness::node::{Node, Program};
 
 const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
@@ -116,6 +116,28 @@ fn a_backup_that_stops_fails_or_is_cut_off_is_shown_without_a_request() {
     second.stop(LIMIT);
     wait_for(&["in maintenance", "connection refused"]);
     assert_eq!(master.host().count_removals(VIP), 0);
+}
+
+#[test]
+fn a_request_polls_the_other_nodes_while_an_earlier_poll_waits_for_a_silent_one() {
+    if Program::is_keepalived_under_test() {
+        return;
+    }
+    let site = Site::new(1);
+    let silent = mock(&site, 1, |stream| drop(stream.read_to_end(&mut Vec::new())));
+    let prompt = mock(&site, 2, |_| {});
+    let node =
+        site.start(1, &with_nodes(&site.configuration(1, "", ""), "10.1.0.1:9165 10.0.0.254:1 10.0.0.254:2"));
+    let socket = read_socket(&node);
+    let request = || assert!(cli::get(&socket, "/v1/nodes").unwrap().contains("timed out"));
+    site.lab.wait(LIMIT, "the prompt node is polled more often than the silent one", || {
+        thread::scope(|scope| {
+            scope.spawn(request);
+            request();
+        });
+        // A poll of both may just have begun.
+        prompt.load(Ordering::Relaxed) > silent.load(Ordering::Relaxed) + 1
+    });
 }
 
 #[test]
