@@ -31,9 +31,8 @@ pub(super) fn of_virtual_server(key: &Key) -> String {
 /// the second one that uses the group.
 pub(super) fn title_of_virtual_server(key: &Key) -> String {
     match key {
-        // Without a configured protocol, the IPVS service uses UDP.
         Key::Address(address, port, protocol) => {
-            let protocol = protocol_name(protocol.or(Some(Protocol::Udp)));
+            let protocol = protocol_name(Some(protocol.unwrap_or_default()));
             format!("{}/{protocol}", SocketAddr::new(*address, *port))
         }
         Key::Fwmark(mark) => format!("fwmark:{mark}"),

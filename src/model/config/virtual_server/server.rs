@@ -42,11 +42,12 @@ impl Service {
 }
 
 /// Transport protocol.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub enum Protocol {
     /// TCP.
     Tcp,
-    /// UDP.
+    /// UDP, which is the default for a virtual server, as in keepalived.
+    #[default]
     Udp,
     /// SCTP.
     Sctp,
@@ -125,9 +126,9 @@ pub struct VirtualServer {
 }
 
 impl VirtualServer {
-    /// Returns the protocol of the services that have an address. As in keepalived, the default is UDP.
+    /// Returns the protocol of the services that have an address.
     pub fn effective_protocol(&self) -> Protocol {
-        self.protocol.unwrap_or(Protocol::Udp)
+        self.protocol.unwrap_or_default()
     }
 
     /// Creates a virtual server for `service` with default settings and no real servers.
