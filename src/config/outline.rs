@@ -50,7 +50,7 @@ impl Outline {
             let inside = block.keywords.iter().find(|(word, _)| word == keyword);
             inside.map_or(block.position, |(_, position)| *position)
         });
-        warning(&self.lines, position, code, text)
+        warning(&self.lines, position, code, text, false)
     }
 
     /// Iterates over the lines to which [`Self::warning`] can point: the block's name, the file and the line number.

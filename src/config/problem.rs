@@ -243,10 +243,10 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         (ProblemKind::Expected { .. } | ProblemKind::NodeAddress { .. }, Some(keyword)) => {
             format!("invalid value for `{keyword}`: {kind}")
         }
-        (ProblemKind::Probe { .. }, _) => mask(&kind.to_string(), true),
         _ => kind.to_string(),
     };
-    let mut problem = warning(lines, *position, kind.code(), &text)?;
+    let expects_url = matches!(kind, ProblemKind::Probe { .. });
+    let mut problem = warning(lines, *position, kind.code(), &text, expects_url)?;
     problem.excerpt = problem.excerpt.map(|excerpt| match kind {
         ProblemKind::CutValue { .. } | ProblemKind::Probe { error: InvalidProbe::Credentials, .. } => {
             excerpt.redacted()
@@ -267,7 +267,14 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
 }
 
 /// Creates a configuration warning that affects neither `-t` nor startup; `None` if `position` is not in `lines`.
-pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, text: &str) -> Option<Problem> {
+/// `expects_url` is passed to [`mask`].
+pub(super) fn warning(
+    lines: &Lines,
+    position: Position,
+    code: &'static str,
+    text: &str,
+    expects_url: bool,
+) -> Option<Problem> {
     let physical = lines.physical(position)?;
     Some(Problem {
         file: Arc::clone(physical.file),
@@ -275,7 +282,7 @@ pub(super) fn warning(lines: &Lines, position: Position, code: &'static str, tex
         column: if physical.number == 0 { 0 } else { physical.column() },
         severity: Severity::Warning,
         code,
-        text: visible(&mask(text, false)).into_owned(),
+        text: visible(&mask(text, expects_url)).into_owned(),
         keepalived: None,
         suggestion: None,
         consequence: Consequence::Noted,
