@@ -31,7 +31,7 @@ pub async fn answer_handover_query(service: &ControlService, query: &HandoverQue
 /// Otherwise it waits for acceptable adverts.
 async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery) -> Option<HandoverAnswer> {
     let any_instance =
-        |matches: fn(&InstanceReport) -> bool| service.cache().node_report().instances.iter().any(matches);
+        |matches: fn(&InstanceReport) -> bool| service.cache().instance_reports().iter().any(matches);
     service.refresh(Needs::Report, Duration::ZERO).await;
     let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
     if any_instance(|one| one.is_listening() || one.no_master) {

@@ -20,7 +20,7 @@ use crate::api::{
     Change, ClusterStatus, ErrorBody, Explanation, Health, InstanceExplanation, Node, NodeExplanation,
     Problem, Reload, SCHEMA, Selector, ServerExplanation, Unavailable, VipStatus,
 };
-use crate::nodes::{NodeReport, NodeView, escape, local_verdicts};
+use crate::nodes::{InstanceReport, NodeReport, NodeView, escape, local_verdicts};
 use crate::privacy::{Audience, Client};
 
 impl StateCache {
@@ -112,6 +112,11 @@ impl StateCache {
     /// Returns what this node tells other nodes about itself.
     pub(crate) fn node_report(&self) -> NodeReport {
         node_report(self, self.instances(), self.description().settings.clone())
+    }
+
+    /// Returns the instances of [`Self::node_report`], without copying the settings.
+    pub(crate) fn instance_reports(&self) -> Vec<InstanceReport> {
+        node_report(self, self.instances(), NodeSettings::default()).instances
     }
 
     /// Returns one view for each node of the cluster, including this one, or none without `nodes`.

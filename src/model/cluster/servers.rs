@@ -1,6 +1,7 @@
 //! The settings of a virtual server that nodes compare. Nodes exchange them as JSON, so a new field needs a default.
 
 use std::borrow::Borrow;
+use std::cell::LazyCell;
 use std::collections::{BTreeSet, HashMap};
 use std::net::SocketAddr;
 
@@ -32,9 +33,11 @@ impl ServerSettings {
         servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
         model: &Model,
     ) -> impl Iterator<Item = Self> {
-        // Of two groups with one name, the first applies.
-        let groups = model.virtual_server_groups.iter().rev();
-        let groups = groups.map(|group| (group.name.as_str(), group.entries.as_slice())).collect();
+        let groups: LazyCell<HashMap<_, _>, _> = LazyCell::new(|| {
+            // Of two groups with one name, the first applies.
+            let groups = model.virtual_server_groups.iter().rev();
+            groups.map(|group| (group.name.as_str(), group.entries.as_slice())).collect()
+        });
         servers.map(move |server| Self::of(server.borrow(), &groups))
     }
 
