@@ -11,7 +11,7 @@ use vrrpd_proto::vrrp::State;
 
 use crate::privacy::Audience;
 use crate::state::{Description, StateCache};
-use crate::test_support::model;
+use crate::test_support::{explain, model};
 use crate::{metrics, text, web};
 
 const CONFIG: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\nvirtual_ipaddress {\n10.0.0.100/24\n}\n}\n\
@@ -70,11 +70,7 @@ fn every_output_shows_state_failure_count_and_exit_reason() {
     assert_eq!(row.split_whitespace().take(4).collect::<Vec<_>>(), ["db", "site", "FAILED", "3"]);
     assert!(row.ends_with("start exited with status 1: no disk"), "{row}");
 
-    let why = text::explanation(
-        &cache.explain(Some("wan"), cache.node(Some("wan")).unwrap()),
-        Utc::now(),
-        text::Style::PLAIN,
-    );
+    let why = text::explanation(&explain(&cache, Some("wan")), Utc::now(), text::Style::PLAIN);
     assert!(why.contains(row), "{why}");
 
     let json = serde_json::to_value(&node).unwrap();
@@ -110,11 +106,7 @@ fn an_exit_reason_cannot_break_out_of_any_output() {
     assert!(page.contains("&lt;b&gt;&quot;} 1"), "{page}");
     let metrics = metrics::render(&cache, Audience::Trusted, &[MetricNames::Vrrpd]);
     assert!(metrics.contains(r#"reason="<b>\"} 1\\x0aOK"#), "{metrics}");
-    let why = text::explanation(
-        &cache.explain(Some("web"), cache.node(Some("web")).unwrap()),
-        Utc::now(),
-        text::Style::PLAIN,
-    );
+    let why = text::explanation(&explain(&cache, Some("web")), Utc::now(), text::Style::PLAIN);
     let json = serde_json::to_string(&node).unwrap();
     for output in [page, metrics, why, json, text::table(&node, Utc::now(), text::Style::PLAIN)] {
         assert!(!output.contains(['\r', '\x1b', '\u{9b}', '\u{202e}']), "{output}");

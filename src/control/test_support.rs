@@ -10,6 +10,7 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority, Seconds};
 use vrrpd_proto::engine::InstanceStatus;
 use vrrpd_proto::vrrp::{Adverts, Counters, Reason, State};
 
+use crate::api::Explanation;
 use crate::state::{Description, StateCache};
 
 pub(crate) fn at(seconds: u64) -> Instant {
@@ -29,6 +30,11 @@ pub(crate) fn cache_for(text: &str) -> StateCache {
     let mut cache = StateCache::default();
     cache.set_description(Description::of(&model(text), "node1"));
     cache
+}
+
+/// Returns the reply to `vrrpd why`.
+pub(crate) fn explain(cache: &StateCache, name: Option<&str>) -> Explanation {
+    cache.explain(name, cache.node(name).unwrap())
 }
 
 /// Returns the status of an instance that has no faults, conflicts or services.

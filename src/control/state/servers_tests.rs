@@ -8,7 +8,7 @@ use super::*;
 use crate::api::{Health, Monitors, Node, SCHEMA};
 use crate::nodes::InstanceReport;
 use crate::state::StateCache;
-use crate::test_support::{at, cache_for, instance_status};
+use crate::test_support::{at, cache_for, explain, instance_status};
 use crate::text;
 
 /// A clock whose monotonic time starts at the Unix epoch.
@@ -174,11 +174,7 @@ fn why_explains_the_state_of_a_virtual_server() {
     ]);
     let mut cache = StateCache::default();
     cache.virtual_servers = servers;
-    let shown = text::explanation(
-        &cache.explain(Some("fwmark:3"), cache.node(Some("fwmark:3")).unwrap()),
-        now(),
-        text::Style::PLAIN,
-    );
+    let shown = text::explanation(&explain(&cache, Some("fwmark:3")), now(), text::Style::PLAIN);
     // Mask the times, which depend on the local time zone.
     let shown = shown.replace(&CLOCK.at(at(900)).to_string(), "X");
     let shown = shown.replace(&text::format::time(CLOCK.at(at(500))), "X");
@@ -255,7 +251,7 @@ fn why_shows_the_bfd_problems_of_sessions_that_a_real_server_checks() {
         errors: vec![error.clone()],
     };
     cache.set_bfd_sessions(vec![session("uplink"), session("backend")]);
-    let why = cache.explain(Some("fwmark:3"), cache.node(Some("fwmark:3")).unwrap());
+    let why = explain(&cache, Some("fwmark:3"));
     let text = text::explanation(&why, now(), text::Style::PLAIN);
     assert!(text.contains("BFD session backend at ") && !text.contains("uplink"), "{text}");
     let expected = serde_json::json!([

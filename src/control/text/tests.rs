@@ -11,7 +11,7 @@ use super::*;
 use crate::api::{Change, ErrorBody, Explanation, HealthEvent, Node, json_line};
 use crate::privacy::Audience;
 use crate::state::{GlobalStatus, InstanceTransition, StateCache, TrackScriptStatus};
-use crate::test_support::{at, cache_for, instance_status};
+use crate::test_support::{at, cache_for, explain, instance_status};
 use crate::{metrics, web};
 
 const WEB: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
@@ -56,7 +56,7 @@ fn views(cache: &StateCache) -> [String; 6] {
     [
         table(&node, now(), Style::PLAIN),
         check(&node, &[]).0,
-        explanation(&cache.explain(None, cache.node(None).unwrap()), now(), Style::PLAIN),
+        explanation(&explain(&cache, None), now(), Style::PLAIN),
         json_line(&node),
         web::document(cache, Audience::Trusted, true, now()),
         metrics::render(cache, Audience::Trusted, &[MetricNames::Vrrpd]),
@@ -267,8 +267,7 @@ fn a_name_or_vip_selects_its_instances_with_their_problems_and_those_of_the_node
 #[test]
 fn why_explains_an_instance_a_sync_group_or_the_node() {
     let parsed = |cache: &StateCache, name| {
-        serde_json::from_str::<Explanation>(&json_line(&cache.explain(name, cache.node(name).unwrap())))
-            .unwrap()
+        serde_json::from_str::<Explanation>(&json_line(&explain(&cache, name))).unwrap()
     };
     let (single, pair) = (cache_of(WEB, Vec::new()), cache(Vec::new()));
     for why in [parsed(&single, None), parsed(&pair, Some("10.0.0.100"))] {
@@ -286,7 +285,7 @@ fn why_explains_an_instance_a_sync_group_or_the_node() {
 fn why_mentions_preemption_only_on_a_backup_that_outranks_the_master() {
     for (priority, is_mentioned) in [(1, true), (255, false)] {
         let cache = cache(Vec::new());
-        let mut why = cache.explain(Some("db"), cache.node(Some("db")).unwrap());
+        let mut why = explain(&cache, Some("db"));
         let Explanation::Instance(details) = &mut why else { unreachable!() };
         let master = json!({"address": "10.0.0.2", "priority": priority, "self": false});
         details.instance.master = serde_json::from_value(master).unwrap();
