@@ -178,8 +178,8 @@ impl Server {
         thread::spawn(move || {
             while self.is_running() {
                 let Ok((stream, _)) = listener.accept() else { continue };
-                // The timeout is inherited from the listener.
-                stream.set_read_timeout(Some(Duration::from_secs(30))).unwrap();
+                // Only `accept` needs the timeout that the connection inherits.
+                stream.set_read_timeout(None).unwrap();
                 let fault = self.current_fault();
                 // The connection stays open until the probe ends it.
                 thread::spawn(move || {
