@@ -63,6 +63,11 @@ leave_out() {
     runnable+=" - $1"
 }
 
+chaos_binary() {
+    cargo test "${options[@]}" --bench chaos --no-run --quiet --message-format json |
+        sed -n 's|.*"executable":"\([^"]*/deps/chaos-[^"]*\)".*|\1|p'
+}
+
 default_tier() {
     stage "build" cargo test "${options[@]}" --no-run --lib --test offline --test fuzz --test simulation --test system
     stage "cargo test" cargo test "${options[@]}" --no-fail-fast --quiet
@@ -89,7 +94,8 @@ all_tiers() {
     SUBJECT=keepalived stage "conformance of keepalived, as a control" system_tests conformance
     stage "failover demonstration" cargo run "${options[@]}" --profile test --example failover
     stage "long simulations" wait_for_background
-    in_background cargo test "${options[@]}" --bench chaos -- --bench 100
+    # Started without cargo, which would wait for the lock of the build below.
+    in_background "$(chaos_binary)" --bench 100
     # OpenSSL ignores the optimization level of the profile.
     export CFLAGS=-O0
     # Only the libraries, because the binary is in use.
