@@ -4,7 +4,7 @@
 
 use vrrpd_model::units::Instant;
 
-use super::check::InitialState;
+use super::check::{Check, InitialState};
 use super::factory::CheckFactory;
 use super::plan::{FullPlan, Member, Plan, RealPlans};
 use super::pool::{Pool, QuorumChange, Real};
@@ -159,12 +159,11 @@ fn inherit(
             Some(is_up) => is_up && (weight.is_some() || !lists_healthy),
             None => weight.is_some() && !is_inhibited,
         };
-        let initial = match (is_up, notified) {
-            (true, Some(_)) => InitialState::Resumed,
-            (true, None) => InitialState::Up,
-            (false, _) => InitialState::Down,
-        };
-        let checks = factory.new_checks(checks, initial);
+        let mut checks =
+            factory.new_checks(checks, if is_up { InitialState::Up } else { InitialState::Down });
+        if notified.is_some() {
+            checks.iter_mut().for_each(Check::mark_resumed);
+        }
         // The table has no `misc_dynamic` weights while the sorry server is active, and a guess could gain the quorum.
         let weight = weight.or(has_sorry.then_some(0)).filter(|_| is_up);
         let real = Real::inherited(plan, checks, weight, record.is_none() || notified.is_some());

@@ -30,6 +30,14 @@ fn a_respawn_changes_nothing_and_a_dead_server_returns_after_a_check() {
     }
 }
 
+/// Runs the checks several times, and returns the log lines and emails that report a success.
+fn successes(harness: &mut Harness) -> Vec<String> {
+    harness.run(30);
+    let mut lines = [harness.log(), harness.actions()].concat();
+    lines.retain(|line| line.contains("succe"));
+    lines
+}
+
 #[test]
 fn a_respawn_does_not_report_the_first_success_of_a_check_again() {
     let text = pool("smtp_alert yes", "MISC_CHECK {\nmisc_path /bin/true\n}", "");
@@ -37,15 +45,23 @@ fn a_respawn_does_not_report_the_first_success_of_a_check_again() {
         "global_defs {{\nsmtp_server 10.9.0.25\nnotification_email {{\nops@a.example\n}}\n}}\n{text}"
     );
     let mut harness = Harness::new(&text);
-    let successes = |harness: &mut Harness| {
-        harness.run(30);
-        let mut lines = [harness.log(), harness.actions()].concat();
-        lines.retain(|line| line.contains("succe"));
-        lines
-    };
     assert_eq!(successes(&mut harness).len(), 4, "a log line for each check, and an email");
     harness.replace_worker(&text);
     assert_eq!(successes(&mut harness), [""; 0]);
+}
+
+#[test]
+fn a_respawn_reports_the_success_of_a_dead_servers_check_only_if_the_server_recovers() {
+    let text = pool("", "TCP_CHECK {\nconnect_port 81\n}", "");
+    let mut harness = Harness::new(&text);
+    harness.fails("10.1.0.1:81");
+    successes(&mut harness);
+    harness.replace_worker(&text);
+    assert_eq!(successes(&mut harness), [""; 0]);
+    harness.passes("10.1.0.1:81");
+    harness.replace_worker(&text);
+    let lines = successes(&mut harness);
+    assert!(matches!(&lines[..], [_log_line, mail] if mail.contains(" - UP ")), "{lines:?}");
 }
 
 #[test]

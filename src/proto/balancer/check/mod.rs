@@ -24,8 +24,6 @@ pub(super) enum InitialState {
     Added,
     /// The real server already gets traffic and keeps it until the check fails, even with `alpha`.
     Up,
-    /// Like `Up`, but an earlier checker process has run the health check, so its first success is not reported again.
-    Resumed,
     /// The real server was down before, and stays down until the health check passes.
     Down,
 }
@@ -75,6 +73,7 @@ pub(super) struct Check {
     is_unproven: bool,
     /// Only results of this process count: an earlier one may have had its health checks suspended.
     pub(super) has_result: bool,
+    /// An earlier checker process has reported the state of the health check.
     is_resumed: bool,
     /// Number of consecutive failed probes of the health check.
     failures: u32,
@@ -115,7 +114,7 @@ enum WeightEffect {
 impl Check {
     /// Creates a health check. With `is_unproven`, it ignores failures until its first success.
     pub(super) fn new(id: CheckId, plan: CheckPlan, initial: InitialState, is_unproven: bool) -> Self {
-        let alpha = plan.timing.alpha && !matches!(initial, InitialState::Up | InitialState::Resumed);
+        let alpha = plan.timing.alpha && initial != InitialState::Up;
         let may_retry = matches!(plan.first_probe(), Some(ServerProbe { kind: ProbeKind::Smtp { .. }, .. }));
         Self {
             id,
@@ -124,7 +123,7 @@ impl Check {
             is_unproven,
             is_provisional: initial == InitialState::Provisional && !may_retry,
             has_result: false,
-            is_resumed: initial == InitialState::Resumed,
+            is_resumed: false,
             failures: 0,
             step: 0,
             since: None,
@@ -174,6 +173,16 @@ impl Check {
     /// Adopts the weight found in the IPVS table as a `misc_dynamic` script's result, until the script runs again.
     pub(super) fn assume_weight(&mut self, weight: u32) {
         self.weight_effect = WeightEffect::Weight(weight);
+    }
+
+    /// Records that the health check continues one of an earlier checker process.
+    pub(super) fn mark_resumed(&mut self) {
+        self.is_resumed = !self.is_unproven;
+    }
+
+    /// Whether `result` is a success that an earlier checker process may already have reported.
+    pub(super) fn may_repeat(&self, result: &CheckResult) -> bool {
+        self.is_resumed && matches!(result, CheckResult::Passed { is_first: true, .. })
     }
 
     /// Whether the health check has no scheduled or running probe, because it is new or suspended.
@@ -266,8 +275,7 @@ impl Check {
 
     fn mark_up(&mut self) -> CheckResult {
         let was_unproven = std::mem::take(&mut self.is_unproven);
-        let had_result = std::mem::replace(&mut self.has_result, true);
-        let is_first = was_unproven || !(had_result || self.is_resumed);
+        let is_first = !std::mem::replace(&mut self.has_result, true) || was_unproven;
         self.is_provisional = false;
         CheckResult::Passed { was_up: std::mem::replace(&mut self.is_up, true), is_first }
     }

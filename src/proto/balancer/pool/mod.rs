@@ -348,8 +348,11 @@ impl Pool {
         }
         let real = &self.reals[index];
         let check = &real.checks[check];
-        messages::log(Names { real: &real.name(), server: &self.plan.name }, check, result);
-        let alert = messages::alert(check, result);
+        let is_new = real.passes() != real.is_alive || !check.may_repeat(result);
+        if is_new {
+            messages::log(Names { real: &real.name(), server: &self.plan.name }, check, result);
+        }
+        let alert = messages::alert(check, result).filter(|_| is_new);
         let has_changed = self.apply_state(index, table, out);
         if (has_failed && !self.reals[index].is_reported) || self.reals[index].is_up_report_due() {
             self.notify_real(index, out);
