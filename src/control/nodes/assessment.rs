@@ -66,7 +66,7 @@ impl<'a> Assessment<'a> {
         }
         let located = comparison.inconsistencies().iter().map(|found| {
             let nodes = (known[found.node].0, found.other.map(|other| known[other].0));
-            (found, nodes, table.position(nodes.0, &found.name).filter(|_| found.block == Block::Instance))
+            (found, nodes, table.position_of(&cluster, found, nodes))
         });
         let behind_nat: HashSet<usize> = located
             .clone()
@@ -79,8 +79,18 @@ impl<'a> Assessment<'a> {
             if !(found.may_be_nat && position.is_some_and(|position| behind_nat.contains(&position))) {
                 let router = position.map(|position| &table.routers[position]);
                 let Some(finding) = drift::finding(&cluster, found, nodes, router) else { continue };
-                if let Some(key) = table.latent_split(&cluster, found, nodes) {
-                    latent_splits.entry(key).or_insert_with(|| finding.text.clone());
+                if let (Effect::SplitBrain, Some(router), (node, Some(other))) = (found.effect, router, nodes)
+                {
+                    let is_electable =
+                        |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
+                    let peer = if cluster.is_local(node) {
+                        Some(other)
+                    } else {
+                        cluster.is_local(other).then_some(node)
+                    };
+                    if peer.is_some() || (is_electable(node) && is_electable(other)) {
+                        latent_splits.entry((router.name, peer)).or_insert_with(|| finding.text.clone());
+                    }
                 }
                 findings.push(finding);
             }
@@ -172,24 +182,17 @@ impl<'a> Table<'a> {
         self.positions[node].get(name).copied()
     }
 
-    /// Returns the key in [`LatentSplits`] for an inconsistency between two nodes, if it belongs there.
-    fn latent_split(
+    /// Returns the position of the virtual router that an inconsistency between two nodes concerns. Of two with different
+    /// VRIDs, it prefers this node's.
+    fn position_of(
         &self,
         cluster: &Cluster<'_>,
         found: &Inconsistency,
         (node, other): (usize, Option<usize>),
-    ) -> Option<(&'a str, Option<usize>)> {
-        let other = other.filter(|_| found.effect == Effect::SplitBrain)?;
-        // With different VRIDs, the two instances belong to different virtual routers.
-        let router_of = |node, name| Some(&self.routers[self.position(node, name)?]);
-        if cluster.is_local(other) {
-            return Some((router_of(other, found.rival.as_ref()?)?.name, Some(node)));
+    ) -> Option<usize> {
+        match (other, &found.rival) {
+            (Some(other), Some(rival)) if cluster.is_local(other) => self.position(other, rival),
+            _ => self.position(node, &found.name).filter(|_| found.block == Block::Instance),
         }
-        let router = router_of(node, &found.name)?;
-        if cluster.is_local(node) {
-            return Some((router.name, Some(other)));
-        }
-        let is_electable = |node: usize| router.instances[node].is_some_and(InstanceReport::is_electable);
-        (is_electable(node) && is_electable(other)).then_some((router.name, None))
     }
 }

@@ -121,11 +121,12 @@ impl HandoverQuery {
         };
         match self {
             Self::Rejoin { names } => {
-                let succession = Succession::new(&handover.cluster, views, local, false, latent_splits);
+                let succession =
+                    Succession::new(&handover.cluster, views, local, false, latent_splits, rivals);
                 let foreign: Vec<_> =
                     routers.iter().filter(|router| router.instances[local].is_none()).collect();
                 conclude(&select(&units, names), false, |unit| {
-                    succession.forecast_rejoin(&unit.routers, &foreign, &rivals)
+                    succession.forecast_rejoin(&unit.routers, &foreign)
                 })
             }
             Self::Before { to: Some(name), .. } if target.is_none() => handover.unknown_node(name),
@@ -133,7 +134,7 @@ impl HandoverQuery {
                 &units,
                 names,
                 target,
-                &Succession::new(&handover.cluster, views, local, *release, latent_splits),
+                &Succession::new(&handover.cluster, views, local, *release, latent_splits, rivals),
             ),
             Self::After { moved, peers, .. } => {
                 let units: HashMap<&str, &Unit<'_>> = units.iter().map(|unit| (unit.name, unit)).collect();

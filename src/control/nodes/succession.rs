@@ -38,6 +38,7 @@ pub(super) struct Succession<'a> {
     /// Whether the command has `--release`.
     release: bool,
     latent_splits: LatentSplits<'a>,
+    rivals: Rivals<'a>,
 }
 
 impl<'a> Succession<'a> {
@@ -47,8 +48,9 @@ impl<'a> Succession<'a> {
         local: usize,
         release: bool,
         latent_splits: LatentSplits<'a>,
+        rivals: Rivals<'a>,
     ) -> Self {
-        Self { cluster, views, local, release, latent_splits }
+        Self { cluster, views, local, release, latent_splits, rivals }
     }
 
     /// Judges a handover of `routers` to any node, or to the node `target`.
@@ -61,8 +63,9 @@ impl<'a> Succession<'a> {
                 remedy: "Correct their configurations, or put one of them into maintenance",
             };
         }
-        let mut masters = routers.iter().flat_map(|router| router.masters());
-        if let Some((node, _)) = masters.find(|(node, _)| *node != self.local) {
+        let rivals = routers.iter().filter_map(|router| self.rivals.get(router.name).copied());
+        let mut members = routers.iter().flat_map(|router| router.members()).chain(rivals);
+        if let Some((node, _)) = members.find(|(node, one)| *node != self.local && one.is(State::Master)) {
             let reason = format!("split brain: {} is also MASTER", self.cluster.label(node));
             return Forecast::Refused { reason, remedy: SPLIT_BRAIN_REMEDY };
         }
@@ -81,19 +84,14 @@ impl<'a> Succession<'a> {
 
     /// Judges the end of a maintenance or hold. It is never refused unless another node is MASTER or can be elected.
     /// `foreign` has the virtual routers that only other nodes have.
-    pub(super) fn forecast_rejoin(
-        &self,
-        routers: &Routers<'_>,
-        foreign: &Routers<'_>,
-        rivals: &Rivals<'_>,
-    ) -> Forecast {
+    pub(super) fn forecast_rejoin(&self, routers: &Routers<'_>, foreign: &Routers<'_>) -> Forecast {
         // A sync group stays BACKUP while any member accepts a master.
         let mut members = routers.iter().filter_map(|router| router.instances[self.local]);
         let accepts_master = members.any(|own| own.master.is_some() && !own.rejects_master);
         let refusal = routers.iter().find_map(|router| {
             let own = router.instances[self.local].filter(|own| !own.is(State::Master))?;
             let peers = router.members().filter(|(node, _)| *node != self.local);
-            let peers: Vec<_> = peers.chain(rivals.get(router.name).copied()).collect();
+            let peers: Vec<_> = peers.chain(self.rivals.get(router.name).copied()).collect();
             let Some((node, master)) = self.find_master(own, &peers, foreign) else {
                 // A reload may just have restarted the master's instance.
                 let mut electable = peers.iter().filter(|(_, one)| own.maintenance && one.is_electable());
@@ -225,8 +223,9 @@ impl<'a> Succession<'a> {
                 obstacles.find(|obstacle| !matches!(obstacle, Obstacle::State(one) if !one.is(State::Fault)));
             Some(lasting?.describe(self.cluster.label(node)))
         };
-        let all_obstacles: Option<Vec<String>> = self.partners(routers).map(obstacle).collect();
-        // If no listed node has the instance, the partner may be one that is not listed.
+        let all_obstacles: Option<Vec<String>> =
+            self.partners(routers).map(obstacle).chain(self.vrid_differences(routers).map(Some)).collect();
+        // If no listed node has the VIPs, the partner may be one that is not listed.
         if let Some(reasons) =
             all_obstacles.as_ref().filter(|all| !all.is_empty() && self.cluster.is_complete())
         {
@@ -333,6 +332,14 @@ impl<'a> Succession<'a> {
     fn partners(&self, routers: &Routers<'_>) -> impl Iterator<Item = usize> {
         let others = (0..self.views.len()).filter(|node| *node != self.local);
         others.filter(|node| routers.iter().any(|router| router.instances[*node].is_some()))
+    }
+
+    /// Describes each node that is no partner only because it has a VIP of `routers` under another VRID.
+    fn vrid_differences(&self, routers: &Routers<'_>) -> impl Iterator<Item = String> {
+        let nodes = (0..self.views.len()).filter(|node| !self.partners(routers).any(|one| one == *node));
+        nodes.filter_map(|node| {
+            routers.iter().find_map(|router| self.latent_splits.get(&(router.name, Some(node))).cloned())
+        })
     }
 
     fn unknown(&self) -> impl Iterator<Item = usize> {

@@ -801,6 +801,24 @@ fn a_vrid_difference_concerns_only_the_instance_with_the_vip_whatever_its_name_o
     for (name, is_refused) in [("web", true), ("db", false)] {
         let answer = HandoverQuery::Rejoin { names: vec![name.to_owned()] }.answer(&views);
         assert_eq!(matches!(answer, HandoverAnswer::Refused(_)), is_refused, "{name}: {answer:?}");
+        assert_eq!(format!("{answer:?}").contains("because web differs"), is_refused, "{name}: {answer:?}");
+    }
+}
+
+#[test]
+fn a_handover_considers_the_node_that_has_the_vip_under_another_vrid() {
+    for (peers, expected) in [
+        (&[(61, "backup maintenance")][..], "web: no other node can take over: web differs: VIP"),
+        (&[(61, "fault a"), (51, "backup maintenance")], "web: no other node can take over: lb3 is in"),
+        (&[(61, "backup maintenance"), (51, "backup")], "Verified"),
+        (&[(61, "master"), (51, "backup")], "web: split brain: lb2 is also MASTER\n"),
+        (&[(51, "backup"), (61, "master")], "web: split brain: lb3 is also MASTER\n"),
+    ] {
+        let nodes = (1..).zip([&(51, "master")].into_iter().chain(peers));
+        let reports = nodes
+            .map(|(number, (vrid, state))| Some(report(number, &block(("web", *vrid, WEB.2), ""), state)));
+        let text = before(&views(reports), &["web"], None, false);
+        assert!(text.starts_with(expected), "{peers:?}: {text}");
     }
 }
 
