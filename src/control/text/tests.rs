@@ -56,7 +56,7 @@ fn views(cache: &StateCache) -> [String; 6] {
     [
         table(&node, now(), Style::PLAIN),
         check(&node, &[]).0,
-        explanation(&explain(&cache, None), now(), Style::PLAIN),
+        explanation(&explain(cache, None), now(), Style::PLAIN),
         json_line(&node),
         web::document(cache, Audience::Trusted, true, now()),
         metrics::render(cache, Audience::Trusted, &[MetricNames::Vrrpd]),
@@ -267,7 +267,7 @@ fn a_name_or_vip_selects_its_instances_with_their_problems_and_those_of_the_node
 #[test]
 fn why_explains_an_instance_a_sync_group_or_the_node() {
     let parsed = |cache: &StateCache, name| {
-        serde_json::from_str::<Explanation>(&json_line(&explain(&cache, name))).unwrap()
+        serde_json::from_str::<Explanation>(&json_line(&explain(cache, name))).unwrap()
     };
     let (single, pair) = (cache_of(WEB, Vec::new()), cache(Vec::new()));
     for why in [parsed(&single, None), parsed(&pair, Some("10.0.0.100"))] {
