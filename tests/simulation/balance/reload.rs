@@ -118,7 +118,10 @@ fn a_changed_check_must_pass_before_a_dead_server_returns() {
 #[test]
 fn a_changed_check_does_not_interrupt_a_live_server() {
     let text = |port| pool("smtp_alert no\nalpha", &format!("TCP_CHECK {{\n connect_port {port}\n }}"), "");
-    let mut harness = running(&text(81));
+    let mut harness = running(&text(83));
+    harness.reload(&text(81));
+    harness.run(20);
+    harness.expect(&[]);
     harness.reload(&text(82));
     harness.fails("10.1.0.1:82");
     harness.run(1);
