@@ -7,10 +7,10 @@
 //! To keep the tests free of races:
 //! - Wait for every effect separately. A log line, an advert and an address change do not arrive in a fixed
 //!   order.
-//! - Do not retry. A failed timing measurement may be repeated only if a `stall::StallProbe` shows that the
-//!   machine stalled during it.
+//! - Do not retry. A measurement may be repeated only if an event was late, and a `stall::StallProbe` shows
+//!   that the machine stalled at that time.
 //! - Put a test into a module named `exclusive` if it occupies a CPU, changes thousands of addresses or
-//!   allows only milliseconds of jitter. cargo-nextest runs those one at a time. All namespaces share the
+//!   measures time to 200 ms or less. cargo-nextest runs those one at a time. All namespaces share the
 //!   kernel's RTNL lock, so a test that holds it delays the address changes of every other test.
 
 #![allow(

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 
 use crate::harness::forged::{self, Forged, octets};
 use crate::harness::lab::Lab;
+use crate::harness::lateness::assert_on_time;
 use crate::harness::node::{Node, Program};
-use crate::harness::pair::assert_due;
 use crate::harness::protocol::Protocol;
 use crate::harness::tap::{Frame, Tap};
 use crate::harness::wire::Wire;
@@ -73,7 +73,13 @@ impl Bench {
         let node = self.start(priority, lines);
         self.lab.wait(START, "the node is BACKUP", || node.count_log("Entering BACKUP STATE") > 0);
         self.send(release);
-        self.lab.wait(START, "the node holds the VIP", || node.has_address(self.protocol.vip()));
+
+        let holds_vip = || node.has_address(self.protocol.vip());
+        // keepalived can miss an advert that directly follows its log line.
+        if Program::is_keepalived_under_test() && self.lab.notifier.wait(START, holds_vip).is_none() {
+            self.send(release);
+        }
+        self.lab.wait(START, "the node holds the VIP", holds_vip);
         node
     }
 
@@ -126,7 +132,7 @@ impl Bench {
         let limit = due + START;
         self.lab.wait(limit, what, || !self.adverts_after(after).is_empty());
         let first = self.adverts_after(after)[0].at;
-        assert_due(first - after, due, what);
+        assert_on_time(after..first, due, what);
         first
     }
 

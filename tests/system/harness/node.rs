@@ -18,6 +18,7 @@ use vrrpd_test_support::{keepalived, sandbox};
 
 use crate::harness::namespace::Namespace;
 use crate::harness::notifier::{Lines, Notifier};
+use crate::harness::summary;
 
 /// Time limit for an event that is certain to happen, such as the exit of a killed process or the arrival of a log line.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -61,10 +62,16 @@ impl Program {
         }
     }
 
-    /// Replaces a keepalived before 2.4 with vrrpd. Those versions have neither `auth_hmac` nor `v3_checksum_as_v2`, and
-    /// take over when a reload changes the advertised addresses.
+    /// Replaces a keepalived before 2.4 with vrrpd, and records that in the summary. Those versions have neither
+    /// `auth_hmac` nor `v3_checksum_as_v2`, and take over when a reload changes the advertised addresses.
     pub(crate) fn at_least_2_4(self) -> Self {
-        if self.is_vrrpd() || !keepalived::is_before_2_4(self.path().as_ref()) { self } else { Self::Vrrpd }
+        if self.is_vrrpd() || !keepalived::is_before_2_4(self.path().as_ref()) {
+            return self;
+        }
+        summary::list_test_under(
+            "Ran with vrrpd in place of keepalived, because KEEPALIVED is older than 2.4",
+        );
+        Self::Vrrpd
     }
 
     fn path(self) -> OsString {

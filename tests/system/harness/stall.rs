@@ -1,6 +1,6 @@
 //! Detects stalls of the test machine, independently of the daemons under test.
 //!
-//! A test may repeat a failed timing measurement only if a [`StallProbe`] saw a stall during that measurement.
+//! A test may repeat a measurement only if an event was late, and a [`StallProbe`] saw a stall at that time.
 //! Any other failure is final.
 
 use std::io::Write as _;
@@ -13,6 +13,8 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use nix::ifaddrs::getifaddrs;
 use nix::sched::{CpuSet, sched_getaffinity, sched_setaffinity};
 use nix::unistd::Pid;
+
+use crate::harness::summary;
 
 /// Threads that sleep in a loop and record when they wake up late.
 ///
@@ -90,9 +92,10 @@ pub(crate) fn unix_time() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap()
 }
 
-/// Prints that a failed measurement is discarded. Bypasses libtest's output capture, so that the line also appears
-/// if the test passes.
+/// Prints that a failed measurement is discarded, and records that in the summary. Bypasses libtest's output capture,
+/// so that the line also appears if the test passes.
 pub(crate) fn report_discarded(stall: Duration, failure: &str) {
     let line = format!("measurement discarded because the machine stalled for {stall:.1?}: {failure}\n");
     std::io::stderr().write_all(line.as_bytes()).unwrap();
+    summary::list_test_under("Repeated a measurement that was late while the machine stalled");
 }

@@ -51,16 +51,17 @@ const KNOWN: &[(&str, &str)] = &[
 fn configurations_do_what_they_do_in_keepalived() {
     let cases = cases::all();
     let probe = StallProbe::start(HARMFUL_STALL);
-    // Only a case that differed while the machine stalled runs again, with less concurrency. Its second result is
-    // final.
+    // A case runs again only if nothing but its timing differed, and the machine stalled. The second run has less
+    // concurrency, and its result is final.
     let (mut wrong, mut disturbed) = (Vec::new(), Vec::new());
     for mismatch in mismatches(&cases, PAIRS) {
-        match probe.longest(mismatch.period) {
-            Some(stall) => {
-                report_discarded(stall, &mismatch.report);
-                disturbed.push(mismatch.case);
-            }
-            None => wrong.push(mismatch.report),
+        if mismatch.is_only_timing
+            && let Some(stall) = probe.longest(mismatch.period)
+        {
+            report_discarded(stall, &mismatch.report);
+            disturbed.push(mismatch.case);
+        } else {
+            wrong.push(mismatch.report);
         }
     }
     wrong.extend(mismatches(&disturbed, 2).into_iter().map(|mismatch| mismatch.report));
@@ -74,6 +75,15 @@ struct Mismatch {
     report: String,
     /// When the test case ran, in Unix time.
     period: Range<Duration>,
+    is_only_timing: bool,
+}
+
+/// What one daemon did in a test case, as comparable lines.
+struct Observation {
+    /// The kernel state, the dumps, and the packets with their counts.
+    content: BTreeSet<String>,
+    /// When the packets were sent.
+    timing: BTreeSet<String>,
 }
 
 /// Runs each test case in vrrpd and keepalived, `pairs` cases at a time, and returns those whose results differ.
@@ -83,12 +93,8 @@ fn mismatches(cases: &[Case], pairs: usize) -> Vec<Mismatch> {
         for _ in 0..pairs {
             scope.spawn(|| {
                 while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
-                    let started = unix_time();
-                    let differences = differences(case);
-                    if !differences.is_empty() {
-                        let report = format!("{case}:\n{}", differences.join("\n"));
-                        let period = started..unix_time();
-                        found.lock().unwrap().push(Mismatch { case: case.clone(), report, period });
+                    if let Some(mismatch) = compare(case) {
+                        found.lock().unwrap().push(mismatch);
                     }
                 }
             });
@@ -97,23 +103,35 @@ fn mismatches(cases: &[Case], pairs: usize) -> Vec<Mismatch> {
     found.into_inner().unwrap()
 }
 
-fn differences(case: &Case) -> Vec<String> {
+fn compare(case: &Case) -> Option<Mismatch> {
+    let started = unix_time();
     let [ours, theirs] = thread::scope(|scope| {
         [Program::Subject, Program::Peer]
             .map(|program| scope.spawn(move || observe(program, case)))
             .map(|run| run.join().unwrap())
     });
+
+    let mut lines = differences(&ours.content, &theirs.content);
+    let is_only_timing = lines.is_empty();
+    lines.extend(differences(&ours.timing, &theirs.timing));
+    if lines.is_empty() {
+        return None;
+    }
+    let report = format!("{case}:\n{}", lines.join("\n"));
+    Some(Mismatch { case: case.clone(), report, period: started..unix_time(), is_only_timing })
+}
+
+fn differences(ours: &BTreeSet<String>, theirs: &BTreeSet<String>) -> Vec<String> {
     let only = |who: &str, one: &BTreeSet<String>, other: &BTreeSet<String>| {
         let unexplained =
             one.difference(other).filter(|line| !KNOWN.iter().any(|(part, _)| line.contains(part)));
         unexplained.map(|line| format!("only the {who}: {line}")).collect::<Vec<_>>()
     };
-    [only("subject", &ours, &theirs), only("peer", &theirs, &ours)].concat()
+    [only("subject", ours, theirs), only("peer", theirs, ours)].concat()
 }
 
-/// Runs one test case with vrrpd or keepalived, and returns the resulting kernel state, packets and dumps as
-/// comparable lines.
-fn observe(program: Program, case: &Case) -> BTreeSet<String> {
+/// Runs one test case with vrrpd or keepalived.
+fn observe(program: Program, case: &Case) -> Observation {
     let lab = Lab::new(1).with_second_link();
     let host = lab.host(1);
     host.ip("link set eth0 group 5");
@@ -143,8 +161,8 @@ fn observe(program: Program, case: &Case) -> BTreeSet<String> {
     }
     node.stop(LIMIT);
     seen.extend(state(&host).into_iter().map(|line| format!("left: {line}")));
-    seen.extend(traffic::lines(&tap, end));
-    seen
+    seen.extend(traffic::content(&tap, end));
+    Observation { content: seen, timing: BTreeSet::from_iter(traffic::timing(&tap, end)) }
 }
 
 fn json_dump(node: &Node) -> Vec<Value> {

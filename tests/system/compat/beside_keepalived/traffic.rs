@@ -1,6 +1,6 @@
-//! Summarizes a daemon's packets as comparable lines: each distinct advert once, and each burst of
-//! announcements with its time rounded to half a second.
+//! Summarizes a daemon's packets as comparable lines: what it sent, and separately when it sent them.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::harness::forged::VRRP;
@@ -21,23 +21,34 @@ pub(super) fn first_advert(tap: &Tap) -> Option<Duration> {
     tap.filter(is_advert).first().map(|advert| advert.at)
 }
 
-/// Summarizes the captured packets as lines of text. Gratuitous ARPs and NAs between the time `end` and the last advert
-/// are ignored, because their number depends on when the daemon was stopped.
-pub(super) fn lines(tap: &Tap, end: Duration) -> Vec<String> {
+/// Returns a line for each advert, and for each distinct announcement with its count. Announcements between the time
+/// `end` and the last advert are ignored, because their number depends on when the daemon was stopped.
+pub(super) fn content(tap: &Tap, end: Duration) -> Vec<String> {
     let adverts = tap.filter(is_advert);
-    let started_at = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
     let mut lines: Vec<String> =
         adverts.iter().map(|advert| format!("advert: {}", hex(&without_counters(&advert.bytes)))).collect();
-    lines.extend(pace(&adverts));
-    let mut bursts: Vec<Burst> = Vec::new();
+
     let stopped = adverts.last().map_or(end, |advert| advert.at);
+    let mut counts = BTreeMap::new();
     for Frame { at, bytes } in tap.filter(is_announcement) {
-        if at > end {
-            if at > stopped {
-                lines.push(format!("announced at the stop: {}", hex(&bytes)));
-            }
-            continue;
+        if at <= end {
+            *counts.entry(hex(&bytes)).or_insert(0) += 1;
+        } else if at > stopped {
+            lines.push(format!("announced at the stop: {}", hex(&bytes)));
         }
+    }
+    lines.extend(counts.iter().map(|(frame, count)| format!("announced {count} times: {frame}")));
+    lines
+}
+
+/// Returns a line for the advert interval, and for each burst of announcements until the time `end`.
+pub(super) fn timing(tap: &Tap, end: Duration) -> Vec<String> {
+    let adverts = tap.filter(is_advert);
+    let started_at = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
+    let mut lines = Vec::from_iter(pace(&adverts));
+
+    let mut bursts: Vec<Burst> = Vec::new();
+    for Frame { at, bytes } in tap.filter(|frame| frame.at <= end && is_announcement(frame)) {
         if bursts.last().is_none_or(|burst| at - burst.last > BURST) {
             let after = (at.saturating_sub(started_at).as_secs_f64() * 2.0).round() / 2.0;
             bursts.push(Burst { after, last: at, frames: Vec::new() });

@@ -17,9 +17,10 @@ use std::sync::Mutex;
 use std::thread;
 use std::time::Duration;
 
+use crate::harness::lateness::Lateness;
 use crate::harness::node::Program;
 use crate::harness::protocol::Protocol;
-use crate::harness::stall::{StallProbe, report_discarded, unix_time};
+use crate::harness::stall::{StallProbe, report_discarded};
 
 type Test = fn(Protocol);
 
@@ -111,32 +112,26 @@ fn the_published_conformance_tests_pass() {
         cells.filter(|((number, ..), protocol)| is_applicable(*number, *protocol) && is_wanted(*number));
     let waiting = Mutex::new(waiting);
     let probe = StallProbe::start(HARMFUL_STALL);
-    let results = Mutex::new(BTreeMap::new());
-    let disturbed = Mutex::new(Vec::new());
+    let first_runs = Mutex::new(Vec::new());
     thread::scope(|scope| {
         for _ in 0..CONCURRENCY {
             scope.spawn(|| {
                 loop {
                     let next = waiting.lock().unwrap().next();
-                    let Some(((number, _, test), protocol)) = next else { break };
-                    let (started, column) = (unix_time(), column_of(protocol));
-                    let result = run_test(*test, protocol);
-                    if let Some(failure) = unexpected_result(number, column, &result)
-                        && should_repeat(&failure, probe.longest(started..unix_time()))
-                    {
-                        disturbed.lock().unwrap().push((*number, *test, protocol));
-                    }
-                    results.lock().unwrap().insert((*number, column), result);
+                    let Some((&(number, _, test), protocol)) = next else { break };
+                    let result = run_test(test, protocol);
+                    first_runs.lock().unwrap().push(Run { number, test, protocol, result });
                 }
             });
         }
     });
-    let mut results: BTreeMap<_, _> = results.into_inner().unwrap();
-    assert!(!results.is_empty(), "there is no such title");
-    // The second run of a test is alone, and its result is final.
-    for (number, test, protocol) in disturbed.into_inner().unwrap() {
-        results.insert((number, column_of(protocol)), run_test(test, protocol));
+
+    let mut results = BTreeMap::new();
+    for run in first_runs.into_inner().unwrap() {
+        results.insert((run.number, column_of(run.protocol)), run.final_result(&probe));
     }
+    assert!(!results.is_empty(), "there is no such title");
+
     // Bypass libtest's output capture, so that the table is also printed on success.
     std::io::stdout().write_all(table(&results).as_bytes()).unwrap();
     let failures =
@@ -145,18 +140,30 @@ fn the_published_conformance_tests_pass() {
     assert!(failures.is_empty(), "\n{}", failures.join("\n"));
 }
 
-/// Returns whether a failed test runs again, and prints why. For vrrpd, that requires a `stall` of the machine. keepalived
-/// only shows that the tests can be passed, so its own races at startup are not failures.
-fn should_repeat(failure: &str, stall: Option<Duration>) -> bool {
-    match stall {
-        Some(stall) => report_discarded(stall, failure),
-        None if Program::is_keepalived_under_test() => {
-            let line = format!("repeating a test that keepalived failed: {failure}\n");
-            std::io::stderr().write_all(line.as_bytes()).unwrap();
+/// The first run of one conformance test for one protocol variant.
+struct Run {
+    number: &'static str,
+    test: Test,
+    protocol: Protocol,
+    result: thread::Result<()>,
+}
+
+impl Run {
+    /// Returns the result of this run. Only if a stall of the machine made an advert late, the test runs once more.
+    fn final_result(self, probe: &StallProbe) -> TestResult {
+        if let Err(panic) = &self.result
+            && let Some(lateness) = panic.downcast_ref::<Lateness>()
+            && let Some(stall) = probe.longest(lateness.overdue())
+            && lateness.is_explained_by(stall)
+        {
+            report_discarded(
+                stall,
+                &format!("{}, {}: {}", self.number, column_of(self.protocol), lateness.message()),
+            );
+            return run_test(self.test, self.protocol).map_err(panic_message);
         }
-        None => return false,
+        self.result.map_err(panic_message)
     }
-    true
 }
 
 /// Compares a conformance test's result with the list of known violations, and describes a mismatch, if any.
@@ -172,8 +179,8 @@ fn unexpected_result(number: &str, column: &str, result: &TestResult) -> Option<
     }
 }
 
-fn run_test(test: Test, protocol: Protocol) -> TestResult {
-    catch_unwind(AssertUnwindSafe(|| test(protocol))).map_err(panic_message)
+fn run_test(test: Test, protocol: Protocol) -> thread::Result<()> {
+    catch_unwind(AssertUnwindSafe(|| test(protocol)))
 }
 
 impl Violation {
@@ -184,6 +191,9 @@ impl Violation {
 
 /// Returns the message of a caught panic.
 pub(crate) fn panic_message(panic: Box<dyn Any + Send>) -> String {
+    if let Some(lateness) = panic.downcast_ref::<Lateness>() {
+        return lateness.message().to_owned();
+    }
     let text = panic.downcast_ref::<String>().cloned();
     text.or_else(|| panic.downcast_ref::<&str>().map(|text| (*text).to_owned())).unwrap_or_default()
 }

@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use crate::harness::bench::{Bench, HIGHEST, START};
-use crate::harness::pair::{SLACK, assert_due};
+use crate::harness::lateness::{assert_on_time, fail_as_late};
+use crate::harness::pair::SLACK;
 use crate::harness::protocol::{LOW, Protocol};
 
 pub(super) fn advertisement_interval(protocol: Protocol) {
@@ -12,11 +13,16 @@ pub(super) fn advertisement_interval(protocol: Protocol) {
         let release = bench.advert(0).every(seconds);
         let _node = bench.start_master_after(&release, LOW, &[&format!("advert_int {seconds}")]);
         bench.lab.wait(START, "four adverts", || bench.adverts().len() >= 4);
+        let due = Duration::from_secs(seconds.into());
         // A late advert shortens the gap to the next one.
-        let late = SLACK / 4;
+        let tolerance = SLACK / 4;
         for two in bench.adverts().windows(2) {
-            let due = Duration::from_secs(seconds.into());
-            assert_due(two[1].at - two[0].at + late, due, "the next advert");
+            let (first, next) = (two[0].at, two[1].at);
+            if next - first + tolerance < due {
+                let message = format!("two adverts are only {:?} apart instead of {due:?}", next - first);
+                fail_as_late(message, next - due..first);
+            }
+            assert_on_time(first - tolerance..next, due, "the next advert");
         }
     }
 }

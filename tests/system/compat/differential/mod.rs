@@ -18,6 +18,8 @@ use differences::Differences;
 use lab::Lab;
 use vrrpd_test_support::keepalived::Release;
 
+use crate::harness::summary;
+
 /// Minimum percentage of configurations that vrrpd must accept or reject as keepalived 2.4.3 does.
 const AGREE_WITH_REFERENCE: f64 = 98.0;
 /// Minimum percentage of configurations that vrrpd must accept or reject as keepalived 2.2.7 does, which
@@ -51,7 +53,12 @@ fn files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived() {
     let differences = Differences::read();
     let (threshold, mut errors) = match lab.release {
         Release::Reference => (AGREE_WITH_REFERENCE, differences.unexplained(&cases, &compared)),
-        Release::Debian12 => (AGREE_WITH_DEBIAN_12, Vec::new()),
+        Release::Debian12 => {
+            summary::list_test_under(
+                "Checked only the rate of agreement, because KEEPALIVED is not version 2.4.3",
+            );
+            (AGREE_WITH_DEBIAN_12, Vec::new())
+        }
     };
     errors.extend(config_test::crashes_and_hangs(&cases, &compared));
     assert!(errors.is_empty(), "{}\n{}", tally.summary(), errors.join("\n"));
@@ -78,6 +85,7 @@ mod keepalived_2_4 {
 /// Compares vrrpd's dump of virtual servers with one recorded from keepalived, so that the test needs no IPVS.
 #[test]
 fn virtual_servers_match_keepalived_s_recorded_dump() {
+    summary::list_test_under("Ran with a recorded dump in place of keepalived");
     let (fields, errors) = dump::lvs::compare_recorded();
     println!("differential: recorded dump of virtual servers, {fields} fields, {} differ", errors.len());
     assert!(fields >= 50 && errors.is_empty(), "{fields} fields\n{}", errors.join("\n"));

@@ -10,7 +10,7 @@ use super::views::{Expected, LISTENER, ObservedNode};
 use crate::harness::cli::run_command;
 use crate::harness::lab::Lab;
 use crate::harness::node::Node;
-use crate::harness::stall::{StallProbe, unix_time};
+use crate::harness::stall::{StallProbe, report_discarded, unix_time};
 
 pub(super) const VIP: &str = "10.0.0.100/24";
 /// Time limit for the daemons to start, and for a fault or a repair to take effect.
@@ -101,10 +101,14 @@ impl<'a> Site<'a> {
     pub(super) fn assert_reports(&mut self, number: usize, expected: Expected<'_>) {
         let (probe, start) = (StallProbe::start(Duration::from_millis(500)), unix_time());
         let node = &mut self.nodes[number - 1];
-        let result = node.wait_for(Some(expected), DETECTION).or_else(|view| {
-            // The time for which the machine did not run the daemon is not the daemon's delay.
-            probe.longest(start..unix_time()).map_or(Err(view), |_| node.wait_for(Some(expected), DETECTION))
-        });
+        let mut result = node.wait_for(Some(expected), DETECTION);
+        // The time for which the machine did not run the daemon is not the daemon's delay.
+        if result.is_err()
+            && let Some(stall) = probe.longest(start..unix_time())
+        {
+            report_discarded(stall, &format!("node {number} has not yet reported {expected:?}"));
+            result = node.wait_for(Some(expected), DETECTION);
+        }
         if let Err(view) = result {
             panic!("node {number} does not report {expected:?} in {view}");
         }
