@@ -325,27 +325,43 @@ mod exclusive {
 
     #[test]
     fn a_thousand_probes_a_second_delay_no_advert() {
+        const MAX_LATENESS: Duration = Duration::from_millis(20);
         let lab = Lab::new(1);
         let server = Server::start(&lab);
         let names: Vec<String> = (0..200).map(|number| format!("c{number}")).collect();
         let blocks: String = names.iter().map(|name| check(name, OPEN, "")).collect();
         let text = configuration(&blocks, &names.join("\n")).replace("advert_int 0.3", "advert_int 0.1");
-        let (stalls, from) = (StallProbe::start(Duration::from_millis(50)), unix_time());
+        let stalls = StallProbe::start(MAX_LATENESS / 4);
         let capture = Capture::start(&lab);
         let node = lab.host(1).start(Program::Subject, &text);
         wait_for_master(&lab, &node);
-        let started = node.uptime();
+
+        let started = unix_time();
         server.wait_for_probes(&lab, 4_000);
-        let took = node.uptime() - started;
-        assert!(took < Duration::from_secs(12), "4,000 probes took {took:?}");
+        let ended = unix_time();
+        let (took, stall) = (ended - started, stalls.longest(started..ended).unwrap_or_default());
+        // The count may begin just after a round of probes, which adds one interval of 0.2 s.
+        let limit = Duration::from_millis(4_300) + stall.min(Duration::from_secs(1));
+        assert!(took < limit, "4,000 probes took {took:?}, with a stall of {stall:?}");
         assert_undisturbed(&node);
-        let frames = capture.frames();
-        let times: Vec<Duration> = frames.of(1).map(|advert| advert.at).collect();
-        // A few adverts may be late because the test machine is busy.
-        let late = times.windows(2).filter(|pair| pair[1] - pair[0] > Duration::from_millis(120)).count();
-        assert!(late * 5 < times.len(), "{late} of {} adverts were late", times.len());
-        let gap = frames.longest_gap(1);
-        let stall = stalls.longest(from..unix_time()).unwrap_or_default();
-        assert!(gap < Duration::from_millis(300) + stall, "a backup would have taken over after {gap:?}");
+
+        let times: Vec<Duration> = capture.frames().of(1).map(|advert| advert.at).collect();
+        let mut excused = 0;
+        for pair in times.windows(2) {
+            let (due, sent) = (pair[0] + Duration::from_millis(100), pair[1]);
+            if sent > due + MAX_LATENESS {
+                let (late, stall) = (sent - due, stalls.longest(due..sent).unwrap_or_default());
+                assert!(
+                    late <= MAX_LATENESS + stall,
+                    "an advert was {late:?} late, with a stall of {stall:?}"
+                );
+                excused += 1;
+            }
+        }
+        assert!(
+            excused * 5 < times.len(),
+            "stalls of the machine delayed {excused} of {} adverts",
+            times.len()
+        );
     }
 }
