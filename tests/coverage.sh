@@ -46,7 +46,7 @@ if [ $# -gt 0 ]; then
     stage "$*" "$@"
 else
     stage "cargo test" cargo test --locked --no-fail-fast --quiet --lib --test offline --test fuzz --test simulation
-    # A QEMU guest cannot return its counters, and the other tests that are left out need keepalived 2.4.3.
+    # A guest of tests/guest/run.sh cannot return its counters, and the other omitted tests need keepalived 2.4.3.
     stage "system tests" tests/run.sh only \
         -E 'test(/^guest::reloads::/) | not test(/^guest::|::keepalived_2_4::|^compat::beside_keepalived::/)'
 fi

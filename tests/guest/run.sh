@@ -1,39 +1,52 @@
 #!/bin/bash
-# Boots a QEMU guest whose kernel has what the host's may lack (ipvlan, VRF, VLAN, netem, IPVS) and runs scenarios in it.
+# Boots a guest whose kernel has what the host's may lack (ipvlan, VRF, VLAN, IPVS) and runs scenarios in it.
 #
-#   tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM SCENARIO...
+#   tests/guest/run.sh [--qemu] [--with NAME=PROGRAM]... PROGRAM SCENARIO...
 #
 # PROGRAM is the program under test, installed as `daemon`: vrrpd, keepalived as a control, or a test program. SCENARIO is
 # a file in scenarios/. Scenarios run concurrently, since they mostly wait,
 # each in its own network and mount namespaces. Their functions are in steps.sh and real_servers.sh.
 #
+# The guest is user-mode Linux. --qemu emulates two CPUs instead, which takes about twice the CPU time, but has
+# nftables for IPv4 and IPv6, network devices and a clock that can be stopped.
+#
 # --with installs another program under the given name. GUEST_WORDS is written to /words, and GUEST_OPTIONS is passed to
 # QEMU. The exit status is 0 if every check passed; otherwise the console is printed.
 #
-# Needs the packages and downloads of `tests/setup/all.sh`.
+# Needs the packages and downloads of `tests/setup/ci.sh`.
 set -euo pipefail
 
 here=$(dirname "$(readlink -f "$0")")
 . "$here/../setup/common.sh"
+machine=uml
+if [ "${1:-}" = --qemu ]; then
+    machine=qemu
+    shift
+fi
 others=()
 while [ "${1:-}" = --with ]; do
     others+=("$2")
     shift 2
 done
-[ $# -gt 1 ] || fail "usage: tests/guest/run.sh [--with NAME=PROGRAM]... PROGRAM SCENARIO..."
+[ $# -gt 1 ] || fail "usage: tests/guest/run.sh [--qemu] [--with NAME=PROGRAM]... PROGRAM SCENARIO..."
 program=$(readlink -f "$1")
 shift
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-for tool in busybox ip tc tcpdump nft ipvsadm; do
+for tool in busybox ip tcpdump nft ipvsadm; do
     command -v "$tool" > /dev/null || fail "$tool is needed"
 done
-cache=$downloads/kernel
-qemu=$(command -v qemu-system-x86_64 || echo "$downloads/qemu/root/qemu-system-x86_64")
-[[ -x $qemu && -d $cache ]] || fail "QEMU or the guest's kernel is missing; run tests/setup/all.sh"
-kernels=("$cache"/boot/vmlinuz-*)
-version=${kernels[0]##*/vmlinuz-}
+if [ $machine = qemu ]; then
+    qemu=$(command -v qemu-system-x86_64 || echo "$downloads/qemu/root/qemu-system-x86_64")
+    [[ -x $qemu && -d $downloads/kernel ]] || fail "QEMU or the guest's kernel is missing; run tests/setup/ci.sh"
+    module_trees=("$downloads"/kernel/lib/modules/*)
+else
+    command -v linux.uml > /dev/null || fail "user-mode Linux is missing; run tests/setup/ci.sh"
+    module_trees=("/usr/lib/uml/modules/$(linux.uml --version)")
+fi
+module_tree=${module_trees[0]}
+version=${module_tree##*/}
 
 root=$work/root
 mkdir -p "$root"/{bin,dev,proc,sys,run,tmp,etc,var/log,var/run,usr/bin,work,scenarios}
@@ -50,7 +63,6 @@ add() {
     done
 }
 add "$(command -v ip)" ip
-add "$(command -v tc)" tc
 add "$(command -v tcpdump)" tcpdump
 add "$(command -v nft)" nft
 add "$(command -v ipvsadm)" ipvsadm
@@ -67,13 +79,13 @@ printf '%s\n' "${GUEST_WORDS:-}" > "$root/words"
 
 modules=lib/modules/$version
 mkdir -p "$root/$modules"
-cp "$cache/$modules"/modules.{builtin,order}* "$root/$modules/"
-for part in net/packet net/netfilter net/ipv4 net/ipv6 net/llc net/802 net/8021q net/bridge net/sched/sch_netem.ko lib crypto \
+cp "$module_tree"/modules.{builtin,order}* "$root/$modules/"
+for part in net/packet net/netfilter net/ipv4 net/ipv6 net/llc net/802 net/8021q net/bridge lib crypto \
     drivers/net/ipvlan drivers/net/vrf.ko drivers/net/macvlan.ko drivers/net/veth.ko drivers/net/dummy.ko \
     drivers/virtio drivers/net/virtio_net.ko drivers/net/net_failover.ko net/core/failover.ko; do
-    [ -e "$cache/$modules/kernel/$part" ] || continue
+    [ -e "$module_tree/kernel/$part" ] || continue
     mkdir -p "$root/$modules/kernel/$(dirname "$part")"
-    cp -r "$cache/$modules/kernel/$part" "$root/$modules/kernel/$(dirname "$part")/"
+    cp -r "$module_tree/kernel/$part" "$root/$modules/kernel/$(dirname "$part")/"
 done
 busybox depmod -b "$root" "$version"
 
@@ -92,8 +104,14 @@ mount -t sysfs sys /sys
 mount -t devtmpfs dev /dev
 mount -t tmpfs run /run
 mkdir -p /run/netns
+# The console of user-mode Linux loses output when its buffer is full, so that guest writes to a file of the host.
+if [ -n "$HOST_DIRECTORY" ]; then
+    mkdir /host
+    mount -t hostfs -o "$HOST_DIRECTORY" none /host
+    exec >> /host/output 2>&1
+fi
 # Load these first: concurrent scenarios would request the same module, and a half-loaded one counts as unknown.
-for module in veth dummy macvlan ipvlan vrf 8021q bridge sch_netem af_packet nf_tables; do modprobe $module; done
+for module in ipv6 veth dummy macvlan ipvlan vrf 8021q bridge af_packet nf_tables; do modprobe $module; done
 # A scenario that runs alone tests that the daemon loads the IPVS modules itself.
 [ $(ls /scenarios | wc -l) = 1 ] || for module in ip_vs ip_vs_rr ip_vs_wrr ip_vs_wlc; do modprobe $module; done
 for scenario in /scenarios/*; do
@@ -130,10 +148,19 @@ SCENARIO
 chmod +x "$root/init"
 (cd "$root" && find . | busybox cpio -o -H newc 2> /dev/null > "$work/initrd")
 
-timeout "${GUEST_LIMIT:-600}" "$qemu" -accel tcg -cpu max -smp 2 -m 1024 -display none \
-    -monitor none -serial stdio -no-reboot -nic none -kernel "$cache/boot/vmlinuz-$version" \
-    ${GUEST_OPTIONS:-} -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check" \
-    < /dev/null > "$work/console" 2>&1 || true
+boot_qemu() {
+    timeout "${GUEST_LIMIT:-600}" "$qemu" -accel tcg -cpu max -smp 2 -m 1024 -display none \
+        -monitor none -serial stdio -no-reboot -nic none -kernel "$downloads/kernel/boot/vmlinuz-$version" \
+        ${GUEST_OPTIONS:-} -initrd "$work/initrd" -append "console=ttyS0 quiet panic=-1 no_timer_check"
+}
+
+boot_uml() {
+    timeout --kill-after 5 "${GUEST_LIMIT:-600}" unshare -n "$here/uml_kernel.sh" "$work" mem=1024M \
+        initrd="$work/initrd" con=null con0=null,fd:1 quiet HOST_DIRECTORY="$work" || true
+    cat "$work/output"
+}
+
+"boot_$machine" < /dev/null > "$work/console" 2>&1 || true
 verdicts() { grep -aE "^([a-z_]+: ($1)|test result: |RC=)" "$work/console" || true; }
 if grep -aq '^RC=0' "$work/console"; then
     verdicts 'ok|node'

@@ -22,7 +22,7 @@ state() {
     done
 }
 
-# eventually LABEL COMMAND PATTERN: like check, but retries for a minute, because an emulated CPU can be slow.
+# eventually LABEL COMMAND PATTERN: like check, but retries for a minute, because a guest can be slow.
 eventually() {
     deadline=$(($(cut -d . -f 1 /proc/uptime) + 60))
     # Check the output that ended the wait; a second run could give another result.

@@ -3,11 +3,21 @@
 use std::path::Path;
 use std::process::Command;
 
-/// Returns a command that boots a QEMU guest and runs `scenario` on the current executable.
+/// The kinds of guest that `tests/guest/run.sh` boots.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Machine {
+    UserModeLinux,
+    Qemu,
+}
+
+/// Returns a command that boots a guest and runs `scenario` on the current executable.
 ///
 /// Each of `programs` is installed in the guest under the given name. See `tests/guest/run.sh`.
-pub fn qemu(scenario: &str, programs: &[(&str, &Path)]) -> Command {
+pub fn scenario(machine: Machine, scenario: &str, programs: &[(&str, &Path)]) -> Command {
     let mut command = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/run.sh"));
+    if machine == Machine::Qemu {
+        command.arg("--qemu");
+    }
     for (name, path) in programs {
         command.arg("--with").arg(format!("{name}={}", path.display()));
     }

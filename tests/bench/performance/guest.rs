@@ -22,8 +22,11 @@ pub(crate) fn is_inside() -> bool {
 
 /// Runs this program with `arguments` in a guest that has both daemons, and shows the lines that it passes to [`row`].
 pub(crate) fn run(arguments: &str, timeout: Duration) -> io::Result<()> {
-    let mut command =
-        guest::qemu("measured.sh", &[("keepalived", &keepalived::path()?), ("vrrpd", &vrrpd()?)]);
+    let mut command = guest::scenario(
+        guest::Machine::Qemu,
+        "measured.sh",
+        &[("keepalived", &keepalived::path()?), ("vrrpd", &vrrpd()?)],
+    );
     command.env("GUEST_WORDS", arguments).env("GUEST_LIMIT", timeout.as_secs().to_string());
     let output = command.env("GUEST_OPTIONS", CLOCK).output()?;
     let console = String::from_utf8_lossy(&output.stdout);

@@ -1,19 +1,15 @@
 # Two daemons on a link with 30 % packet loss. The BACKUP must become MASTER exactly when it has received no advert for
 # its master-down interval.
 
-ip netns add f
-ip netns add g
-ip -n f link add eth0 type veth peer name eth0 netns g
-ip -n f address add 10.0.0.1/24 dev eth0
-ip -n g address add 10.0.0.2/24 dev eth0
-for end in f g; do
-    ip -n $end link set lo up
-    ip -n $end link set eth0 up
-done
+ip link add lan type bridge
+ip link set lan up
+hosts f g
+lan lan f 10.0.0.1 eth0
+lan lan g 10.0.0.2 eth0
 # Record the adverts that node g receives from node f.
 ip netns exec g tcpdump -lnttqi eth0 src 10.0.0.1 and proto 112 > /tmp/g.received 2> /dev/null &
 
-# An interval of 0.5 s is long compared with the delays of an emulated CPU. Two lost adverts make a gap of 1.5 s and three
+# An interval of 0.5 s is long compared with the delays of a guest. Two lost adverts make a gap of 1.5 s and three
 # make one of 2 s, while the master-down interval is 1.8 s.
 instance="version 3
 advert_int 0.5
@@ -30,21 +26,28 @@ eventually "node g is its backup" "cat /tmp/g.log" "Entering BACKUP STATE"
 sleep 2
 check "node g does not become MASTER" "$(grep -c 'Entering MASTER STATE' /tmp/g.log)" "^0$"
 
-for end in f g; do
-    ip netns exec $end tc qdisc add dev eth0 root netem loss 30%
-done
-sleep 40
-# Force at least one gap that is long enough, whatever the random loss was.
-for end in f g; do
-    ip netns exec $end tc qdisc change dev eth0 root netem loss 100%
-done
-sleep 4
+# The loss has a fixed pattern, so that every run tests the same gaps. Of 40 adverts, node f loses one, two, three,
+# two and four in a row. `@nh,72,8` is the protocol field of the IP header.
+nft -f - << 'END'
+table bridge loss {
+    counter sent {
+    }
+    counter lost {
+    }
+    chain forward {
+        type filter hook forward priority 0
+        iifname f-eth0 ether type ip @nh,72,8 112 counter name sent \
+            numgen inc mod 40 { 2, 4, 5, 10, 11, 12, 20, 21, 28, 29, 30, 31 } counter name lost drop
+        iifname g-eth0 ether type ip @nh,72,8 112 numgen inc mod 3 0 drop
+    }
+}
+END
+eventually "the pattern is complete" "nft list counter bridge loss sent" "packets [4-9][0-9]"
+check "adverts were lost" "$(nft list counter bridge loss lost)" "packets [1-9][0-9]"
+nft insert rule bridge loss forward drop
+eventually "node g takes over when all adverts are lost" "ip -n g -o address" "10.0.0.100/24"
 received=$(wc -l < /tmp/g.received)
-for end in f g; do
-    ip netns exec $end tc -s qdisc show dev eth0 > /tmp/$end.dropped
-    ip netns exec $end tc qdisc del dev eth0 root
-done
-check "adverts were lost" "$(cat /tmp/f.dropped)" "dropped [1-9][0-9]"
+nft delete table bridge loss
 
 # Prints whether node f and node g hold the VIP, as 0 or 1 each.
 holders() {

@@ -1,4 +1,4 @@
-//! Runs the shell scenarios of `tests/guest/scenarios` in QEMU, and the Python tests of `tests/guest` with systemd.
+//! Runs the shell scenarios of `tests/guest/scenarios` in guests, and the Python tests of `tests/guest` with systemd.
 //!
 //! The scenarios of one test share a guest and run concurrently. More of them would disturb each other's timing.
 
@@ -19,15 +19,9 @@ fn failover_works_with_ipvlan_vrf_vlans_and_load_balancing() {
     run(launcher("run.sh").arg(VRRPD).args(scenarios));
 }
 
-/// This scenario has a guest to itself, because a delay of 200 ms changes its result.
 #[test]
-fn a_backup_takes_over_only_after_three_lost_adverts() {
-    run(launcher("run.sh").args([VRRPD, "loss.sh"]));
-}
-
-#[test]
-fn the_ipvs_table_follows_reloads_and_respawns() {
-    run(launcher("run.sh").args([VRRPD, "table.sh", "lacking.sh", "reconcile.sh"]));
+fn the_ipvs_table_is_reconciled_and_rejections_are_reported() {
+    run(launcher("run.sh").args([VRRPD, "lacking.sh", "reconcile.sh"]));
 }
 
 #[test]
@@ -64,4 +58,24 @@ fn the_daemon_works_in_the_strict_systemd_sandbox() {
 #[test]
 fn keepalived_service_leaves_nothing_behind_when_a_script_ends_it() {
     run(launcher("keepalived_service.py").arg(VRRPD));
+}
+
+/// Tests that run alone, because a delay of 200 ms changes their result.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_backup_takes_over_only_after_three_lost_adverts() {
+        run(launcher("run.sh").args([VRRPD, "loss.sh"]));
+    }
+}
+
+/// Tests that need nftables for IPv4, which Debian's user-mode Linux lacks.
+mod qemu {
+    use super::*;
+
+    #[test]
+    fn the_ipvs_table_follows_reloads_and_respawns() {
+        run(launcher("run.sh").args(["--qemu", VRRPD, "table.sh"]));
+    }
 }

@@ -33,7 +33,7 @@ impl Machine {
         let directory = TempDir::with_prefix("vrrpd-machine-").unwrap();
         let monitor = directory.path().join("monitor");
         let mut guest = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/guest/run.sh"));
-        guest.args([env!("CARGO_BIN_EXE_vrrpd"), "leased.sh"]);
+        guest.args(["--qemu", env!("CARGO_BIN_EXE_vrrpd"), "leased.sh"]);
         guest.env("GUEST_WORDS", configuration).env(
             "GUEST_OPTIONS",
             format!(

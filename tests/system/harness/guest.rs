@@ -4,7 +4,8 @@ use std::path::Path;
 use std::process::Command;
 use std::{env, thread};
 
-use vrrpd_test_support::{guest, sandbox};
+use vrrpd_test_support::guest::{self, Machine};
+use vrrpd_test_support::sandbox;
 
 /// Environment variable that is set inside the guest.
 const IN_GUEST: &str = "VRRPD_TEST_IN_GUEST";
@@ -29,11 +30,16 @@ pub(crate) fn rerun_in_uml() {
     assert!(text.contains(" 1 passed"), "{text}");
 }
 
-/// Runs `scenario` in a QEMU guest, where its function `run_test` runs the current test. `variables` are shell
+/// Runs `scenario` in a guest, where its function `run_test` runs the current test. `variables` are shell
 /// assignments for that test.
-pub(crate) fn rerun_in_qemu(scenario: &str, programs: &[(&str, &Path)], variables: &str) {
+pub(crate) fn rerun_in_scenario(
+    machine: Machine,
+    scenario: &str,
+    programs: &[(&str, &Path)],
+    variables: &str,
+) {
     let test = format!("{IN_GUEST}=1 {variables} daemon --nocapture --exact {}", current_test());
-    let text = run(guest::qemu(scenario, programs).env("GUEST_WORDS", test));
+    let text = run(guest::scenario(machine, scenario, programs).env("GUEST_WORDS", test));
     assert!(text.contains(" 1 passed"), "{text}");
 }
 

@@ -12,6 +12,7 @@ use vrrpd::units::IfName;
 use vrrpd_proto::balancer::{Change, ServiceId, TableEntry};
 use vrrpd_sys::kernel::{Ipvs, SyncDaemon, SyncRole, Timeouts};
 use vrrpd_test_support::command::run;
+use vrrpd_test_support::guest::Machine;
 
 use crate::harness::guest;
 
@@ -20,7 +21,7 @@ type Case = (&'static str, fn(&mut Ipvs));
 #[test]
 fn the_ipvs_table_matches_ipvsadm() {
     if !guest::is_inside() {
-        return guest::rerun_in_qemu("ipvs.sh", &[], "");
+        return guest::rerun_in_scenario(Machine::UserModeLinux, "ipvs.sh", &[], "");
     }
     let cases: [Case; 7] = [
         ("every kind of service matches ipvsadm", every_kind_of_service_matches_ipvsadm),

@@ -24,6 +24,7 @@ use case::{Case, Step};
 use node::{Node, Program, Timeout};
 use semaphore::Semaphore;
 use vrrpd_test_support::command::find;
+use vrrpd_test_support::guest::Machine;
 use vrrpd_test_support::keepalived;
 
 use crate::harness::guest;
@@ -45,7 +46,8 @@ fn virtual_servers_behave_as_in_keepalived() {
     let (keepalived, openssl) = (keepalived::path().unwrap(), find("openssl").expect("openssl is installed"));
     let vrrpd = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
     let programs = [("vrrpd", vrrpd), ("keepalived", &keepalived), ("openssl", &openssl)];
-    guest::rerun_in_qemu("virtual_servers.sh", &programs, &format!("CASE={part}"));
+    // So many daemons take longer on the single CPU of user-mode Linux.
+    guest::rerun_in_scenario(Machine::Qemu, "virtual_servers.sh", &programs, &format!("CASE={part}"));
 }
 
 fn run_cases(part: &str) {
