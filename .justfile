@@ -37,6 +37,11 @@ test-network +FILTER:
 test-all:
     tests/run.sh all
 
+# Run what a release must pass; KEEPALIVED must name keepalived 2.4.3
+[group('as root')]
+test-release:
+    tests/run.sh release
+
 # Run a pair under real systemd-networkd, NetworkManager, firewalld and Podman
 [group('as root')]
 test-hosts *BINARY:
@@ -62,7 +67,7 @@ fuzz TARGET *SECONDS:
 bench *NAME='quick':
     cargo bench --locked --bench performance -- "$@"
 
-# Run what every change must pass: formatting, clippy and the whole test suite
+# Run what every change must pass: formatting, clippy, rustdoc and `tests/run.sh ci`
 [group('as root')]
 ci:
     .ci/run

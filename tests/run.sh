@@ -1,6 +1,6 @@
 #!/bin/bash
-# Runs vrrpd's tests; see tests/README.md. On Debian and its derivatives it first installs the missing packages. It
-# never starts, stops or restarts a service of the host.
+# Runs vrrpd's tests; see docs/CONTRIBUTING.md. On Debian and its derivatives it first installs the missing packages.
+# It never starts, stops or restarts a service of the host.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 . tests/setup/common.sh
@@ -8,13 +8,15 @@ cd "$(dirname "$0")/.."
 . tests/setup/stages.sh
 
 usage="usage, as root:
-  tests/run.sh               cargo test, and real daemons in at least one scenario for each feature
-  tests/run.sh all           every test
+  tests/run.sh               the tests of cargo test, and real daemons in at least one scenario for each feature
+  tests/run.sh ci            also most other system tests, and upgrades from the last release; .ci/run calls this
+  tests/run.sh all           also the older releases, the vendored OpenSSL, long simulations and full matrices
+  tests/run.sh release       also systemd, a database, hosts, packages and platforms; needs keepalived 2.4.3
   tests/run.sh only NAME...  the system tests whose names contain NAME; also takes options of cargo nextest run
 KEEPALIVED=PATH selects the keepalived to test against."
 
 case $* in
-    '' | all | 'only '?*) ;;
+    '' | ci | all | release | 'only '?*) ;;
     -h | --help) echo "$usage" && exit ;;
     *) fail "$usage" ;;
 esac
@@ -23,12 +25,17 @@ esac
 export PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 # Some tests run their scripts as other users.
 umask 022
+# proptest would otherwise choose a random seed.
+export PROPTEST_RNG_SEED=${PROPTEST_RNG_SEED:-1}
 
 # Keeps the history files of the daemons under test out of /var/lib/vrrpd.
 STATE_DIRECTORY=$(mktemp -d)
 export STATE_DIRECTORY
+# Each line of this file is a heading of the summary, a tab, and a test. tests/system/harness/summary.rs adds lines too.
+VRRPD_TEST_NOTES=$(mktemp)
+export VRRPD_TEST_NOTES
 clean_up() {
-    rm -rf "$STATE_DIRECTORY"
+    rm -rf "$STATE_DIRECTORY" "$VRRPD_TEST_NOTES"
     # Files of root in these directories would break the user's next build.
     for directory in "$target" "${CARGO_HOME:-$HOME/.cargo}"; do
         if [ "${SUDO_UID:-0}" != 0 ] && [ "$(stat -c %u "${directory%/*}")" = "$SUDO_UID" ] && [ -d "$directory" ]; then
@@ -48,65 +55,134 @@ read -r _ peer_version _ < <("${KEEPALIVED:-keepalived}" -v 2>&1) || true
 if [[ $peer_version != v[0-9]* ]] || ! is_at_least v2.2 "$peer_version"; then
     fail "${KEEPALIVED:-keepalived} is not keepalived 2.2 or later; set KEEPALIVED, or run: apt-get install keepalived"
 fi
+if [ "${1:-}" = release ]; then
+    [ "$peer_version" = v2.4.3 ] || fail "a release is tested against keepalived 2.4.3, not $peer_version; set KEEPALIVED"
+    tests/setup/released.sh --available all || fail "this clone lacks the released commits; run: git fetch --unshallow"
+fi
 nextest=$(tests/setup/nextest.sh)
 notes=("The peer was keepalived $peer_version.")
 options=(--locked "${features[@]}")
+# The system tests that can run with this keepalived and this clone, as a filterset of cargo-nextest.
+runnable='all()'
 
 # system_tests PROFILE ARGUMENT...: runs a profile of .config/nextest.toml.
 system_tests() { "$nextest" nextest run "${options[@]}" --test system --profile "$@"; }
 
-# leave_out FILTERSET REASON: removes tests from $runnable, and counts them in the summary.
-leave_out() {
-    local count
-    count=$("$nextest" nextest list "${options[@]}" --cargo-quiet --test system -E "$1" | grep -c '::.*::') || true
-    notes+=("$count tests were left out, because $2.")
-    runnable+=" - $1"
+# list_tests PROFILE FILTERSET: prints the names of system tests. In FILTERSET, `default()` is the profile's selection.
+list_tests() {
+    "$nextest" nextest list "${options[@]}" --cargo-quiet --color never --test system --ignore-default-filter \
+        --profile "$1" -E "$2" | awk '!/:$/ { print $NF }' | sort
 }
 
-chaos_binary() {
-    cargo test "${options[@]}" --bench chaos --no-run --quiet --message-format json |
-        sed -n 's|.*"executable":"\([^"]*/deps/chaos-[^"]*\)".*|\1|p'
+# list_under HEADING: adds the names on standard input to the summary.
+list_under() { awk -v heading="$1" '{ print heading "\t" $0 }' >> "$VRRPD_TEST_NOTES"; }
+
+# leave_out PROFILE FILTERSET REASON: removes tests from $runnable, and names those of PROFILE in the summary.
+leave_out() {
+    list_tests "$1" "default() & ($runnable) & $2" | list_under "Left out, because $3"
+    runnable+=" - $2"
 }
+
+# leave_out_impossible PROFILE
+leave_out_impossible() {
+    [ "$peer_version" = v2.4.3 ] ||
+        leave_out "$1" 'test(/::keepalived_2_4::|^compat::beside_keepalived::/)' "KEEPALIVED is not version 2.4.3"
+    [[ $peer_version = v2.4.3 || $peer_version = v2.2.7 ]] ||
+        leave_out "$1" 'test(/^compat::(parity|differential)::/)' "KEEPALIVED is neither version 2.2.7 nor 2.4.3"
+    tests/setup/released.sh --available last ||
+        leave_out "$1" 'test(::last_release::)' "this clone lacks the last release"
+    tests/setup/released.sh --available all ||
+        leave_out "$1" 'test(::older_releases::)' "this clone lacks the older releases"
+}
+
+# Adds each heading with its tests to the summary.
+note_listed_tests() {
+    local heading tests
+    while read -r heading; do
+        mapfile -t tests < <(awk -F '\t' -v heading="$heading" '$1 == heading { print "  " $2 }' "$VRRPD_TEST_NOTES" | sort -u)
+        notes+=("" "$heading (${#tests[@]}):" "${tests[@]}")
+    done < <(cut -f 1 "$VRRPD_TEST_NOTES" | sort -u)
+}
+
+# build TARGET...: builds the tests of the default tier and these.
+build() { cargo test "${options[@]}" --no-run --lib --test offline --test fuzz --test simulation --test system "$@"; }
+
+# The same tests as `cargo test`, which does not record their times and runs one program at a time.
+unprivileged_tests() {
+    stage "tests without root" "$nextest" nextest run "${options[@]}" --profile unprivileged
+    stage "documentation tests" cargo test "${options[@]}" --doc --quiet
+}
+
+ci_includes_default_tier() { ! comm -23 <(list_tests features 'default()') <(list_tests ci 'default()') | grep .; }
+
+demonstration() { cargo run "${options[@]}" --profile test --example failover; }
 
 default_tier() {
-    stage "build" cargo test "${options[@]}" --no-run --lib --test offline --test fuzz --test simulation --test system
-    stage "cargo test" cargo test "${options[@]}" --no-fail-fast --quiet
+    local left_out=$target/tests-left-out.txt
+    required_stage "build" build
+    list_tests features 'not default()' > "$left_out"
+    notes+=("This tier leaves out the $(wc -l < "$left_out") system tests that $left_out names.")
+
+    unprivileged_tests
     stage "a scenario for each feature" system_tests features
 }
 
-all_tiers() {
-    local runnable='all()'
-    in_background tests/setup/all.sh
-    stage "build" cargo test "${options[@]}" --no-run --lib --test '*' --bench chaos
+ci_tier() {
+    in_background tests/setup/ci.sh
+    required_stage "build" build --test allocations
     stage "install, download and build the other peers" wait_for_background
-    [ "$peer_version" = v2.4.3 ] ||
-        leave_out 'test(/::keepalived_2_4::|^compat::beside_keepalived::/)' "KEEPALIVED is not version 2.4.3"
-    [[ $peer_version = v2.4.3 || $peer_version = v2.2.7 ]] ||
-        leave_out 'test(/^compat::(parity|differential)::/)' "KEEPALIVED is neither version 2.2.7 nor 2.4.3"
-    tests/setup/released.sh --available || leave_out 'test(::released::)' "this clone lacks the released commits"
+    stage "this tier includes the default one" ci_includes_default_tier
+    leave_out_impossible ci
+    list_tests ci 'not default()' | list_under "Left out, because only \`tests/run.sh all\` runs them"
+    notes+=("Only \`tests/run.sh all\` has the long simulations, the random faults, keepalived's control run, the"
+        "vendored OpenSSL, and every protocol variant between two vrrpd and in a container.")
 
-    stage "cargo test" cargo test "${options[@]}" --no-fail-fast --quiet
-    # These simulations only compute, so they can use the CPU time in which the other tests wait.
-    in_background chrt --idle 0 cargo test "${options[@]}" --test soak
+    unprivileged_tests
+    stage "system tests" system_tests ci --test allocations -E "$runnable"
+    PEER=vrrpd stage "failovers between two vrrpd" system_tests two-vrrpd -E 'test(/::v3_(ipv6::|unicast::|subject)/)'
+    IN_CONTAINER=1 stage "failovers and VMACs with a container's restrictions" \
+        system_tests container -E 'test(/::v3_ipv6::subject_is_backup::|::network::/)'
+    stage "failover demonstration" demonstration
+}
+
+all_tier() {
+    in_background tests/setup/all.sh
+    required_stage "build" build --test '*' --bench chaos
+    stage "install, download and build the other peers" wait_for_background
+    leave_out_impossible default
+
+    unprivileged_tests
     stage "system tests" system_tests default --test allocations -E "$runnable"
     PEER=vrrpd stage "failovers between two vrrpd" system_tests two-vrrpd
     IN_CONTAINER=1 stage "failovers and VMACs with a container's restrictions" system_tests container
     SUBJECT=keepalived stage "conformance of keepalived, as a control" system_tests conformance
-    stage "failover demonstration" cargo run "${options[@]}" --profile test --example failover
-    stage "long simulations" wait_for_background
-    # Started without cargo, which would wait for the lock of the build below.
-    in_background "$(chaos_binary)" --bench 100
+    stage "failover demonstration" demonstration
+    stage "random faults for 100 s" cargo test "${options[@]}" --bench chaos -- --bench 100 "${SEED:-1}"
+    stage "long simulations" "$nextest" nextest run "${options[@]}" --test soak --profile soak
     # OpenSSL ignores the optimization level of the profile.
-    export CFLAGS=-O0
-    # Only the libraries, because the binary is in use.
-    stage "build with the vendored OpenSSL" chrt --idle 0 cargo build --locked --profile test --features vendored --lib
-    stage "random faults for 100 s" wait_for_background
-    stage "TLS with the vendored OpenSSL" system_tests tls --features vendored --lib
+    CFLAGS=-O0 stage "TLS with the vendored OpenSSL" system_tests tls --features vendored --lib
+}
+
+release_tier() {
+    local vrrpd=$target/release/vrrpd
+    required_stage "install the packaging tools" packaging/install-tools.sh
+    all_tier
+
+    required_stage "release build" cargo build "${options[@]}" --release --bin vrrpd
+    stage "systemd" tests/guest/systemd.py "$vrrpd"
+    stage "database" tests/database/run.sh "$vrrpd"
+    stage "hosts" tests/hosts/run.sh "$vrrpd"
+    stage "packages" tests/packages/run.sh
+    stage "platforms" tests/packages/platforms.sh
 }
 
 case ${1:-} in
     '') default_tier ;;
-    all) all_tiers ;;
+    ci) ci_tier ;;
+    all) all_tier ;;
+    release) release_tier ;;
     only) stage "${*:2}" system_tests default "${@:2}" ;;
 esac
-summarize
+note_listed_tests
+mkdir -p "$target"
+summarize | tee "$target/tests-summary.txt"

@@ -6,8 +6,8 @@
 #   tests/packages/platforms.sh deb-arm64 static-armhf   # a selection of deb-{amd64,arm64}, static-{amd64,arm64,armhf}
 #   PACKAGES=target/packages tests/packages/platforms.sh # tests the artifacts in that directory instead of building them
 #
-# Needs an x86-64 host with Debian 12, and the tools that the packaging scripts name. It needs no root and is not part of
-# tests/run.sh. The guests' packages are downloaded once, into the target directory.
+# Needs an x86-64 host with Debian 12, and the tools that the packaging scripts name. It needs no root and is part of
+# `tests/run.sh release`. The guests' packages are downloaded once, into the target directory.
 # shellcheck disable=SC2329  # The test functions are called by name.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

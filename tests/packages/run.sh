@@ -8,8 +8,8 @@
 # VRRPD names a prebuilt binary for the Debian and RPM packages, and STATIC_VRRPD one for the image; packaging/binary.sh
 # builds both. platforms.sh tests the other architectures.
 #
-# Needs root and is not part of tests/run.sh. A Debian root file system is created once from this machine's apt sources
-# and cached in PACKAGES_CACHE.
+# Needs root and is part of `tests/run.sh release`. A Debian root file system is created once from this machine's apt
+# sources and cached in PACKAGES_CACHE.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/packages/checks.sh

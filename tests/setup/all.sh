@@ -5,13 +5,8 @@ set -uo pipefail
 cd "$(dirname "$0")" || exit
 
 status=0
-./default.sh || status=1
-./install-packages.sh keepalived frr iputils-arping python3-scapy user-mode-linux ipvsadm busybox-static libip4tc2 \
-    libip6tc2 prometheus corosync patroni python3-etcd postgresql resource-agents bird2 conntrackd conntrack \
-    systemd haproxy sudo psmisc openssh-client openssh-sftp-server dropbear-bin strace git libssl-dev \
-    pkg-config || status=1
-for step in kernel qemu servers newest-etcd; do
-    "./$step.sh" > /dev/null || status=1
-done
-if ./released.sh --available; then ./released.sh || status=1; fi
+# This comes first, so that all releases share the build of their dependencies.
+if ./released.sh --available all; then ./released.sh all || status=1; fi
+./ci.sh || status=1
+./etcd.sh sid || status=1
 exit $status

@@ -3,6 +3,9 @@
 use std::env;
 use std::path::{Path, PathBuf};
 
+/// The commit of the last release, which `tests/setup/released.sh` also names.
+pub(crate) const LAST_RELEASE: &str = "192e8d42";
+
 /// Returns the path of `name` in the download directory. Panics if it does not exist.
 pub(crate) fn path(name: &str) -> PathBuf {
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
@@ -11,7 +14,8 @@ pub(crate) fn path(name: &str) -> PathBuf {
     path
 }
 
-/// Returns the vrrpd of a released commit.
+/// Returns the vrrpd of a released commit. The calling test must be in a module named `last_release` or
+/// `older_releases`, by which `tests/run.sh` selects it.
 pub(crate) fn released(commit: &str) -> PathBuf {
     path(&format!("vrrpd-{commit}/vrrpd"))
 }

@@ -25,9 +25,9 @@ pub(crate) fn installed() -> PathBuf {
     "etcd".into()
 }
 
-/// Returns the etcd of Debian unstable.
-pub(crate) fn newest() -> PathBuf {
-    downloads::path("newest-etcd/etcd")
+/// Returns the etcd of a Debian suite, which `tests/setup/etcd.sh` has downloaded.
+pub(crate) fn from_debian(suite: &str) -> PathBuf {
+    downloads::path(&format!("etcd-{suite}/etcd"))
 }
 
 /// A running etcd, which is killed when dropped.

@@ -6,3 +6,4 @@ mod prerequisites;
 mod program_permissions;
 mod script_users;
 mod script_validation;
+mod tiers;

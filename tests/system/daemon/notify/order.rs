@@ -79,16 +79,18 @@ impl Site {
 
 #[test]
 fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
-    for binary in [CURRENT.into(), downloads::released("84e3157")] {
-        let site = Site::with_queued_scripts(&binary);
-        site.node.install_binary(CURRENT.as_ref());
-        site.run("upgrade");
-        site.crash();
-        site.finish(["BACKUP MASTER FAULT"; 2]);
-        site.run("upgrade");
-        site.node.stop(LIMIT);
-        assert_eq!(site.finished(), ["BACKUP MASTER FAULT STOP"; 2]);
-    }
+    upgrade_and_crash(CURRENT.as_ref());
+}
+
+fn upgrade_and_crash(binary: &Path) {
+    let site = Site::with_queued_scripts(binary);
+    site.node.install_binary(CURRENT.as_ref());
+    site.run("upgrade");
+    site.crash();
+    site.finish(["BACKUP MASTER FAULT"; 2]);
+    site.run("upgrade");
+    site.node.stop(LIMIT);
+    assert_eq!(site.finished(), ["BACKUP MASTER FAULT STOP"; 2]);
 }
 
 #[test]
@@ -115,16 +117,34 @@ fn an_upgrade_waits_for_the_scripts_of_what_it_removes() {
     assert!(upgrade.wait().unwrap().success());
 }
 
-#[test]
-fn a_rollback_to_the_released_version_waits_for_queued_scripts() {
-    let site = Site::with_queued_scripts(CURRENT.as_ref());
-    site.node.install_binary(&downloads::released("84e3157"));
-    let pid_file = site.node.directory().join("vrrp.pid");
-    let mut rollback = Command::new(CURRENT).arg("-r").arg(pid_file).arg("upgrade").spawn().unwrap();
-    site.node.wait_for_log("Upgrade requested");
-    site.lab.assert_holds(Duration::from_secs(2), "the rollback waits", || {
-        site.node.count_log("Upgrading to") == 0
-    });
-    site.finish(["BACKUP MASTER FAULT"; 2]);
-    assert!(rollback.wait().unwrap().success());
+mod last_release {
+    use super::*;
+
+    #[test]
+    fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
+        upgrade_and_crash(&downloads::released(downloads::LAST_RELEASE));
+    }
+}
+
+mod older_releases {
+    use super::*;
+
+    #[test]
+    fn queued_scripts_run_once_and_in_order_after_an_upgrade_and_a_crash() {
+        upgrade_and_crash(&downloads::released("84e3157"));
+    }
+
+    #[test]
+    fn a_rollback_to_the_released_version_waits_for_queued_scripts() {
+        let site = Site::with_queued_scripts(CURRENT.as_ref());
+        site.node.install_binary(&downloads::released("84e3157"));
+        let pid_file = site.node.directory().join("vrrp.pid");
+        let mut rollback = Command::new(CURRENT).arg("-r").arg(pid_file).arg("upgrade").spawn().unwrap();
+        site.node.wait_for_log("Upgrade requested");
+        site.lab.assert_holds(Duration::from_secs(2), "the rollback waits", || {
+            site.node.count_log("Upgrading to") == 0
+        });
+        site.finish(["BACKUP MASTER FAULT"; 2]);
+        assert!(rollback.wait().unwrap().success());
+    }
 }

@@ -187,20 +187,6 @@ fn a_mail_is_sent_at_shutdown() {
 }
 
 #[test]
-fn a_stalled_relay_blocks_neither_adverts_nor_shutdown() {
-    let lab = Lab::new(1);
-    let relay = Relay::start(&lab, Behavior::Stalls);
-    let capture = Capture::start(&lab);
-    let node = start(&lab, "smtp_alert", &[]);
-    lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-    lab.wait(LIMIT, "the daemon connects to the relay", || relay.connections() > 0);
-    lab.assert_holds(Duration::from_secs(3), "the node keeps the VIP", || node.has_address("10.0.0.100/24"));
-    let frames = capture.frames();
-    assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
-    node.stop(LIMIT);
-}
-
-#[test]
 fn an_undeliverable_mail_is_retried() {
     fails_in_keepalived("an_undeliverable_mail_is_retried", || {
         let lab = Lab::new(1);
@@ -225,4 +211,25 @@ fn a_rejected_recipient_does_not_affect_the_others() {
         lab.wait(LIMIT, "MASTER is reported", || relay.mails().len() == 2);
         drop(node);
     });
+}
+
+/// Tests that run alone, because they allow an advert to be only 150 ms late.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_stalled_relay_blocks_neither_adverts_nor_shutdown() {
+        let lab = Lab::new(1);
+        let relay = Relay::start(&lab, Behavior::Stalls);
+        let capture = Capture::start(&lab);
+        let node = start(&lab, "smtp_alert", &[]);
+        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+        lab.wait(LIMIT, "the daemon connects to the relay", || relay.connections() > 0);
+        lab.assert_holds(Duration::from_secs(3), "the node keeps the VIP", || {
+            node.has_address("10.0.0.100/24")
+        });
+        let frames = capture.frames();
+        assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
+        node.stop(LIMIT);
+    }
 }

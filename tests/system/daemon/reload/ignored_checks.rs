@@ -62,7 +62,7 @@ fn upgrade_and_roll_back(configuration: &str, failure: &str, is_serving: impl Fn
     }
 }
 
-mod released {
+mod older_releases {
     use super::*;
 
     #[test]

@@ -86,26 +86,6 @@ fn resource_usage(pid: Pid) -> (usize, u64) {
 }
 
 #[test]
-fn a_reload_is_fast_even_with_a_long_advert_interval() {
-    let v2 = Protocol::V2.configuration(1, 255, &[]).replace("advert_int 1", "advert_int 100");
-    let v3 = Protocol::V3.configuration(1, 255, &["advert_int 40"]);
-    for protocol in [v2, v3] {
-        let lab = Lab::new(1);
-        let node = lab.host(1).start(Program::Subject, &protocol);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
-        let started_at = Instant::now();
-        // The first reload waits briefly, because the file was modified just now.
-        reload(&lab, &node, 1);
-        for number in 2..=5 {
-            let requested_at = Instant::now();
-            reload(&lab, &node, number);
-            assert!(requested_at.elapsed() < Duration::from_millis(500), "{:?}", requested_at.elapsed());
-        }
-        assert!(started_at.elapsed() < Duration::from_secs(5), "{:?}", started_at.elapsed());
-    }
-}
-
-#[test]
 fn a_storm_of_reloads_at_1_s_is_not_noticed_and_the_last_one_applies() {
     a_storm_of_reloads(Protocol::V2, Protocol::V2.interval());
 }
@@ -183,12 +163,32 @@ fn a_reload_during_startup_terminates_no_process() {
     }
 }
 
-/// Tests that run alone, because they allow an advert to be only 100 ms late.
+/// Tests that run alone, because they measure a reload or allow an advert to be only 100 ms late.
 mod exclusive {
     use super::*;
 
     #[test]
     fn a_storm_of_reloads_at_100_ms_is_not_noticed_and_the_last_one_applies() {
         a_storm_of_reloads(Protocol::V3, Duration::from_millis(100));
+    }
+
+    #[test]
+    fn a_reload_is_fast_even_with_a_long_advert_interval() {
+        let v2 = Protocol::V2.configuration(1, 255, &[]).replace("advert_int 1", "advert_int 100");
+        let v3 = Protocol::V3.configuration(1, 255, &["advert_int 40"]);
+        for protocol in [v2, v3] {
+            let lab = Lab::new(1);
+            let node = lab.host(1).start(Program::Subject, &protocol);
+            lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
+            let started_at = Instant::now();
+            // The first reload waits briefly, because the file was modified just now.
+            reload(&lab, &node, 1);
+            for number in 2..=5 {
+                let requested_at = Instant::now();
+                reload(&lab, &node, number);
+                assert!(requested_at.elapsed() < Duration::from_millis(500), "{:?}", requested_at.elapsed());
+            }
+            assert!(started_at.elapsed() < Duration::from_secs(5), "{:?}", started_at.elapsed());
+        }
     }
 }

@@ -37,19 +37,61 @@ const TABLE: [&str; 5] = [
     "-a -u 10.0.0.100:53 -r 10.0.0.2:53 -m -w 1",
 ];
 
-#[test]
-fn an_upgrade_from_788821e_and_a_rollback_preserve_all_state() {
-    guest::in_uml(|| upgrade_and_roll_back("788821e"));
+mod last_release {
+    use super::*;
+
+    #[test]
+    fn an_upgrade_and_a_rollback_preserve_all_state() {
+        guest::in_uml(|| upgrade_and_roll_back(downloads::LAST_RELEASE));
+    }
+
+    #[test]
+    fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
+        resume_after_crash(downloads::LAST_RELEASE);
+    }
+
+    #[test]
+    fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
+        refuse_to_remove_lease(downloads::LAST_RELEASE);
+    }
+
+    #[test]
+    fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
+        share_lease(downloads::LAST_RELEASE);
+    }
 }
 
-#[test]
-fn an_upgrade_from_84e3157_and_a_rollback_preserve_all_state() {
-    guest::in_uml(|| upgrade_and_roll_back("84e3157"));
+mod older_releases {
+    use super::*;
+
+    #[test]
+    fn an_upgrade_from_788821e_and_a_rollback_preserve_all_state() {
+        guest::in_uml(|| upgrade_and_roll_back("788821e"));
+    }
+
+    #[test]
+    fn an_upgrade_from_84e3157_and_a_rollback_preserve_all_state() {
+        guest::in_uml(|| upgrade_and_roll_back("84e3157"));
+    }
+
+    #[test]
+    fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
+        resume_after_crash("84e3157");
+    }
+
+    #[test]
+    fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
+        refuse_to_remove_lease("84e3157");
+    }
+
+    #[test]
+    fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
+        share_lease("788821e");
+    }
 }
 
 /// Only the inventory names the VIP that has left the configuration, and only the state file lets the master resume.
-#[test]
-fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
+fn resume_after_crash(commit: &str) {
     const KEPT: &str = "10.0.0.100/24";
     const OBSOLETE: &str = "10.0.0.101/24";
     let instance = |vrid: u8, vip: &str| {
@@ -58,7 +100,7 @@ fn after_a_crash_another_version_resumes_and_removes_the_obsolete_vip() {
              virtual_ipaddress {{\n{vip}\n}}\n}}\n"
         )
     };
-    let (released, current) = (downloads::released("84e3157"), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
+    let (released, current) = (downloads::released(commit), Path::new(env!("CARGO_BIN_EXE_vrrpd")));
     for (crashed, next) in [(released.as_path(), current), (current, &released)] {
         let lab = Lab::new(1);
         let node = lab.host(1).start_copy_of(crashed, &(instance(51, KEPT) + &instance(52, OBSOLETE)), &[]);
@@ -109,9 +151,8 @@ fn upgrade_and_roll_back(commit: &str) {
     assert_eq!(site.etcd.lease(), None);
 }
 
-#[test]
-fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease() {
-    let (lab, released) = (Lab::new(1), downloads::released("84e3157"));
+fn refuse_to_remove_lease(commit: &str) {
+    let (lab, released) = (Lab::new(1), downloads::released(commit));
     let text = cluster::configuration(150, "release");
     let node = lab.host(1).start_copy_of(&released, &text, &[]);
     node.wait_for_log("Startup complete");
@@ -125,9 +166,8 @@ fn neither_an_upgrade_from_the_released_version_nor_a_rollback_removes_a_lease()
     }
 }
 
-#[test]
-fn the_released_version_and_this_build_share_a_lease_in_both_roles() {
-    let binaries = [downloads::released("788821e"), env!("CARGO_BIN_EXE_vrrpd").into()];
+fn share_lease(commit: &str) {
+    let binaries = [downloads::released(commit), env!("CARGO_BIN_EXE_vrrpd").into()];
     let lab = Lab::new(3);
     let etcd = Etcd::start(&lab, &etcd_server::installed(), &[]);
     let start = |index: usize, priority| {

@@ -15,57 +15,12 @@ use crate::harness::protocol::{HIGH, Protocol};
 const SPAN: Duration = Duration::from_millis(1500);
 
 #[test]
-fn a_master_that_reloads_an_unchanged_file_misses_no_advert() {
-    let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-    for _ in 0..3 {
-        reload_quietly(&pair, &pair.master);
-    }
-    let frames = pair.validated_frames();
-    assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
-    assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
-    assert!(frames.of(1).all(|advert| advert.priority == HIGH), "{frames:#?}");
-}
-
-#[test]
 fn a_backup_that_reloads_an_unchanged_file_stays_backup() {
     let pair = Pair::settled(Protocol::V3, SubjectIs::Backup);
     for _ in 0..3 {
         reload_quietly(&pair, &pair.backup);
     }
     assert_eq!(pair.validated_frames().of(2).count(), 0);
-}
-
-#[test]
-fn a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies() {
-    fails_in_keepalived("a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies", || {
-        let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-        let good = Protocol::V3.configuration(1, HIGH, &[]);
-        let broken = good.trim_end().strip_suffix('}').unwrap().replace("10.0.0.100/24", "10.0.0.101/24");
-        pair.master.write_configuration(&broken);
-        reload_quietly(&pair, &pair.master);
-        assert!(!pair.master.has_address("10.0.0.101/24"), "a part of the broken file was applied");
-
-        pair.master
-            .write_configuration(&good.replace("10.0.0.100/24", "10.0.0.100/24\n        10.0.0.102/24"));
-        pair.master.signal(Signal::SIGHUP);
-        let both = || pair.master.has_address("10.0.0.100/24") && pair.master.has_address("10.0.0.102/24");
-        pair.lab.wait(SPAN, "the address that the good file adds", both);
-        let frames = pair.validated_frames();
-        assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
-        assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
-    });
-}
-
-#[test]
-fn an_emptied_file_changes_nothing() {
-    fails_in_keepalived("an_emptied_file_changes_nothing", || {
-        let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
-        pair.master.write_configuration("");
-        reload_quietly(&pair, &pair.master);
-        let frames = pair.validated_frames();
-        assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
-        assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
-    });
 }
 
 #[test]
@@ -148,4 +103,66 @@ fn reload_quietly(pair: &Pair, node: &Node) {
     };
     pair.lab.assert_holds(SPAN, "node 1 holds the VIP and no node changes state", undisturbed);
     assert_eq!(pair.master.host().count_removals(pair.protocol.vip()), 0);
+}
+
+/// Tests that run alone, because they allow an advert to be only 150 ms late.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_master_that_reloads_an_unchanged_file_misses_no_advert() {
+        let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
+        for _ in 0..3 {
+            reload_quietly(&pair, &pair.master);
+        }
+        let frames = pair.validated_frames();
+        assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
+        assert!(frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2, "an advert is missing: {frames:#?}");
+        assert!(frames.of(1).all(|advert| advert.priority == HIGH), "{frames:#?}");
+    }
+
+    #[test]
+    fn a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies() {
+        fails_in_keepalived(
+            "a_file_with_a_missing_brace_changes_nothing_and_the_next_good_one_applies",
+            || {
+                let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
+                let good = Protocol::V3.configuration(1, HIGH, &[]);
+                let broken =
+                    good.trim_end().strip_suffix('}').unwrap().replace("10.0.0.100/24", "10.0.0.101/24");
+                pair.master.write_configuration(&broken);
+                reload_quietly(&pair, &pair.master);
+                assert!(!pair.master.has_address("10.0.0.101/24"), "a part of the broken file was applied");
+
+                pair.master.write_configuration(
+                    &good.replace("10.0.0.100/24", "10.0.0.100/24\n        10.0.0.102/24"),
+                );
+                pair.master.signal(Signal::SIGHUP);
+                let both =
+                    || pair.master.has_address("10.0.0.100/24") && pair.master.has_address("10.0.0.102/24");
+                pair.lab.wait(SPAN, "the address that the good file adds", both);
+                let frames = pair.validated_frames();
+                assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
+                assert!(
+                    frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2,
+                    "an advert is missing: {frames:#?}"
+                );
+            },
+        );
+    }
+
+    #[test]
+    fn an_emptied_file_changes_nothing() {
+        fails_in_keepalived("an_emptied_file_changes_nothing", || {
+            let pair = Pair::settled(Protocol::V3, SubjectIs::Master);
+            pair.master.write_configuration("");
+            reload_quietly(&pair, &pair.master);
+            let frames = pair.validated_frames();
+            assert_eq!(frames.of(2).count(), 0, "{frames:#?}");
+            assert!(
+                frames.longest_gap(1) < Protocol::V3.interval() * 3 / 2,
+                "an advert is missing: {frames:#?}"
+            );
+        });
+    }
 }

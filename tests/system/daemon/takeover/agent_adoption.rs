@@ -285,29 +285,41 @@ fn restart_after_supervisor_crash(worker_hangs: bool) {
     pair.lab.wait(TIMEOUT, "the new daemon runs", || pair.first.count_log("Startup complete") == 2);
 }
 
-/// Tests that need the released version.
-mod released {
+fn upgrade_and_crash_during_start(commit: &str) {
+    let pair = Pair::starting(&downloads::released(commit), 90);
+    let (new, installed) = (pair.first.directory().join("new"), pair.first.directory().join("vrrpd"));
+    assert!(std::process::Command::new("cp").arg(CURRENT).arg(&new).status().unwrap().success());
+    fs::rename(new, installed).unwrap();
+    pair.until_adopted(|| pair.upgrade());
+    pair.until_adopted(|| pair.upgrade());
+    pair.crash_worker();
+    pair.assert_waiting();
+    pair.until_adopted(|| {
+        let worker = pair.first.worker().unwrap();
+        // Stop the supervisor, so that it does not replace the worker.
+        pair.first.signal(Signal::SIGSTOP);
+        kill(worker, Signal::SIGKILL).unwrap();
+        pair.first.signal(Signal::SIGKILL);
+        pair.first.restart();
+    });
+    pair.assert_waiting();
+    pair.finish_start();
+}
+
+mod last_release {
     use super::*;
 
     #[test]
     fn a_start_survives_upgrades_and_crashes() {
-        let pair = Pair::starting(&downloads::released("788821e"), 90);
-        let (new, installed) = (pair.first.directory().join("new"), pair.first.directory().join("vrrpd"));
-        assert!(std::process::Command::new("cp").arg(CURRENT).arg(&new).status().unwrap().success());
-        fs::rename(new, installed).unwrap();
-        pair.until_adopted(|| pair.upgrade());
-        pair.until_adopted(|| pair.upgrade());
-        pair.crash_worker();
-        pair.assert_waiting();
-        pair.until_adopted(|| {
-            let worker = pair.first.worker().unwrap();
-            // Stop the supervisor, so that it does not replace the worker.
-            pair.first.signal(Signal::SIGSTOP);
-            kill(worker, Signal::SIGKILL).unwrap();
-            pair.first.signal(Signal::SIGKILL);
-            pair.first.restart();
-        });
-        pair.assert_waiting();
-        pair.finish_start();
+        upgrade_and_crash_during_start(downloads::LAST_RELEASE);
+    }
+}
+
+mod older_releases {
+    use super::*;
+
+    #[test]
+    fn a_start_survives_upgrades_and_crashes() {
+        upgrade_and_crash_during_start("788821e");
     }
 }

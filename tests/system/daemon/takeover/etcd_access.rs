@@ -1,5 +1,4 @@
-//! Logins, quotas and host names against a real etcd. Tests with `newest_etcd` in their name use the etcd of
-//! Debian unstable.
+//! Logins, quotas and host names against a real etcd.
 
 use std::fs;
 use std::net::UdpSocket;
@@ -14,7 +13,7 @@ use tempfile::TempDir;
 
 use crate::harness::cli::run_command;
 use crate::harness::cluster::ADDRESS;
-use crate::harness::etcd_server::{Etcd, URL, installed, newest};
+use crate::harness::etcd_server::{Etcd, URL, from_debian, installed};
 use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 
@@ -92,21 +91,49 @@ fn expiring_jwt_tokens_never_cost_the_lease() {
     keeps_lease_through_authentication_changes(&installed(), true);
 }
 
-#[test]
-fn expiring_jwt_tokens_of_the_newest_etcd_never_cost_the_lease() {
-    keeps_lease_through_authentication_changes(&newest(), true);
+/// Tests with etcd 3.5.16.
+mod debian_13 {
+    use super::*;
+
+    #[test]
+    fn expiring_jwt_tokens_never_cost_the_lease() {
+        keeps_lease_through_authentication_changes(&from_debian("trixie"), true);
+    }
+
+    #[test]
+    fn simple_tokens_never_cost_the_lease() {
+        keeps_lease_through_authentication_changes(&from_debian("trixie"), false);
+    }
+
+    #[test]
+    fn a_rejected_login_a_read_only_role_and_a_full_etcd_are_reported_until_they_are_fixed() {
+        reports_access_problems(&from_debian("trixie"));
+    }
 }
 
-#[test]
-fn simple_tokens_of_the_newest_etcd_never_cost_the_lease() {
-    keeps_lease_through_authentication_changes(&newest(), false);
+/// Tests with the newest etcd. CI leaves them out, because that version changes without a commit.
+mod debian_unstable {
+    use super::*;
+
+    #[test]
+    fn expiring_jwt_tokens_never_cost_the_lease() {
+        keeps_lease_through_authentication_changes(&from_debian("sid"), true);
+    }
+
+    #[test]
+    fn simple_tokens_never_cost_the_lease() {
+        keeps_lease_through_authentication_changes(&from_debian("sid"), false);
+    }
+
+    #[test]
+    fn a_rejected_login_a_read_only_role_and_a_full_etcd_are_reported_until_they_are_fixed() {
+        reports_access_problems(&from_debian("sid"));
+    }
 }
 
-#[test]
-fn a_rejected_login_a_read_only_role_and_a_full_newest_etcd_are_reported_until_they_are_fixed() {
-    let binary = newest();
+fn reports_access_problems(binary: &Path) {
     let (lab, files) = (Lab::new(3), TempDir::new().unwrap());
-    let etcd = Etcd::start(&lab, &binary, &[]);
+    let etcd = Etcd::start(&lab, binary, &[]);
     etcd.enable_auth("right");
     etcd.permit("READ");
     let lease = write_password(&files, "wrong");

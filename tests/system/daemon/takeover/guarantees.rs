@@ -6,6 +6,7 @@
 
 use std::fmt::Write as _;
 use std::io::Write as _;
+use std::ops::Range;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 use std::thread;
@@ -55,8 +56,18 @@ const LIMIT: Duration = Duration::from_secs(30);
 /// The longest election in etcd that the documented limits include. A split vote takes another round.
 const ELECTION_ROUND: Duration = Duration::from_secs(2);
 
+/// CI measures only these rows, which take one round.
 #[test]
-fn no_failure_costs_more_than_the_documented_guarantee() {
+fn the_loss_of_the_master_costs_no_more_than_the_documented_guarantee() {
+    assert_guarantees(0..CONCURRENCY);
+}
+
+#[test]
+fn no_other_failure_costs_more_than_the_documented_guarantee() {
+    assert_guarantees(CONCURRENCY..FAULTS.len());
+}
+
+fn assert_guarantees(rows: Range<usize>) {
     let documented_limits = documented_limits();
     let all: Vec<&str> = FAULTS.iter().map(|(name, _)| *name).collect();
     assert_eq!(
@@ -65,7 +76,11 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
         "the rows of the page"
     );
     let only = std::env::var("FAULT").unwrap_or_default();
-    let rows = FAULTS.iter().zip(&documented_limits).filter(|((name, _), _)| name.contains(&only));
+    assert!(all.iter().any(|name| name.contains(&only)), "no row has this in its name");
+    let rows = FAULTS[rows.clone()]
+        .iter()
+        .zip(&documented_limits[rows])
+        .filter(|((name, _), _)| name.contains(&only));
     let (waiting, done) = (Mutex::new(rows.enumerate()), Mutex::new(Vec::new()));
     thread::scope(|scope| {
         for _ in 0..CONCURRENCY {
@@ -80,7 +95,6 @@ fn no_failure_costs_more_than_the_documented_guarantee() {
         }
     });
     let mut done = done.into_inner().unwrap();
-    assert!(!done.is_empty(), "no row has this in its name");
     done.sort_by_key(|(nth, ..)| *nth);
     let (mut table, mut broken) =
         (format!("\n{:<62}{:>18}{:>18}\n", "Seconds: measured; limit", "Split brain", "Outage"), 0);

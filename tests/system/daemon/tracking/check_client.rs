@@ -144,8 +144,7 @@ fn a_failing_client_for_probes_is_replaced_and_reported_and_exits_with_the_check
     lab.wait(LIMIT, "no client is left", || has_exited(client) && client_of(&node).is_none());
 }
 
-/// Tests that run alone, because they need a guest.
-mod exclusive {
+mod in_guest {
     use super::*;
 
     /// A TLS server on port 443 of node 1. It requires a client certificate, whose key only root can read.

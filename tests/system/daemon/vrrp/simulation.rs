@@ -95,39 +95,6 @@ struct Prediction {
     waits: BTreeMap<u8, Duration>,
 }
 
-/// A real failover of the two-node master-backup configuration in `examples/` matches its simulation.
-#[test]
-fn the_pair_with_a_password_fails_over_as_simulated() {
-    assert_fails_over_as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);
-}
-
-#[test]
-fn the_pair_without_multicast_fails_over_as_simulated() {
-    assert_fails_over_as_simulated(["unicast-cloud.conf"; 2], &[]);
-}
-
-#[test]
-fn the_crossing_instances_fail_over_as_simulated() {
-    assert_fails_over_as_simulated(["two-instances-crossing.conf"; 2], &[]);
-}
-
-#[test]
-fn the_ipv6_pair_fails_over_as_simulated() {
-    assert_fails_over_as_simulated(["ipv6.conf"; 2], &[]);
-}
-
-#[test]
-fn the_pair_with_scripts_fails_over_as_simulated() {
-    assert_fails_over_as_simulated(["notify-scripts.conf"; 2], &[]);
-}
-
-#[test]
-fn the_directors_fail_over_as_simulated() {
-    // The VIPs behave the same whether or not this kernel has IPVS.
-    assert_fails_over_as_simulated(["directors-nat.conf"; 2], &["--vrrp"]);
-    assert_fails_over_as_simulated(["directors-dr.conf"; 2], &["--vrrp"]);
-}
-
 /// Starts node 1, then node 2, and kills node 1 once node 2 is BACKUP. Compares the outcome with the
 /// simulation.
 fn assert_fails_over_as_simulated(names: [&str; 2], options: &[&str]) {
@@ -247,4 +214,42 @@ fn state_sequences(node: &Node) -> BTreeMap<String, Vec<String>> {
         sequences.entry(name.to_owned()).or_default().push(state.to_owned());
     }
     sequences
+}
+
+/// Tests that run alone, because they allow a takeover to be only [`MAX_LATENESS`] late.
+mod exclusive {
+    use super::*;
+
+    /// A real failover of the two-node master-backup configuration in `examples/` matches its simulation.
+    #[test]
+    fn the_pair_with_a_password_fails_over_as_simulated() {
+        assert_fails_over_as_simulated(["master-backup-1.conf", "master-backup-2.conf"], &[]);
+    }
+
+    #[test]
+    fn the_pair_without_multicast_fails_over_as_simulated() {
+        assert_fails_over_as_simulated(["unicast-cloud.conf"; 2], &[]);
+    }
+
+    #[test]
+    fn the_crossing_instances_fail_over_as_simulated() {
+        assert_fails_over_as_simulated(["two-instances-crossing.conf"; 2], &[]);
+    }
+
+    #[test]
+    fn the_ipv6_pair_fails_over_as_simulated() {
+        assert_fails_over_as_simulated(["ipv6.conf"; 2], &[]);
+    }
+
+    #[test]
+    fn the_pair_with_scripts_fails_over_as_simulated() {
+        assert_fails_over_as_simulated(["notify-scripts.conf"; 2], &[]);
+    }
+
+    #[test]
+    fn the_directors_fail_over_as_simulated() {
+        // The VIPs behave the same whether or not this kernel has IPVS.
+        assert_fails_over_as_simulated(["directors-nat.conf"; 2], &["--vrrp"]);
+        assert_fails_over_as_simulated(["directors-dr.conf"; 2], &["--vrrp"]);
+    }
 }

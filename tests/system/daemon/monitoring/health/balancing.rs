@@ -1,6 +1,6 @@
 //! Faults of virtual servers. The test needs IPVS and runs itself under user-mode Linux, whose one CPU is slow.
 
-mod exclusive {
+mod in_guest {
     use std::fs;
 
     use tempfile::TempDir;

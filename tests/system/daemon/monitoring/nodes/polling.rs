@@ -215,8 +215,7 @@ fn a_node_with_several_addresses_is_one_node() {
     site.lab.wait(LIMIT, "the other address is enough", || run_command(&nodes[0], &["nodes"]).0 == Some(0));
 }
 
-/// Tests that need the released version.
-mod released {
+mod older_releases {
     use super::*;
     use crate::harness::downloads;
 

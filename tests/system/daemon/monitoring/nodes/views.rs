@@ -180,8 +180,7 @@ fn text_from_a_peer_is_bounded_and_escaped_in_every_view() {
     assert!(!metrics.contains("img"), "{metrics}");
 }
 
-/// Tests that need the released version.
-mod released {
+mod older_releases {
     use super::*;
     use crate::harness::downloads;
 

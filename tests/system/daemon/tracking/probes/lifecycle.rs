@@ -208,8 +208,7 @@ fn crashes_a_reload_and_an_upgrade_keep_the_states_of_checks() {
     wait_for_state(&lab, &node, 0, "failing");
 }
 
-/// Tests that need the released version.
-mod released {
+mod older_releases {
     use super::*;
     use crate::harness::downloads;
 
@@ -279,49 +278,9 @@ fn dead_servers_cannot_take_all_file_descriptors_from_a_check_that_passes() {
     assert_eq!(node.count_log("VRRP_Script(port) failed"), failures);
 }
 
-/// Tests that run alone, because they measure the time between adverts or need a guest.
+/// Tests that run alone, because they measure the time between adverts.
 mod exclusive {
     use super::*;
-
-    #[test]
-    fn probes_continue_while_reloads_add_and_remove_virtual_servers() {
-        if !guest::is_inside() {
-            return guest::rerun_in_uml();
-        }
-        let lab = Lab::new(1);
-        let server = Server::start(&lab);
-        // The guest's one CPU is slow.
-        let plain = configuration(&check("port", OPEN, "").replace("timeout 2", "timeout 20"), "port");
-        let node = lab.host(1).start(Program::Subject, &plain);
-        wait_for_master(&lab, &node);
-        let is_balancing = || lab.host(1).output("ipvsadm -Ln").contains("10.0.0.200:80");
-        for servers in [VIRTUAL_SERVER, "", VIRTUAL_SERVER] {
-            reload(&node, &format!("{plain}{servers}"));
-            lab.wait(LIMIT, "IPVS matches the configuration", || is_balancing() != servers.is_empty());
-            server.wait_for_probes(&lab, 3);
-        }
-        node.assert_logged("Starting Healthcheck", 2);
-
-        // The first script takes another process, which must neither touch the table nor revive a dead real server.
-        let dead = "real_server 127.0.0.1 81 {\nTCP_CHECK {\nretry 0\nwarmup 0\n}\n}\nreal_server";
-        let servers = VIRTUAL_SERVER.replace("real_server", dead);
-        reload(&node, &format!("{plain}{servers}"));
-        let table = || lab.host(1).output("ipvsadm -Ln");
-        node.wait_for_log("Removing service [127.0.0.1]");
-        lab.wait(LIMIT, "the dead real server is removed", || !table().contains("127.0.0.1:81"));
-        let (before, recorder) = (table(), Recorder::new());
-        let changes = || node.count_log("Adding service") + node.count_log("Removing service");
-        let changes_before = changes();
-        let script = recorder.insert_into("weight 1\nMISC_CHECK {\nmisc_path \"RECORD own\"\nwarmup 0\n}\n");
-        reload(&node, &format!("{plain}{}", servers.replace("weight 1\n", &script)));
-        recorder.assert_unrestricted(&lab, &node, "own");
-        node.assert_logged("Starting Healthcheck", 3);
-        assert_eq!((table(), changes()), (before, changes_before));
-        assert_undisturbed(&node);
-        drop(server);
-        wait_for_state(&lab, &node, 0, "failing");
-        assert!(node.stop(LIMIT).success() && !is_balancing());
-    }
 
     #[test]
     fn a_thousand_probes_a_second_delay_no_advert() {
@@ -363,5 +322,49 @@ mod exclusive {
             "stalls of the machine delayed {excused} of {} adverts",
             times.len()
         );
+    }
+}
+
+mod in_guest {
+    use super::*;
+
+    #[test]
+    fn probes_continue_while_reloads_add_and_remove_virtual_servers() {
+        if !guest::is_inside() {
+            return guest::rerun_in_uml();
+        }
+        let lab = Lab::new(1);
+        let server = Server::start(&lab);
+        // The guest's one CPU is slow.
+        let plain = configuration(&check("port", OPEN, "").replace("timeout 2", "timeout 20"), "port");
+        let node = lab.host(1).start(Program::Subject, &plain);
+        wait_for_master(&lab, &node);
+        let is_balancing = || lab.host(1).output("ipvsadm -Ln").contains("10.0.0.200:80");
+        for servers in [VIRTUAL_SERVER, "", VIRTUAL_SERVER] {
+            reload(&node, &format!("{plain}{servers}"));
+            lab.wait(LIMIT, "IPVS matches the configuration", || is_balancing() != servers.is_empty());
+            server.wait_for_probes(&lab, 3);
+        }
+        node.assert_logged("Starting Healthcheck", 2);
+
+        // The first script takes another process, which must neither touch the table nor revive a dead real server.
+        let dead = "real_server 127.0.0.1 81 {\nTCP_CHECK {\nretry 0\nwarmup 0\n}\n}\nreal_server";
+        let servers = VIRTUAL_SERVER.replace("real_server", dead);
+        reload(&node, &format!("{plain}{servers}"));
+        let table = || lab.host(1).output("ipvsadm -Ln");
+        node.wait_for_log("Removing service [127.0.0.1]");
+        lab.wait(LIMIT, "the dead real server is removed", || !table().contains("127.0.0.1:81"));
+        let (before, recorder) = (table(), Recorder::new());
+        let changes = || node.count_log("Adding service") + node.count_log("Removing service");
+        let changes_before = changes();
+        let script = recorder.insert_into("weight 1\nMISC_CHECK {\nmisc_path \"RECORD own\"\nwarmup 0\n}\n");
+        reload(&node, &format!("{plain}{}", servers.replace("weight 1\n", &script)));
+        recorder.assert_unrestricted(&lab, &node, "own");
+        node.assert_logged("Starting Healthcheck", 3);
+        assert_eq!((table(), changes()), (before, changes_before));
+        assert_undisturbed(&node);
+        drop(server);
+        wait_for_state(&lab, &node, 0, "failing");
+        assert!(node.stop(LIMIT).success() && !is_balancing());
     }
 }

@@ -1,9 +1,16 @@
 #!/bin/bash
-# Downloads the etcd of Debian unstable, once, which `tests/run.sh all` runs besides the installed one. It comes from
-# the Debian mirror that apt is configured with. apt runs with a private state, so nothing is installed on the host.
+# Downloads the etcd of another Debian suite, once, which the tests run besides the installed one.
+#
+#   tests/setup/etcd.sh trixie|sid
+#
+# It comes from the Debian mirror that apt is configured with. apt runs with a private state, so nothing is installed on
+# the host.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 . tests/setup/common.sh
+
+[ $# -eq 1 ] || fail "usage: tests/setup/etcd.sh trixie|sid"
+suite=$1
 
 fetch() {
     local mirror options
@@ -14,7 +21,7 @@ fetch() {
     trap 'rm -rf "$apt"' EXIT
     mkdir -p "$apt/lists/partial" "$apt/cache/archives/partial" "$apt/empty"
     : > "$apt/status"
-    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror sid main" > "$apt/sources.list"
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $suite main" > "$apt/sources.list"
     # The host's hooks would update its own caches, such as that of AppStream.
     printf '#clear APT::Update::%s;\n' Pre-Invoke Post-Invoke Post-Invoke-Success > "$apt/apt.conf"
     options=(-qq -c "$apt/apt.conf" -o Dir::State::Lists="$apt/lists" -o Dir::State::status="$apt/status"
@@ -28,4 +35,4 @@ fetch() {
     mv "$apt/root/usr/bin/etcd" .
 }
 
-provide newest-etcd fetch
+provide "etcd-$suite" fetch
