@@ -9,16 +9,22 @@ on:
   schedule:
     - cron: "17 4 * * 1"
   workflow_call:
+    inputs:
+      tier:
+        description: The argument of tests/run.sh
+        type: string
+        required: true
 
 permissions:
   contents: read
 
 concurrency:
-  group: ci-${{ github.ref }}
+  group: ci-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 env:
   CARGO_INCREMENTAL: "0"
+  PROPTEST_RNG_SEED: "1"
 
 jobs:
   check:
@@ -98,9 +104,11 @@ jobs:
       - run: useradd --create-home tester && chown -R tester . && runuser -u tester -- "$(command -v just)" test
 
   test:
-    name: all tests
+    name: tests as root
     runs-on: ubuntu-24.04
     timeout-minutes: 120
+    env:
+      TIER: ${{ inputs.tier || (github.event_name == 'schedule' && 'all') || 'ci' }}
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -115,4 +123,13 @@ jobs:
         run: >-
           docker run --rm --privileged --init --tmpfs /dev/shm:exec --env CARGO_INCREMENTAL
           --volume "$PWD:/vrrpd" --workdir /vrrpd rust:1.95-bookworm
-          bash -c 'git config --global safe.directory /vrrpd && tests/setup/released.sh --available && tests/run.sh all'
+          bash -c "git config --global safe.directory /vrrpd && tests/setup/released.sh --available all &&
+          tests/run.sh $TIER"
+      - name: Keep the summary and the time of each test
+        if: ${{ !cancelled() }}
+        uses: actions/upload-artifact@043fb46d1a93c77aae656e7c1c64a875d1fc6a0a # v7.0.1
+        with:
+          name: test-reports
+          path: |
+            target/tests-summary.txt
+            target/nextest/*/junit.xml

@@ -11,6 +11,8 @@ permissions:
 jobs:
   ci:
     uses: ./.github/workflows/ci.yml
+    with:
+      tier: all
 
   build:
     runs-on: ubuntu-24.04
