@@ -51,12 +51,13 @@ const KNOWN: &[(&str, &str)] = &[
 fn configurations_do_what_they_do_in_keepalived() {
     let cases = cases::all();
     let probe = StallProbe::start(HARMFUL_STALL);
-    // A case runs again only if nothing but its timing differed, and the machine stalled. The second run has less
-    // concurrency, and its result is final.
+    // A case runs again only if its announcements were delayed, by no more than two stalls of the machine. The second
+    // run has less concurrency, and its result is final.
     let (mut wrong, mut disturbed) = (Vec::new(), Vec::new());
     for mismatch in mismatches(&cases, PAIRS) {
-        if mismatch.is_only_timing
+        if let Some(delay) = mismatch.delay
             && let Some(stall) = probe.longest(mismatch.period)
+            && delay <= stall * 2
         {
             report_discarded(stall, &mismatch.report);
             disturbed.push(mismatch.case);
@@ -75,15 +76,16 @@ struct Mismatch {
     report: String,
     /// When the test case ran, in Unix time.
     period: Range<Duration>,
-    is_only_timing: bool,
+    /// The longest delay between the daemons' corresponding announcements, if nothing else differs.
+    delay: Option<Duration>,
 }
 
-/// What one daemon did in a test case, as comparable lines.
+/// What one daemon did in a test case.
 struct Observation {
     /// The kernel state, the dumps, and the packets with their counts.
     content: BTreeSet<String>,
-    /// When the packets were sent.
-    timing: BTreeSet<String>,
+    bursts: BTreeSet<String>,
+    announcement_times: Vec<Duration>,
 }
 
 /// Runs each test case in vrrpd and keepalived, `pairs` cases at a time, and returns those whose results differ.
@@ -112,13 +114,18 @@ fn compare(case: &Case) -> Option<Mismatch> {
     });
 
     let mut lines = differences(&ours.content, &theirs.content);
-    let is_only_timing = lines.is_empty();
-    lines.extend(differences(&ours.timing, &theirs.timing));
+    let delay = if lines.is_empty() { longest_delay(&ours, &theirs) } else { None };
+    lines.extend(differences(&ours.bursts, &theirs.bursts));
     if lines.is_empty() {
         return None;
     }
     let report = format!("{case}:\n{}", lines.join("\n"));
-    Some(Mismatch { case: case.clone(), report, period: started..unix_time(), is_only_timing })
+    Some(Mismatch { case: case.clone(), report, period: started..unix_time(), delay })
+}
+
+fn longest_delay(ours: &Observation, theirs: &Observation) -> Option<Duration> {
+    let pairs = ours.announcement_times.iter().zip(&theirs.announcement_times);
+    pairs.map(|(our_time, their_time)| our_time.abs_diff(*their_time)).max()
 }
 
 fn differences(ours: &BTreeSet<String>, theirs: &BTreeSet<String>) -> Vec<String> {
@@ -162,7 +169,11 @@ fn observe(program: Program, case: &Case) -> Observation {
     node.stop(LIMIT);
     seen.extend(state(&host).into_iter().map(|line| format!("left: {line}")));
     seen.extend(traffic::content(&tap, end));
-    Observation { content: seen, timing: BTreeSet::from_iter(traffic::timing(&tap, end)) }
+    Observation {
+        content: seen,
+        bursts: traffic::bursts(&tap, end),
+        announcement_times: traffic::announcement_times(&tap, end),
+    }
 }
 
 fn json_dump(node: &Node) -> Vec<Value> {

@@ -1,6 +1,6 @@
 //! Summarizes a daemon's packets as comparable lines: what it sent, and separately when it sent them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use crate::harness::forged::VRRP;
@@ -21,12 +21,13 @@ pub(super) fn first_advert(tap: &Tap) -> Option<Duration> {
     tap.filter(is_advert).first().map(|advert| advert.at)
 }
 
-/// Returns a line for each advert, and for each distinct announcement with its count. Announcements between the time
-/// `end` and the last advert are ignored, because their number depends on when the daemon was stopped.
+/// Returns a line for each advert, for their interval, and for each distinct announcement with its count. Announcements
+/// between the time `end` and the last advert are ignored, because their number depends on when the daemon was stopped.
 pub(super) fn content(tap: &Tap, end: Duration) -> Vec<String> {
     let adverts = tap.filter(is_advert);
     let mut lines: Vec<String> =
         adverts.iter().map(|advert| format!("advert: {}", hex(&without_counters(&advert.bytes)))).collect();
+    lines.extend(pace(&adverts));
 
     let stopped = adverts.last().map_or(end, |advert| advert.at);
     let mut counts = BTreeMap::new();
@@ -41,12 +42,16 @@ pub(super) fn content(tap: &Tap, end: Duration) -> Vec<String> {
     lines
 }
 
-/// Returns a line for the advert interval, and for each burst of announcements until the time `end`.
-pub(super) fn timing(tap: &Tap, end: Duration) -> Vec<String> {
-    let adverts = tap.filter(is_advert);
-    let started_at = adverts.first().map_or(Duration::ZERO, |advert| advert.at);
-    let mut lines = Vec::from_iter(pace(&adverts));
+/// Returns the time from the first advert to each announcement until the time `end`.
+pub(super) fn announcement_times(tap: &Tap, end: Duration) -> Vec<Duration> {
+    let started_at = first_advert(tap).unwrap_or_default();
+    let announcements = tap.filter(|frame| frame.at <= end && is_announcement(frame));
+    announcements.iter().map(|frame| frame.at.saturating_sub(started_at)).collect()
+}
 
+/// Returns a line for each burst of announcements until the time `end`.
+pub(super) fn bursts(tap: &Tap, end: Duration) -> BTreeSet<String> {
+    let started_at = first_advert(tap).unwrap_or_default();
     let mut bursts: Vec<Burst> = Vec::new();
     for Frame { at, bytes } in tap.filter(|frame| frame.at <= end && is_announcement(frame)) {
         if bursts.last().is_none_or(|burst| at - burst.last > BURST) {
@@ -55,8 +60,7 @@ pub(super) fn timing(tap: &Tap, end: Duration) -> Vec<String> {
         }
         bursts.last_mut().unwrap().add(at, hex(&bytes));
     }
-    lines.extend(bursts.iter().map(|burst| format!("announced after {} s: {:?}", burst.after, burst.frames)));
-    lines
+    bursts.iter().map(|burst| format!("announced after {} s: {:?}", burst.after, burst.frames)).collect()
 }
 
 /// Formats the median interval between the repetitions of the first captured advert; `None` if there are too few.

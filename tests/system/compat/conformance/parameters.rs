@@ -16,13 +16,18 @@ pub(super) fn advertisement_interval(protocol: Protocol) {
         let due = Duration::from_secs(seconds.into());
         // A late advert shortens the gap to the next one.
         let tolerance = SLACK / 4;
+        let mut previous_delay = Duration::ZERO;
         for two in bench.adverts().windows(2) {
             let (first, next) = (two[0].at, two[1].at);
-            if next - first + tolerance < due {
-                let message = format!("two adverts are only {:?} apart instead of {due:?}", next - first);
-                fail_as_late(message, next - due..first);
+            let gap = next - first;
+            if gap + tolerance < due && gap + tolerance + previous_delay >= due {
+                fail_as_late(
+                    format!("an advert came {previous_delay:?} late"),
+                    first - previous_delay..first,
+                );
             }
             assert_on_time(first - tolerance..next, due, "the next advert");
+            previous_delay = gap.saturating_sub(due);
         }
     }
 }

@@ -22,6 +22,7 @@ use crate::harness::lab::Lab;
 use crate::harness::node::{Node, Program};
 use crate::harness::protocol::{HIGH, Protocol};
 use crate::harness::stall::{StallProbe, unix_time};
+use crate::harness::summary;
 
 const LIMIT: Duration = Duration::from_secs(30);
 /// Longer than a result stays valid with the settings of [`check`].
@@ -314,6 +315,7 @@ mod exclusive {
                     late <= MAX_LATENESS + stall,
                     "an advert was {late:?} late, with a stall of {stall:?}"
                 );
+                summary::list_test_under("Excused an advert that was late while the machine stalled");
                 excused += 1;
             }
         }
