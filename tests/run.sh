@@ -47,6 +47,7 @@ trap clean_up EXIT
 
 require_rust "$@"
 require_namespaces
+save_summary_in "$target/tests-summary.txt"
 stage "install packages" tests/setup/default.sh
 require_namespaces veth bridge macvlan
 unshare --net nft add table ip test || fail "nftables does not work; run: apt-get install nftables && modprobe nf_tables"
@@ -61,6 +62,7 @@ if [ "${1:-}" = release ]; then
 fi
 nextest=$(tests/setup/nextest.sh)
 notes=("The peer was keepalived $peer_version.")
+[ -z "${SEED:-}" ] || notes+=("SEED is set, so the simulations ran only seed $SEED.")
 options=(--locked "${features[@]}")
 # The system tests that can run with this keepalived and this clone, as a filterset of cargo-nextest.
 runnable='all()'
@@ -100,7 +102,8 @@ note_listed_tests() {
     local heading tests
     while read -r heading; do
         mapfile -t tests < <(awk -F '\t' -v heading="$heading" '$1 == heading { print "  " $2 }' "$VRRPD_TEST_NOTES" | sort -u)
-        notes+=("" "$heading (${#tests[@]}):" "${tests[@]}")
+        details+=("$heading (${#tests[@]}):" "${tests[@]}" "")
+        notes+=("$heading: ${#tests[@]}, named above.")
     done < <(cut -f 1 "$VRRPD_TEST_NOTES" | sort -u)
 }
 
@@ -113,9 +116,23 @@ unprivileged_tests() {
     stage "documentation tests" cargo test "${options[@]}" --doc --quiet
 }
 
+# sample PROFILE FILTERSET: runs a part of a profile, and names the rest in the summary.
+sample() {
+    list_tests "$1" "default() - $2" | list_under "Left out of the profile $1, which only \`tests/run.sh all\` runs in full"
+    system_tests "$1" -E "$2"
+}
+
 ci_includes_default_tier() { ! comm -23 <(list_tests features 'default()') <(list_tests ci 'default()') | grep .; }
 
 demonstration() { cargo run "${options[@]}" --profile test --example failover; }
+
+# packaging/install-tools.sh is left to the user, because its upgrades may restart services of the host.
+has_cross_tools() {
+    local platform
+    for platform in aarch64-unknown-linux-gnu {x86_64,aarch64}-unknown-linux-musl armv7-unknown-linux-musleabihf; do
+        CHECK_TOOLS=1 packaging/binary.sh "$platform" || return
+    done
+}
 
 default_tier() {
     local left_out=$target/tests-left-out.txt
@@ -134,14 +151,14 @@ ci_tier() {
     stage "this tier includes the default one" ci_includes_default_tier
     leave_out_impossible ci
     list_tests ci 'not default()' | list_under "Left out, because only \`tests/run.sh all\` runs them"
-    notes+=("Only \`tests/run.sh all\` has the long simulations, the random faults, keepalived's control run, the"
-        "vendored OpenSSL, and every protocol variant between two vrrpd and in a container.")
+    printf '%s\n' "conformance of keepalived, as a control" "random faults" "long simulations" \
+        "TLS with the vendored OpenSSL" | list_under "Stages that only \`tests/run.sh all\` has"
 
     unprivileged_tests
     stage "system tests" system_tests ci --test allocations -E "$runnable"
-    PEER=vrrpd stage "failovers between two vrrpd" system_tests two-vrrpd -E 'test(/::v3_(ipv6::|unicast::|subject)/)'
+    PEER=vrrpd stage "failovers between two vrrpd" sample two-vrrpd 'test(/::v3_(ipv6::|unicast::|subject)/)'
     IN_CONTAINER=1 stage "failovers and VMACs with a container's restrictions" \
-        system_tests container -E 'test(/::v3_ipv6::subject_is_backup::|::network::/)'
+        sample container 'test(/::v3_ipv6::subject_is_backup::|::network::/)'
     stage "failover demonstration" demonstration
 }
 
@@ -165,10 +182,12 @@ all_tier() {
 
 release_tier() {
     local vrrpd=$target/release/vrrpd
-    required_stage "install the packaging tools" packaging/install-tools.sh
+    stage "tools for the other platforms" has_cross_tools
     all_tier
 
-    required_stage "release build" cargo build "${options[@]}" --release --bin vrrpd
+    # If the build fails, the suites must not test an earlier binary.
+    rm -f "$vrrpd"
+    stage "release build" cargo build "${options[@]}" --release --bin vrrpd
     stage "systemd" tests/guest/systemd.py "$vrrpd"
     stage "database" tests/database/run.sh "$vrrpd"
     stage "hosts" tests/hosts/run.sh "$vrrpd"
@@ -184,5 +203,4 @@ case ${1:-} in
     only) stage "${*:2}" system_tests default "${@:2}" ;;
 esac
 note_listed_tests
-mkdir -p "$target"
-summarize | tee "$target/tests-summary.txt"
+summarize

@@ -5,6 +5,7 @@ set -uo pipefail
 cd "$(dirname "$0")" || exit
 
 status=0
+./install-packages.sh build-essential git libssl-dev pkg-config || status=1
 # This comes first, so that all releases share the build of their dependencies.
 if ./released.sh --available all; then ./released.sh all || status=1; fi
 ./ci.sh || status=1

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Runs commands as named stages, and records the result and the time of each.
 
-results=() notes=() failed_stages=0
+results=() details=() notes=() failed_stages=0 summary_file=/dev/null
 # A test runner handles the signal itself, after which bash would start the next stage.
 trap 'exit 130' INT
 
@@ -42,9 +42,16 @@ wait_for_background() {
     return "$status"
 }
 
-# Prints the result of each stage and the lines in `notes`, and fails if a stage has failed.
+# save_summary_in FILE: also empties the file, so that an interrupted run does not leave the previous result there.
+save_summary_in() {
+    summary_file=$1
+    mkdir -p "${summary_file%/*}"
+    : > "$summary_file"
+}
+
+# Prints the lines in `details`, the result of each stage and the lines in `notes`. Fails if a stage has failed.
 summarize() {
-    printf '\n== Summary of %s: %s of %s stages failed, in %s s\n' "$0" "$failed_stages" ${#results[@]} $SECONDS
-    printf '%s\n' "${results[@]}" "${notes[@]}"
+    local heading="== Summary of $0: $failed_stages of ${#results[@]} stages failed, in $SECONDS s"
+    printf '%s\n' "" "$heading" "${details[@]}" "${results[@]}" "${notes[@]}" | tee "$summary_file"
     [ "$failed_stages" -eq 0 ]
 }

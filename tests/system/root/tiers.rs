@@ -11,7 +11,7 @@ use crate::harness::script::executable;
 const REPLACED: [&str; 13] = [
     "cargo",
     "nextest",
-    "packaging/install-tools.sh",
+    "packaging/binary.sh",
     "tests/database/run.sh",
     "tests/guest/systemd.py",
     "tests/hosts/run.sh",
@@ -111,4 +111,16 @@ fn the_summary_names_the_tests_that_were_left_out_or_lacked_their_peer() {
 
     assert!(output.contains("KEEPALIVED is not version 2.4.3 (1):\n  a::dump\n"), "{output}");
     assert!(output.contains("No peer (1):\n  a::hmac\n"), "{output}");
+}
+
+#[test]
+fn a_failed_build_replaces_the_saved_summary() {
+    let scripts = Scripts::with_keepalived("2.2.7");
+    let saved = || fs::read_to_string(scripts.0.path().join("target/tests-summary.txt")).unwrap();
+    scripts.run("tests/run.sh ci", 0);
+    assert_eq!(result_of("build", &saved()), Some("passed"));
+
+    scripts.replace("cargo", "false");
+    scripts.run("tests/run.sh ci", 1);
+    assert_eq!(result_of("build", &saved()), Some("FAILED"));
 }
