@@ -10,7 +10,7 @@
 //! - Do not retry. A measurement may be repeated only if an event was late, and a `stall::StallProbe` shows
 //!   that the machine stalled at that time.
 //! - Put a test into a module named `exclusive` if it occupies a CPU, changes thousands of addresses or
-//!   measures time to 200 ms or less. cargo-nextest runs those one at a time. All namespaces share the
+//!   measures time to less than 200 ms. cargo-nextest runs those one at a time. All namespaces share the
 //!   kernel's RTNL lock, so a test that holds it delays the address changes of every other test.
 
 #![allow(

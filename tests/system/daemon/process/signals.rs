@@ -186,32 +186,7 @@ fn a_worker_that_dies_while_a_reload_waits_is_replaced_at_once() {
     });
 }
 
-#[test]
-fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
-    fails_in_keepalived("a_stop_does_not_wait_for_a_file_that_is_being_written", || {
-        let lab = Lab::new(1);
-        let text = Protocol::V2.configuration(1, 255, &[]);
-        let node = lab.host(1).start(Program::Subject, &text);
-        lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
-        node.write_configuration(&text);
-        let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
-        node.signal(Signal::SIGHUP);
-        lab.wait(LIMIT, "the daemon reloads", || {
-            file.set_modified(SystemTime::now()).unwrap();
-            node.count_log("Reloading") == 1
-        });
-        let reported = Instant::now();
-        node.signal(Signal::SIGTERM);
-        lab.wait(LIMIT, "the daemon exits", || {
-            file.set_modified(SystemTime::now()).unwrap();
-            node.exit_status().is_some()
-        });
-        assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
-        assert!(!node.has_address(VIP));
-    });
-}
-
-/// Tests that run alone, because their signal storm occupies all CPUs.
+/// Tests that run alone, because they measure a stop, or their signal storm occupies all CPUs.
 mod exclusive {
     use super::*;
 
@@ -248,6 +223,31 @@ mod exclusive {
             });
             node.assert_logged("ended unexpectedly", 4);
             assert!(node.stop(LIMIT).success());
+            assert!(!node.has_address(VIP));
+        });
+    }
+
+    #[test]
+    fn a_stop_does_not_wait_for_a_file_that_is_being_written() {
+        fails_in_keepalived("a_stop_does_not_wait_for_a_file_that_is_being_written", || {
+            let lab = Lab::new(1);
+            let text = Protocol::V2.configuration(1, 255, &[]);
+            let node = lab.host(1).start(Program::Subject, &text);
+            lab.wait(LIMIT, "the node holds the VIP", || node.has_address(VIP));
+            node.write_configuration(&text);
+            let file = fs::File::options().write(true).open(node.directory().join("daemon.conf")).unwrap();
+            node.signal(Signal::SIGHUP);
+            lab.wait(LIMIT, "the daemon reloads", || {
+                file.set_modified(SystemTime::now()).unwrap();
+                node.count_log("Reloading") == 1
+            });
+            let reported = Instant::now();
+            node.signal(Signal::SIGTERM);
+            lab.wait(LIMIT, "the daemon exits", || {
+                file.set_modified(SystemTime::now()).unwrap();
+                node.exit_status().is_some()
+            });
+            assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
             assert!(!node.has_address(VIP));
         });
     }

@@ -79,14 +79,21 @@ fn a_test_with_a_named_facility_passes() {
     });
 }
 
-#[test]
-fn a_daemon_without_notify_scripts_stops_within_half_a_second() {
-    fails_in_keepalived("a_daemon_without_notify_scripts_stops_within_half_a_second", || {
-        let lab = Lab::new(1);
-        let node = lab.host(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
-        lab.wait(Duration::from_secs(5), "the process runs", || node.count_log("Entering BACKUP STATE") == 1);
-        let reported = Instant::now();
-        node.stop(Duration::from_secs(8));
-        assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
-    });
+/// Tests that run alone, because they measure how long a stop takes.
+mod exclusive {
+    use super::*;
+
+    #[test]
+    fn a_daemon_without_notify_scripts_stops_within_half_a_second() {
+        fails_in_keepalived("a_daemon_without_notify_scripts_stops_within_half_a_second", || {
+            let lab = Lab::new(1);
+            let node = lab.host(1).start(Subject, &Protocol::V3.configuration(1, HIGH, &[]));
+            lab.wait(Duration::from_secs(5), "the process runs", || {
+                node.count_log("Entering BACKUP STATE") == 1
+            });
+            let reported = Instant::now();
+            node.stop(Duration::from_secs(8));
+            assert!(reported.elapsed() < Duration::from_millis(500), "{:?}", reported.elapsed());
+        });
+    }
 }

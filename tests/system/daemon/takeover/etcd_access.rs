@@ -91,7 +91,7 @@ fn expiring_jwt_tokens_never_cost_the_lease() {
     keeps_lease_through_authentication_changes(&installed(), true);
 }
 
-/// Tests with etcd 3.5.16.
+/// Tests with etcd 3.5.
 mod debian_13 {
     use super::*;
 

@@ -50,21 +50,22 @@ const FAULTS: &[Fault] = &[
     ("The master is a virtual machine that is paused for 12 s", a_frozen_machine),
 ];
 
+/// The first rows of [`FAULTS`], in which the master dies, hangs or is cut off. CI measures only these.
+const MASTER_FAILURES: usize = 5;
 /// Number of failure scenarios that run concurrently. They mostly wait.
-const CONCURRENCY: usize = 4;
+const CONCURRENCY: usize = 5;
 const LIMIT: Duration = Duration::from_secs(30);
 /// The longest election in etcd that the documented limits include. A split vote takes another round.
 const ELECTION_ROUND: Duration = Duration::from_secs(2);
 
-/// CI measures only these rows, which take one round.
 #[test]
 fn the_loss_of_the_master_costs_no_more_than_the_documented_guarantee() {
-    assert_guarantees(0..CONCURRENCY);
+    assert_guarantees(0..MASTER_FAILURES);
 }
 
 #[test]
 fn no_other_failure_costs_more_than_the_documented_guarantee() {
-    assert_guarantees(CONCURRENCY..FAULTS.len());
+    assert_guarantees(MASTER_FAILURES..FAULTS.len());
 }
 
 fn assert_guarantees(rows: Range<usize>) {

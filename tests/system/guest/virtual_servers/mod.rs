@@ -35,24 +35,36 @@ static STARTS: Semaphore = Semaphore::new(4);
 const STEP_TIMEOUT: Duration = Duration::from_secs(180);
 /// Timeout for the notifications, mails and log lines of a scenario step, once the IPVS table is correct.
 const REPORT_TIMEOUT: Duration = Duration::from_secs(45);
+/// The cases that CI runs, because no other test there has their features.
+const SAMPLE: [&str; 4] = ["fwmark", "ipv6", "mails", "tunnels"];
 
 #[test]
-fn virtual_servers_behave_as_in_keepalived() {
+fn a_sample_of_virtual_servers_behaves_as_in_keepalived() {
+    compare(Machine::UserModeLinux, |case| SAMPLE.contains(&case.name));
+}
+
+/// So many daemons would take longer on the single CPU of user-mode Linux.
+#[test]
+fn the_other_virtual_servers_behave_as_in_keepalived() {
+    compare(Machine::Qemu, |case| !SAMPLE.contains(&case.name));
+}
+
+fn compare(machine: Machine, is_selected: fn(&Case) -> bool) {
     let part = env::var("CASE").unwrap_or_default();
     if guest::is_inside() {
-        return run_cases(&part);
+        return run_cases(&part, is_selected);
     }
     assert_eq!(cases::unlisted(), [""; 0], "add these files to cases.rs");
     let (keepalived, openssl) = (keepalived::path().unwrap(), find("openssl").expect("openssl is installed"));
     let vrrpd = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
     let programs = [("vrrpd", vrrpd), ("keepalived", &keepalived), ("openssl", &openssl)];
-    // So many daemons take longer on the single CPU of user-mode Linux.
-    guest::rerun_in_scenario(Machine::Qemu, "virtual_servers.sh", &programs, &format!("CASE={part}"));
+    guest::rerun_in_scenario(machine, "virtual_servers.sh", &programs, &format!("CASE={part}"));
 }
 
-fn run_cases(part: &str) {
-    let cases: Vec<Case> = cases::all().into_iter().filter(|case| case.name.contains(part)).collect();
+fn run_cases(part: &str, is_selected: fn(&Case) -> bool) {
+    let mut cases: Vec<Case> = cases::all().into_iter().filter(|case| case.name.contains(part)).collect();
     assert!(!cases.is_empty(), "no case matches {part}");
+    cases.retain(is_selected);
     let (next, failed) = (AtomicUsize::new(0), Mutex::new(0));
     thread::scope(|scope| {
         for _ in &cases {

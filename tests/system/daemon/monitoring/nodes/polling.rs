@@ -14,6 +14,7 @@ use super::site::{LIMIT, Site, VIP};
 use crate::daemon::commands::control_process::control_processes;
 use crate::daemon::monitoring::metrics::get;
 use crate::harness::cli::{self, read_socket, run_command};
+use crate::harness::downloads;
 use crate::harness::node::{Node, Program};
 
 const OK: &str = "HTTP/1.1 200 OK\r\n\r\n";
@@ -217,7 +218,6 @@ fn a_node_with_several_addresses_is_one_node() {
 
 mod older_releases {
     use super::*;
-    use crate::harness::downloads;
 
     #[test]
     fn the_released_version_is_an_unknown_node_until_it_is_upgraded() {
@@ -233,5 +233,19 @@ mod older_releases {
         // A node answers even if it has no `nodes` line itself.
         released.restart();
         wait_for_line(&site, &master, "lb2", "BACKUP");
+    }
+}
+
+mod last_release {
+    use super::*;
+
+    #[test]
+    fn the_last_release_and_this_build_poll_each_other() {
+        let site = Site::new(2);
+        let master = site.start(1, &site.configuration(1, "", ""));
+        let binary = downloads::released(downloads::LAST_RELEASE);
+        let backup = site.lab.host(2).start_copy_of(&binary, &site.configuration(2, "", ""), &[]);
+        wait_for_line(&site, &master, "lb2", "BACKUP");
+        wait_for_line(&site, &backup, "lb1", "MASTER");
     }
 }
