@@ -124,9 +124,7 @@ impl Lab {
 
     /// Waits until `condition` is true and returns the time that took. Panics with `what` after `limit`.
     pub(crate) fn wait(&self, limit: Duration, what: &str, condition: impl FnMut() -> bool) -> Duration {
-        self.notifier
-            .wait_with_backoff(limit, condition)
-            .unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
+        self.notifier.wait(limit, condition).unwrap_or_else(|| panic!("not within {limit:?}: {what}"))
     }
 
     /// Polls `condition` for `span`, and panics with `what` as soon as it is false.

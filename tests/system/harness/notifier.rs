@@ -8,8 +8,6 @@ use std::time::{Duration, Instant};
 
 /// Polling interval for conditions that cause no wake-up, such as a file that a script writes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Longest polling interval for a condition that is expensive to check.
-const MAX_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Wakes waiting tests. It counts notifications, so that none is lost between checking a condition and going
 /// to sleep.
@@ -23,43 +21,20 @@ impl Notifier {
     }
 
     /// Polls until `condition` is true and returns the time that took, or `None` after `limit`.
-    pub(crate) fn wait(&self, limit: Duration, condition: impl FnMut() -> bool) -> Option<Duration> {
-        self.poll(limit, POLL_INTERVAL, condition)
-    }
-
-    /// Like [`Self::wait`], but spends only a fifth of the time on an expensive condition, such as one that runs a
-    /// command. It may miss a short event, so it cannot show that something never happens.
-    pub(crate) fn wait_with_backoff(
-        &self,
-        limit: Duration,
-        condition: impl FnMut() -> bool,
-    ) -> Option<Duration> {
-        self.poll(limit, MAX_POLL_INTERVAL, condition)
-    }
-
-    fn poll(
-        &self,
-        limit: Duration,
-        max_interval: Duration,
-        mut condition: impl FnMut() -> bool,
-    ) -> Option<Duration> {
+    pub(crate) fn wait(&self, limit: Duration, mut condition: impl FnMut() -> bool) -> Option<Duration> {
         let started_at = Instant::now();
         loop {
             let count = *self.0.0.lock().unwrap();
             // Read the clock first: a result from before a stall of this thread must not decide the timeout.
-            let checked_at = Instant::now();
-            let is_last_attempt = checked_at - started_at > limit;
+            let is_last_attempt = started_at.elapsed() > limit;
             if condition() {
                 return Some(started_at.elapsed());
             }
             if is_last_attempt {
                 return None;
             }
-
-            let interval = (checked_at.elapsed() * 4).clamp(POLL_INTERVAL, max_interval);
-            let pause = interval.min(limit.saturating_sub(started_at.elapsed()));
             let unchanged = self.0.0.lock().unwrap();
-            drop(self.0.1.wait_timeout_while(unchanged, pause, |now| *now == count).unwrap());
+            drop(self.0.1.wait_timeout_while(unchanged, POLL_INTERVAL, |now| *now == count).unwrap());
         }
     }
 }
