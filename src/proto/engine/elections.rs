@@ -257,16 +257,21 @@ impl Elections {
         }
     }
 
-    /// Handles an expired timer of an instance. A backup becomes MASTER only when its whole sync group is
-    /// ready and it has its etcd lease.
+    /// Handles all expired timers of an instance.
     fn run_instance_timer(&mut self, slot: usize, cx: &mut Environment<'_>) {
         let now = cx.now;
         let election = self.instances[slot].election();
-        // An instance that waits for a lease still has other timers.
-        if !election.is_due_to_claim(now) || election.waits_for_lease() {
-            // A master that finds that it was stalled may step down, and its group with it.
-            return self.run_member(slot, StepDown::Silent, cx, |instance, out| instance.due(now, out));
+        if election.is_due_to_claim(now) && !election.waits_for_lease() {
+            self.handle_master_down(slot, cx);
         }
+        // A master that finds that it was stalled may step down, and its group with it.
+        self.run_member(slot, StepDown::Silent, cx, |instance, out| instance.due(now, out));
+    }
+
+    /// Handles the expired master-down timer of a backup. It becomes MASTER only when its whole sync group is ready and
+    /// it has its etcd lease.
+    fn handle_master_down(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let election = self.instances[slot].election();
         let siblings = self.groups.siblings(slot);
         let is_ready = |sibling: &Instance| sibling.is_master() || sibling.election().is_ready_to_claim();
         if !siblings.iter().all(|sibling| is_ready(&self.instances[*sibling])) {

@@ -560,6 +560,20 @@ fn receive_advert(engine: &mut Engine, milliseconds: u64, priority: u8) {
 }
 
 #[test]
+fn a_conflict_ends_in_the_same_wakeup_in_which_the_master_down_timer_expires() {
+    let other_interval = AdvertInterval::V2(Seconds::new(2).unwrap());
+    let mut engine = started([VrrpInstance { advert_interval: other_interval, ..backup() }]);
+    let conflicts = |engine: &Engine| engine.instances().flat_map(Instance::conflicts).count();
+    for second in 0..=5 {
+        receive_advert(&mut engine, second * 1_000, 100);
+    }
+    assert_eq!((states(&engine), conflicts(&engine)), (vec![State::Backup], 1));
+
+    handle(&mut engine, 20_000, Event::Due);
+    assert_eq!((states(&engine), conflicts(&engine)), (vec![State::Master], 0));
+}
+
+#[test]
 fn a_slow_notify_script_postpones_only_the_preemption_of_a_working_master() {
     // The master advertises priority 100 every second, and `later` from 5 s on.
     for (case, has_master_script, script_ends, later, expected) in [
