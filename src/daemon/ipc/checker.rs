@@ -24,6 +24,8 @@ pub(crate) struct Start {
     /// This is the daemon's first checker process, so `lvs_flush` applies. A restarted process adopts the
     /// IPVS table instead.
     pub(crate) is_first: bool,
+    /// A reload has replaced the previous checker process, which was running the health checks of `config`.
+    pub(crate) continues_checks: bool,
     /// The notifications of earlier checker processes; `None` if they belonged to a version that does not record them.
     pub(crate) resume: Option<Box<Resume>>,
     /// PID of the checker process of an earlier daemon whose supervisor was killed. It may still be emptying

@@ -112,6 +112,12 @@ impl Balancer {
         self.notified = Some(notified);
     }
 
+    /// Starts the health checks without logging their activation. Call it before the first [`Event::Due`] if a reload
+    /// has replaced the checker process, because keepalived logs only the checks that a reload adds.
+    pub fn continue_checks(&mut self) {
+        self.scheduler.silence_first_registration();
+    }
+
     /// Returns two scripts for each virtual and real server, if configured: that of its state, and that of the other state.
     pub fn notify_scripts(&self) -> impl Iterator<Item = [Option<NotifyScript>; 2]> {
         self.pools.iter().flat_map(Pool::notify_scripts)

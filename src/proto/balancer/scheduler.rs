@@ -10,7 +10,7 @@ use vrrpd_model::units::Instant;
 
 use super::check::{Check, CheckResult};
 use super::check_plan::Subject;
-use super::plan::RealPlan;
+use super::plan::{Member, Plan, RealPlan};
 use super::pool::{Pool, Real};
 use super::{Action, CheckId, Outcome};
 
@@ -33,6 +33,8 @@ pub(super) struct Scheduler {
     /// The number of health checks activated so far. It is used to spread their first probes over the
     /// `warmup` period.
     activations: u32,
+    /// The activation or suspension of health checks is not logged until [`Self::register_all`] has returned.
+    is_silent: bool,
 }
 
 impl Scheduler {
@@ -64,6 +66,12 @@ impl Scheduler {
         for pool in pools {
             self.register(now, pool, out);
         }
+        self.is_silent = false;
+    }
+
+    /// Omits the log lines of the first [`Self::register_all`], which an earlier checker process has written.
+    pub(super) fn silence_first_registration(&mut self) {
+        self.is_silent = true;
     }
 
     /// Registers the health checks of one virtual server, and schedules those that have no pending probe.
@@ -162,7 +170,7 @@ impl Scheduler {
         for Real { plan: RealPlan { member, .. }, checks, .. } in &mut pool.reals {
             for check in checks.iter_mut().filter(|check| check.has_probes()) {
                 let verb = if check.is_idle() { "Deactivating" } else { "Suspending" };
-                info!("{verb} healthchecker for service {} for VS {}", member.name(), pool.plan.name);
+                self.log(verb, member, &pool.plan);
                 self.unschedule(check);
                 if check.suspend() {
                     out.push(Action::Cancel(check.id));
@@ -186,12 +194,18 @@ impl Scheduler {
         const GOLDEN_RATIO: f64 = 0.618_033_988_749_895;
         for Real { plan: RealPlan { member, .. }, checks, .. } in &mut pool.reals {
             for check in checks.iter_mut().filter(|check| check.has_probes() && check.is_idle()) {
-                info!("Activating healthchecker for service {} for VS {}", member.name(), pool.plan.name);
+                self.log("Activating", member, &pool.plan);
                 let fraction = (f64::from(self.activations) * GOLDEN_RATIO).fract();
                 let at = from + check.plan.timing.warmup.mul_f64(fraction);
                 self.activations = self.activations.wrapping_add(1);
                 self.schedule(check, at);
             }
+        }
+    }
+
+    fn log(&self, verb: &str, real_server: &Member, virtual_server: &Plan) {
+        if !self.is_silent {
+            info!("{verb} healthchecker for service {} for VS {}", real_server.name(), virtual_server.name);
         }
     }
 

@@ -360,6 +360,7 @@ impl CheckerProcess {
             config,
             privileges,
             is_first: !self.has_filled_table,
+            continues_checks: self.retirement.is_some() && applied.is_some(),
             resume: self.resume.clone().map(Box::new),
             orphan: self.orphan.take(),
             is_master: self.is_master,
@@ -465,9 +466,10 @@ impl CheckerProcess {
 
     fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
         self.lost_commands.append(&mut self.pending_commands);
-        if let Some(Retirement { status_query, .. }) = self.retirement.take() {
+        if self.retirement.is_some() {
+            // Started before the retirement is cleared, because the new process must know that it replaces this one.
             self.start();
-            if let Some(from) = status_query {
+            if let Some(Retirement { status_query: Some(from), .. }) = self.retirement.take() {
                 self.process.send(&ToChecker::QueryServers(from));
             }
             return;

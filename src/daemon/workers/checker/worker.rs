@@ -271,6 +271,9 @@ impl Worker {
             worker.notifier.resume(&resume);
             worker.balancer.resume(resume.into_notified());
         }
+        if start.continues_checks {
+            worker.balancer.continue_checks();
+        }
         worker.balancer.succeeded_commands().extend(start.proven);
         worker.handle(Event::Overrides(start.overrides));
         for change in links {

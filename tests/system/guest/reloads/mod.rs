@@ -162,6 +162,29 @@ fn at_shutdown_every_script_starts_and_gets_child_wait_time() {
 }
 
 #[test]
+fn a_reload_that_replaces_the_checker_process_logs_the_activation_of_new_checks_only() {
+    in_uml(|| {
+        let activations = |host: &str| {
+            log_text().matches(&format!("Activating healthchecker for service [{host}]")).count()
+        };
+        let kept = "real_server 127.0.0.1 80 {\nTCP_CHECK {\nretry 100\n}\n}";
+        // This check needs a process with other privileges.
+        let added = "real_server 127.0.0.2 80 {\nPING_CHECK {\nretry 100\n}\n}";
+        let daemon = Daemon::start(&server(80, kept, "a", "a"), &[]);
+        wait_for("the first check", || activations("127.0.0.1") == 1);
+
+        daemon.reload(&server(80, &format!("{kept}\n{added}"), "a", "a"));
+        wait_for("the added check", || activations("127.0.0.2") == 1);
+        assert!(log_text().contains("Replacing the checker process"), "{}", log_text());
+        assert_eq!(activations("127.0.0.1"), 1, "{}", log_text());
+
+        kill_checker_process();
+        wait_for("every check after a crash", || ["127.0.0.1", "127.0.0.2"].map(activations) == [2, 2]);
+        daemon.stop();
+    });
+}
+
+#[test]
 fn unfinished_notifications_survive_the_replacement_of_the_checker_process() {
     in_uml(|| {
         let config = |servers: String| format!("global_defs {{\nlvs_notify_fifo /run/fifo\n}}\n{servers}");
