@@ -39,10 +39,22 @@ pub fn is_before_2_4(path: &Path) -> bool {
     version(path) < [2, 4, 0]
 }
 
+/// Returns the optional features of the keepalived binary at `path`, such as `SNMP_RFCV3`.
+pub fn build_options(path: &Path) -> Vec<String> {
+    let text = version_text(path);
+    let options = text.lines().find_map(|line| line.strip_prefix("Config options:"));
+    let options = options.unwrap_or_else(|| panic!("{} prints no build options: {text}", path.display()));
+    options.split_whitespace().map(str::to_owned).collect()
+}
+
 fn version(path: &Path) -> [u32; 3] {
-    let output = Command::new(path).arg("-v").output();
-    let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));
-    let text = String::from_utf8_lossy(&output.stderr);
+    let text = version_text(path);
     let mut numbers = text.split(|c: char| !c.is_ascii_digit()).filter_map(|number| number.parse().ok());
     [(); 3].map(|()| numbers.next().unwrap_or_else(|| panic!("{} prints no version: {text}", path.display())))
+}
+
+fn version_text(path: &Path) -> String {
+    let output = Command::new(path).arg("-v").output();
+    let output = output.unwrap_or_else(|error| panic!("cannot run {}: {error}", path.display()));
+    String::from_utf8_lossy(&output.stderr).into_owned()
 }

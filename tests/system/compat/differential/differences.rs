@@ -1,19 +1,29 @@
 //! Reads `differences.tsv`, the list of intended differences from keepalived 2.4.3.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use super::config_test::{Case, Comparison};
 
 const TABLE: &str = include_str!("differences.tsv");
 
-/// The reason for each intended difference, by case id.
-pub(crate) struct Differences(BTreeMap<&'static str, &'static str>);
+/// The IDs of the cases in which vrrpd is meant to differ from the keepalived under test.
+pub(crate) struct Differences(BTreeSet<&'static str>);
 
 impl Differences {
-    /// Parses `differences.tsv`. Each line has a case id, a tab and a reason.
-    pub(crate) fn read() -> Self {
-        let rows = TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-        Self(rows.map(|row| row.split_once('\t').unwrap_or_else(|| panic!("no reason: {row}"))).collect())
+    /// Parses `differences.tsv`, and keeps the rows that apply to a keepalived with these `build_options`.
+    pub(crate) fn read(build_options: &[String]) -> Self {
+        let is_built_with = |option: &str| build_options.iter().any(|built| built == option);
+        let mut ids = BTreeSet::new();
+        for row in TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+            match row.split('\t').collect::<Vec<_>>()[..] {
+                [_id, _reason, options] if options.split(' ').all(is_built_with) => {}
+                [id, _reason] | [id, _reason, _] => {
+                    ids.insert(id);
+                }
+                _ => panic!("a row of differences.tsv must have two or three columns: {row}"),
+            }
+        }
+        Self(ids)
     }
 
     /// Describes each difference from keepalived that `differences.tsv` lacks, and each listed case that no
@@ -22,7 +32,7 @@ impl Differences {
         let mut errors = Vec::new();
         for (case, compared) in cases.iter().zip(compared) {
             let differs = !compared.agrees() || !compared.unknown_keywords.missed.is_empty();
-            match (differs, self.0.contains_key(case.id.as_str())) {
+            match (differs, self.0.contains(case.id.as_str())) {
                 (true, false) => errors.push(compared.describe(case)),
                 (false, true) => {
                     errors.push(format!("{} is listed in differences.tsv, but does not differ", case.id))
