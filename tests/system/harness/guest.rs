@@ -53,6 +53,7 @@ pub(crate) fn run(command: &mut Command) -> String {
     text
 }
 
-fn current_test() -> String {
+/// Returns the name of the test. Call it on the test's own thread.
+pub(super) fn current_test() -> String {
     thread::current().name().expect("the thread of a test has its name").to_owned()
 }

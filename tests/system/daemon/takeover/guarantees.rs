@@ -18,6 +18,7 @@ use crate::compat::conformance::panic_message;
 use crate::harness::cli::run_command;
 use crate::harness::cluster::{BUSY, Cluster, Disruption, configuration};
 use crate::harness::frozen_vm::a_frozen_machine;
+use crate::harness::summary;
 
 /// The name of a row in the documented table, and the function that injects the failure and measures its effect.
 type Fault = (&'static str, fn() -> Disruption);
@@ -78,6 +79,10 @@ fn assert_guarantees(rows: Range<usize>) {
     );
     let only = std::env::var("FAULT").unwrap_or_default();
     assert!(all.iter().any(|name| name.contains(&only)), "no row has this in its name");
+    if !all[rows.clone()].iter().any(|name| name.contains(&only)) {
+        return summary::list_test_under("Checked nothing, because FAULT selects only rows of another test");
+    }
+
     let rows = FAULTS[rows.clone()]
         .iter()
         .zip(&documented_limits[rows])

@@ -27,7 +27,7 @@ use vrrpd_test_support::command::find;
 use vrrpd_test_support::guest::Machine;
 use vrrpd_test_support::keepalived;
 
-use crate::harness::guest;
+use crate::harness::{guest, summary};
 
 /// Limits the number of test cases whose daemons start concurrently.
 static STARTS: Semaphore = Semaphore::new(4);
@@ -51,9 +51,16 @@ fn the_other_virtual_servers_behave_as_in_keepalived() {
 
 fn compare(machine: Machine, is_selected: fn(&Case) -> bool) {
     let part = env::var("CASE").unwrap_or_default();
-    if guest::is_inside() {
-        return run_cases(&part, is_selected);
+    let mut cases: Vec<Case> = cases::all().into_iter().filter(|case| case.name.contains(&part)).collect();
+    assert!(!cases.is_empty(), "no case matches {part}");
+    cases.retain(is_selected);
+    if cases.is_empty() {
+        return summary::list_test_under("Checked nothing, because CASE selects only cases of another test");
     }
+    if guest::is_inside() {
+        return run_cases(&cases);
+    }
+
     assert_eq!(cases::unlisted(), [""; 0], "add these files to cases.rs");
     let (keepalived, openssl) = (keepalived::path().unwrap(), find("openssl").expect("openssl is installed"));
     let vrrpd = Path::new(env!("CARGO_BIN_EXE_vrrpd"));
@@ -61,13 +68,10 @@ fn compare(machine: Machine, is_selected: fn(&Case) -> bool) {
     guest::rerun_in_scenario(machine, "virtual_servers.sh", &programs, &format!("CASE={part}"));
 }
 
-fn run_cases(part: &str, is_selected: fn(&Case) -> bool) {
-    let mut cases: Vec<Case> = cases::all().into_iter().filter(|case| case.name.contains(part)).collect();
-    assert!(!cases.is_empty(), "no case matches {part}");
-    cases.retain(is_selected);
+fn run_cases(cases: &[Case]) {
     let (next, failed) = (AtomicUsize::new(0), Mutex::new(0));
     thread::scope(|scope| {
-        for _ in &cases {
+        for _ in cases {
             scope.spawn(|| {
                 while let Some(case) = cases.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let began = Instant::now();
