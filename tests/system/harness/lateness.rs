@@ -4,7 +4,7 @@ use std::ops::Range;
 use std::panic::panic_any;
 use std::time::Duration;
 
-use crate::harness::pair::{SLACK, assert_due};
+use crate::harness::pair::{assert_due, describe_if_late};
 
 /// The payload of the panic for an event that happened, but too late.
 pub(crate) struct Lateness {
@@ -22,10 +22,14 @@ impl Lateness {
         self.overdue.clone()
     }
 
-    /// Whether a stall of this length accounts for the delay. Half of the delay suffices, because stalls add up.
     pub(crate) fn is_explained_by(&self, stall: Duration) -> bool {
-        stall * 2 >= self.overdue.end - self.overdue.start
+        stall_explains(stall, self.overdue.end - self.overdue.start)
     }
+}
+
+/// Whether a stall of the machine accounts for a delay. Half of the delay suffices, because stalls add up.
+pub(crate) fn stall_explains(stall: Duration, delay: Duration) -> bool {
+    stall * 2 >= delay
 }
 
 /// Fails the test with a [`Lateness`].
@@ -40,11 +44,8 @@ pub(crate) fn fail_as_late(message: String, overdue: Range<Duration>) -> ! {
 #[track_caller]
 pub(crate) fn assert_on_time(period: Range<Duration>, due: Duration, what: &str) {
     let took = period.end - period.start;
-    if took > due + SLACK {
-        fail_as_late(
-            format!("{what} came {took:?} after, too late: due {due:?}"),
-            period.start + due..period.end,
-        );
+    if let Some(message) = describe_if_late(took, due, what) {
+        fail_as_late(message, period.start + due..period.end);
     }
     assert_due(took, due, what);
 }

@@ -132,5 +132,12 @@ pub(crate) fn wait_for_vip(lab: &Lab, node: &Node, protocol: Protocol) {
 /// Asserts that `took` is about `due`: at most `EARLY` less, and at most `SLACK` more.
 pub(crate) fn assert_due(took: Duration, due: Duration, what: &str) {
     assert!(took + EARLY >= due, "{what} came {took:?} after, too early: due {due:?}");
-    assert!(took <= due + SLACK, "{what} came {took:?} after, too late: due {due:?}");
+    if let Some(message) = describe_if_late(took, due, what) {
+        panic!("{message}");
+    }
+}
+
+/// Returns the failure message if `took` exceeds `due` by more than `SLACK`.
+pub(super) fn describe_if_late(took: Duration, due: Duration, what: &str) -> Option<String> {
+    (took > due + SLACK).then(|| format!("{what} came {took:?} after, too late: due {due:?}"))
 }

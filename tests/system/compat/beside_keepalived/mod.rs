@@ -19,6 +19,7 @@ use serde_json::Value;
 use crate::daemon::monitoring::dumps::JSON;
 use crate::harness::forged::Forged;
 use crate::harness::lab::Lab;
+use crate::harness::lateness::stall_explains;
 use crate::harness::node::{Host, Node, Program};
 use crate::harness::protocol::Protocol;
 use crate::harness::stall::{StallProbe, report_discarded, unix_time};
@@ -57,7 +58,7 @@ fn configurations_do_what_they_do_in_keepalived() {
     for mismatch in mismatches(&cases, PAIRS) {
         if let Some(delay) = mismatch.delay
             && let Some(stall) = probe.longest(mismatch.period)
-            && delay <= stall * 2
+            && stall_explains(stall, delay)
         {
             report_discarded(stall, &mismatch.report);
             disturbed.push(mismatch.case);
