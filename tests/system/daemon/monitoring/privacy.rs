@@ -133,29 +133,34 @@ fn the_exit_reason_of_an_agent_is_private() {
     assert_private(&lab, &node, "web", "cannot start");
 }
 
-#[test]
-fn the_output_of_a_misc_check_is_private() {
-    guest::in_uml(|| {
-        let (lab, directory) = (Lab::new(2), sandbox::directory());
-        let script = executable(directory.path(), "check", &format!("echo {SECRET} >&2; sleep $1; exit 1"));
-        let real = |number: u8, seconds: u8| {
-            let path = script.display();
-            format!(
-                "real_server 10.0.0.{number} 80 {{\nMISC_CHECK {{\nmisc_path \"{path} {seconds}\"\nmisc_timeout 2\n}}\n}}\n"
-            )
-        };
-        let reals = real(7, 0) + &real(8, 60);
-        let blocks = format!(
-            "virtual_server 10.0.0.100 80 {{\ndelay_loop 1\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n{reals}}}\n"
-        );
-        let node = start(&lab, &blocks);
-        for end in ["exited with status 1", "no exit in 2 s"] {
-            assert_private(&lab, &node, "10.0.0.100:80/tcp", &format!("{end}: {SECRET}"));
-        }
-        node.signal(Signal::SIGUSR1);
-        let dump = node.directory().join("keepalived_check.data");
-        lab.wait(LIMIT, "the dump is written", || dump.exists());
-        let dump = fs::read_to_string(dump).unwrap();
-        assert!(dump.contains("Last status") && !dump.contains(SECRET), "{dump}");
-    });
+mod in_guest {
+    use super::*;
+
+    #[test]
+    fn the_output_of_a_misc_check_is_private() {
+        guest::in_uml(|| {
+            let (lab, directory) = (Lab::new(2), sandbox::directory());
+            let script =
+                executable(directory.path(), "check", &format!("echo {SECRET} >&2; sleep $1; exit 1"));
+            let real = |number: u8, seconds: u8| {
+                let path = script.display();
+                format!(
+                    "real_server 10.0.0.{number} 80 {{\nMISC_CHECK {{\nmisc_path \"{path} {seconds}\"\nmisc_timeout 2\n}}\n}}\n"
+                )
+            };
+            let reals = real(7, 0) + &real(8, 60);
+            let blocks = format!(
+                "virtual_server 10.0.0.100 80 {{\ndelay_loop 1\nlb_algo rr\nlb_kind NAT\nprotocol TCP\n{reals}}}\n"
+            );
+            let node = start(&lab, &blocks);
+            for end in ["exited with status 1", "no exit in 2 s"] {
+                assert_private(&lab, &node, "10.0.0.100:80/tcp", &format!("{end}: {SECRET}"));
+            }
+            node.signal(Signal::SIGUSR1);
+            let dump = node.directory().join("keepalived_check.data");
+            lab.wait(LIMIT, "the dump is written", || dump.exists());
+            let dump = fs::read_to_string(dump).unwrap();
+            assert!(dump.contains("Last status") && !dump.contains(SECRET), "{dump}");
+        });
+    }
 }

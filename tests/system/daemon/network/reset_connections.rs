@@ -181,6 +181,10 @@ mod exclusive {
         lab.host(1).ip("address add 10.0.0.102/24 dev eth0");
         without_keyword.assert_works();
     }
+}
+
+mod in_guest {
+    use super::*;
 
     /// The kernel of user-mode Linux lacks `CONFIG_INET_DIAG_DESTROY`.
     #[test]
