@@ -36,8 +36,9 @@ VRRPD_TEST_NOTES=$(mktemp)
 export VRRPD_TEST_NOTES
 clean_up() {
     rm -rf "$STATE_DIRECTORY" "$VRRPD_TEST_NOTES"
-    # Files of root in these directories would break the user's next build.
-    for directory in "$target" "${CARGO_HOME:-$HOME/.cargo}"; do
+    # Files of root in these directories would break the user's next build. cargo-nextest always writes its reports to
+    # the repository's target/.
+    for directory in "$target" "$repository/target" "${CARGO_HOME:-$HOME/.cargo}"; do
         if [ "${SUDO_UID:-0}" != 0 ] && [ "$(stat -c %u "${directory%/*}")" = "$SUDO_UID" ] && [ -d "$directory" ]; then
             chown -R --from=0 "$SUDO_UID:$SUDO_GID" "$directory"
         fi
@@ -91,6 +92,9 @@ leave_out_impossible() {
         leave_out "$1" 'test(/::keepalived_2_4::|^compat::beside_keepalived::/)' "KEEPALIVED is not version 2.4.3"
     [[ $peer_version = v2.4.3 || $peer_version = v2.2.7 ]] ||
         leave_out "$1" 'test(/^compat::(parity|differential)::/)' "KEEPALIVED is neither version 2.2.7 nor 2.4.3"
+    is_at_least v2.4 "$peer_version" ||
+        leave_out "$1" 'test(/^daemon::vrrp::failover::.*hmac.*::subject_is_master::/)' \
+            "KEEPALIVED is older than 2.4, so vrrpd has both roles and subject_is_backup is the same test"
     tests/setup/released.sh --available last ||
         leave_out "$1" 'test(::last_release::)' "this clone lacks the last release"
     tests/setup/released.sh --available all ||
@@ -122,7 +126,11 @@ sample() {
     system_tests "$1" -E "$2"
 }
 
-ci_includes_default_tier() { ! comm -23 <(list_tests features 'default()') <(list_tests ci 'default()') | grep .; }
+ci_includes_default_tier() {
+    local default ci
+    default=$(list_tests features 'default()') && ci=$(list_tests ci 'default()') &&
+        ! comm -23 <(echo "$default") <(echo "$ci") | grep .
+}
 
 demonstration() { cargo run "${options[@]}" --profile test --example failover; }
 

@@ -6,4 +6,5 @@ mod prerequisites;
 mod program_permissions;
 mod script_users;
 mod script_validation;
+mod scripts;
 mod tiers;

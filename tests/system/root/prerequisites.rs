@@ -1,30 +1,22 @@
 //! The README's two scripts name a missing prerequisite, with its remedy, before they build anything.
 
-use std::process::Command;
-
-use crate::harness::script::executable;
+use super::scripts::Scripts;
 
 const FAILOVER: &str = "examples/failover.sh";
 
-/// Runs a shell command in a copy of the scripts that every user may read, and returns its exit status and output. Each
-/// of `stand_ins` replaces a program, and `cargo` only prints its arguments.
-fn run(command: &str, stand_ins: &[(&str, &str)]) -> (Option<i32>, String) {
-    let copy = tempfile::tempdir().unwrap();
-    let mut cp = Command::new("cp");
-    cp.args(["--recursive", "--parents", "Cargo.toml", FAILOVER, "tests/run.sh", "tests/setup"]);
-    assert!(cp.arg(copy.path()).current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
-    for (name, commands) in [("cargo", "echo cargo $*")].iter().chain(stand_ins) {
-        executable(copy.path(), name, commands);
+/// Returns a copy of the scripts in which each of `stand_ins` replaces a program, and `cargo` only prints its arguments.
+fn scripts_with(stand_ins: &[(&str, &str)]) -> Scripts {
+    let scripts = Scripts::copy();
+    scripts.replace("cargo", "echo cargo $*");
+    for (name, commands) in stand_ins {
+        scripts.replace(name, commands);
     }
-    let script = format!("chmod -R a+rX . && export PATH=$PWD:$PATH && {command} 2>&1");
-    let output = Command::new("sh").args(["-c", &script]).current_dir(&copy).output().unwrap();
-    (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
+    scripts
 }
 
 #[track_caller]
 fn assert_refused(command: &str, stand_ins: &[(&str, &str)], message: &str) {
-    let (status, output) = run(command, stand_ins);
-    assert_eq!(status, Some(2), "{output}");
+    let output = scripts_with(stand_ins).run(command, 2);
     assert!(output.trim_end().ends_with(message) && !output.contains("cargo run"), "{output}");
 }
 
@@ -50,8 +42,7 @@ fn a_missing_privilege_or_kernel_feature_is_named() {
 
 #[test]
 fn openssl_is_vendored_only_if_its_headers_are_missing() {
-    assert_eq!(run(FAILOVER, &[]), (Some(0), "cargo run --locked --example failover\n".to_owned()));
-    let (status, output) = run(FAILOVER, &[("pkg-config", "exit 1")]);
-    assert_eq!(status, Some(0), "{output}");
+    assert_eq!(scripts_with(&[]).run(FAILOVER, 0), "cargo run --locked --example failover\n");
+    let output = scripts_with(&[("pkg-config", "exit 1")]).run(FAILOVER, 0);
     assert!(output.ends_with("cargo run --locked --features vendored --example failover\n"), "{output}");
 }

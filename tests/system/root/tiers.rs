@@ -1,11 +1,6 @@
 //! Which stages `.ci/run` and `tests/run.sh` run after a failure, and what their summaries report.
 
-use std::fs;
-use std::process::Command;
-
-use tempfile::TempDir;
-
-use crate::harness::script::executable;
+use super::scripts::Scripts;
 
 /// The scripts that install or test something, and the programs that would take minutes.
 const REPLACED: [&str; 13] = [
@@ -24,38 +19,15 @@ const REPLACED: [&str; 13] = [
     "tests/setup/released.sh",
 ];
 
-/// A copy of the scripts, in which each of [`REPLACED`] succeeds at once.
-struct Scripts(TempDir);
-
-impl Scripts {
-    fn with_keepalived(version: &str) -> Self {
-        let scripts = Self(TempDir::new().unwrap());
-        let mut cp = Command::new("cp");
-        cp.args(["--recursive", "--parents", "Cargo.toml", ".ci", "tests/run.sh", "tests/setup"]);
-        assert!(cp.arg(scripts.0.path()).current_dir(env!("CARGO_MANIFEST_DIR")).status().unwrap().success());
-
-        for name in REPLACED {
-            scripts.replace(name, "true");
-        }
-        scripts.replace("tests/setup/nextest.sh", "echo nextest");
-        scripts.replace("keepalived", &format!("echo Keepalived v{version}"));
-        scripts
+/// Returns a copy of the scripts in which each of [`REPLACED`] succeeds at once.
+fn scripts_with_keepalived(version: &str) -> Scripts {
+    let scripts = Scripts::copy();
+    for name in REPLACED {
+        scripts.replace(name, "true");
     }
-
-    fn replace(&self, name: &str, commands: &str) {
-        fs::create_dir_all(self.0.path().join(name).parent().unwrap()).unwrap();
-        executable(self.0.path(), name, commands);
-    }
-
-    /// Runs a shell command, asserts its exit status, and returns its output.
-    #[track_caller]
-    fn run(&self, command: &str, status: i32) -> String {
-        let script = format!("unset KEEPALIVED CARGO_TARGET_DIR SUDO_UID; PATH=$PWD:$PATH {command} 2>&1");
-        let output = Command::new("sh").args(["-c", &script]).current_dir(&self.0).output().unwrap();
-        let text = String::from_utf8_lossy(&output.stdout).into_owned();
-        assert_eq!(output.status.code(), Some(status), "{text}");
-        text
-    }
+    scripts.replace("tests/setup/nextest.sh", "echo nextest");
+    scripts.replace("keepalived", &format!("echo Keepalived v{version}"));
+    scripts
 }
 
 /// Returns `passed` or `FAILED` from the summary, or `None` if the stage did not run.
@@ -66,7 +38,7 @@ fn result_of<'o>(stage: &str, output: &'o str) -> Option<&'o str> {
 
 #[test]
 fn ci_stops_if_formatting_clippy_or_rustdoc_fails() {
-    let scripts = Scripts::with_keepalived("2.2.7");
+    let scripts = scripts_with_keepalived("2.2.7");
     assert_eq!(result_of("tests", &scripts.run(".ci/run", 0)), Some("passed"));
 
     for (subcommand, stage) in [("fmt", "formatting"), ("clippy", "clippy"), ("doc", "rustdoc")] {
@@ -79,7 +51,7 @@ fn ci_stops_if_formatting_clippy_or_rustdoc_fails() {
 
 #[test]
 fn a_failed_suite_fails_the_release_tier_and_the_others_still_run() {
-    let scripts = Scripts::with_keepalived("2.4.3");
+    let scripts = scripts_with_keepalived("2.4.3");
     scripts.replace("tests/database/run.sh", "false");
     let output = scripts.run("tests/run.sh release", 1);
 
@@ -91,10 +63,10 @@ fn a_failed_suite_fails_the_release_tier_and_the_others_still_run() {
 
 #[test]
 fn the_release_tier_does_not_start_if_it_would_leave_tests_out() {
-    let output = Scripts::with_keepalived("2.2.7").run("tests/run.sh release", 2);
+    let output = scripts_with_keepalived("2.2.7").run("tests/run.sh release", 2);
     assert!(output.contains("against keepalived 2.4.3, not v2.2.7"), "{output}");
 
-    let shallow_clone = Scripts::with_keepalived("2.4.3");
+    let shallow_clone = scripts_with_keepalived("2.4.3");
     shallow_clone.replace("tests/setup/released.sh", "false");
     let output = shallow_clone.run("tests/run.sh release", 2);
     assert!(output.contains("git fetch --unshallow"), "{output}");
@@ -102,7 +74,7 @@ fn the_release_tier_does_not_start_if_it_would_leave_tests_out() {
 
 #[test]
 fn the_summary_names_the_tests_that_were_left_out_or_lacked_their_peer() {
-    let scripts = Scripts::with_keepalived("2.2.7");
+    let scripts = scripts_with_keepalived("2.2.7");
     scripts.replace(
         "nextest",
         r#"if [ $2 = list ]; then echo vrrpd::system a::dump; else printf 'No peer\ta::hmac\n' >> $VRRPD_TEST_NOTES; fi"#,
@@ -115,12 +87,33 @@ fn the_summary_names_the_tests_that_were_left_out_or_lacked_their_peer() {
 
 #[test]
 fn a_failed_build_replaces_the_saved_summary() {
-    let scripts = Scripts::with_keepalived("2.2.7");
-    let saved = || fs::read_to_string(scripts.0.path().join("target/tests-summary.txt")).unwrap();
+    let scripts = scripts_with_keepalived("2.2.7");
+    let saved = || scripts.run("cat target/tests-summary.txt", 0);
     scripts.run("tests/run.sh ci", 0);
     assert_eq!(result_of("build", &saved()), Some("passed"));
 
     scripts.replace("cargo", "false");
     scripts.run("tests/run.sh ci", 1);
     assert_eq!(result_of("build", &saved()), Some("FAILED"));
+}
+
+#[test]
+fn ci_fails_unless_it_is_known_to_include_the_default_tier() {
+    let scripts = scripts_with_keepalived("2.2.7");
+    for listing in ["echo vrrpd::system a::feature", "exit 1"] {
+        scripts.replace("nextest", &format!("case $* in *'--profile features'*) {listing};; esac"));
+        let output = scripts.run("tests/run.sh ci", 1);
+        assert_eq!(result_of("this tier includes the default one", &output), Some("FAILED"), "{output}");
+    }
+}
+
+#[test]
+fn the_test_reports_belong_to_the_user_of_sudo_with_any_target_directory() {
+    let scripts = scripts_with_keepalived("2.2.7");
+    scripts.replace("nextest", "mkdir -p target/nextest");
+    scripts.run(
+        "chown 1 . && SUDO_UID=1 SUDO_GID=1 CARGO_HOME=$PWD/home CARGO_TARGET_DIR=other tests/run.sh",
+        0,
+    );
+    assert_eq!(scripts.run("stat -c %u target/nextest other/tests-summary.txt", 0), "1\n1\n");
 }
