@@ -39,12 +39,21 @@ pub fn is_before_2_4(path: &Path) -> bool {
     version(path) < [2, 4, 0]
 }
 
-/// Returns the optional features of the keepalived binary at `path`, such as `SNMP_RFCV3`.
-pub fn build_options(path: &Path) -> Vec<String> {
-    let text = version_text(path);
-    let options = text.lines().find_map(|line| line.strip_prefix("Config options:"));
-    let options = options.unwrap_or_else(|| panic!("{} prints no build options: {text}", path.display()));
-    options.split_whitespace().map(str::to_owned).collect()
+/// The optional features with which a keepalived binary was built, such as `SNMP_RFCV3`.
+pub struct BuildOptions(Vec<String>);
+
+impl BuildOptions {
+    /// Reads the options from the output of `keepalived -v`.
+    pub fn of(path: &Path) -> Self {
+        let text = version_text(path);
+        let options = text.lines().find_map(|line| line.strip_prefix("Config options:"));
+        let options = options.unwrap_or_else(|| panic!("{} prints no build options: {text}", path.display()));
+        Self(options.split_whitespace().map(str::to_owned).collect())
+    }
+
+    pub fn contains(&self, option: &str) -> bool {
+        self.0.iter().any(|built| built == option)
+    }
 }
 
 fn version(path: &Path) -> [u32; 3] {

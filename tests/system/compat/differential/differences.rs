@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use vrrpd_test_support::keepalived::BuildOptions;
+
 use super::config_test::{Case, Comparison};
 
 const TABLE: &str = include_str!("differences.tsv");
@@ -11,8 +13,8 @@ pub(crate) struct Differences(BTreeSet<&'static str>);
 
 impl Differences {
     /// Parses `differences.tsv`, and keeps the rows that apply to a keepalived with these `build_options`.
-    pub(crate) fn read(build_options: &[String]) -> Self {
-        let is_built_with = |option: &str| build_options.iter().any(|built| built == option);
+    pub(crate) fn read(build_options: &BuildOptions) -> Self {
+        let is_built_with = |option: &str| build_options.contains(option);
         let mut ids = BTreeSet::new();
         for row in TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             match row.split('\t').collect::<Vec<_>>()[..] {

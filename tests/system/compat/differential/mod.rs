@@ -16,7 +16,7 @@ mod unknown;
 use config_test::{Case, Tally};
 use differences::Differences;
 use lab::Lab;
-use vrrpd_test_support::keepalived::{self, Release};
+use vrrpd_test_support::keepalived::{BuildOptions, Release};
 
 use crate::harness::summary;
 
@@ -50,7 +50,7 @@ fn files_and_their_mutations_are_accepted_or_rejected_as_by_keepalived() {
     let tally = Tally::of(&cases, &compared);
     println!("{}", tally.summary());
 
-    let differences = Differences::read(&keepalived::build_options(&lab.keepalived));
+    let differences = Differences::read(&BuildOptions::of(&lab.keepalived));
     let (threshold, mut errors) = match lab.release {
         Release::Reference => (AGREE_WITH_REFERENCE, differences.unexplained(&cases, &compared)),
         Release::Debian12 => {

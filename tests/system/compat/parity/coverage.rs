@@ -11,9 +11,6 @@ use super::probes;
 
 /// Keywords that keepalived rejects in every use, with the reason.
 const NEVER_ACCEPTED: &[(&str, &str, &str)] = &[
-    ("global_defs", "enable_snmp_rfc", NOT_BUILT),
-    ("global_defs", "enable_snmp_rfcv2", NOT_BUILT),
-    ("global_defs", "enable_snmp_rfcv3", NOT_BUILT),
     ("global_defs", "vrrp_vmac_garp_intvl", DEPRECATED),
     ("vrrp_sync_group", "global_tracking", DEPRECATED),
     ("vrrp_instance", "linkbeat_use_polling", DEPRECATED),
@@ -25,7 +22,6 @@ const NEVER_ACCEPTED: &[(&str, &str, &str)] = &[
 ];
 
 const DEPRECATED: &str = "each use is reported as deprecated";
-const NOT_BUILT: &str = "the reference build of 2.4.3 has no RFC SNMP";
 
 /// Keywords for which keepalived accepts even the invalid example in `keywords.tsv`, each with the reason.
 const NEVER_REJECTED: &[(&str, &str, &str)] = &[

@@ -7,7 +7,7 @@ use std::process::{Command, Stdio};
 
 use vrrpd::config::{Level, Reading, Request, read};
 use vrrpd_test_support::command::run;
-use vrrpd_test_support::keepalived::{self, Release};
+use vrrpd_test_support::keepalived::{self, BuildOptions, Release};
 use vrrpd_test_support::{namespace, sandbox};
 
 use super::probes::{Probe, known_differences};
@@ -35,6 +35,10 @@ impl Lab {
         run("ip", &["link", "set", "eth0", "up"]);
         run("ip", &["link", "set", "eth1", "up"]);
         Self { keepalived, release }
+    }
+
+    pub(crate) fn build_options(&self) -> BuildOptions {
+        BuildOptions::of(&self.keepalived)
     }
 
     /// Returns whether vrrpd and keepalived have the expected results for the test configuration `name`.

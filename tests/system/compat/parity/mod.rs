@@ -17,6 +17,7 @@ use vrrpd_test_support::namespace::Namespace;
 fn probes_exit_with_keepalived_s_status() {
     let lab = Lab::new();
     let mut errors = Vec::new();
+    let build_options = lab.build_options();
     let probes = probes::all();
     for probe in &probes {
         let directory = lab.write_files(probe);
@@ -26,7 +27,7 @@ fn probes_exit_with_keepalived_s_status() {
         let ours = i32::from(reading.keepalived_status());
         // If keepalived crashes, any failure of vrrpd agrees with it.
         let agree = if theirs < 0 { ours != 0 } else { theirs == ours };
-        if !lab.expects(&probe.name, theirs, agree, !probe.differs.is_empty()) {
+        if !lab.expects(&probe.name, theirs, agree, probe.must_differ(&build_options)) {
             let problems: Vec<String> = reading.problems.iter().map(ToString::to_string).collect();
             errors.push(format!(
                 "{}: keepalived {theirs}, ours {ours}\n    {}",

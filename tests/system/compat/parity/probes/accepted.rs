@@ -150,7 +150,7 @@ pub(super) fn probes() -> impl Iterator<Item = Probe> {
     let native = "vrrp_instance V {\ninterface eth0\nvirtual_router_id 51\nnative_ipv6\nvirtual_ipaddress {\nfe80::1\n}\n}";
     let rfc = ["enable_snmp_rfc", "enable_snmp_rfcv2", "enable_snmp_rfcv3"].map(|line| {
         let text = inside("global_defs", line).unwrap();
-        file(line, &text).differs("the reference build of 2.4.3 has no RFC SNMP and calls it unknown")
+        file(line, &text).needs(&["SNMP_RFCV2", "SNMP_RFCV3"])
     });
     lines.chain(secured).chain([file("native_ipv6 with IPv6", native)]).chain(rfc)
 }

@@ -221,11 +221,6 @@ const IN_2_2_7: &[Group] = &[
     ("unicast without an interface came later", &[
         ("vrrp_instance V {; vrf eth1; unicast_src_ip 192.0.2.1; unicast_peer {; 192.0.2.2; }; virtual_router_id 51; virtual_ipaddress {; 192.0.2.10 dev eth0; }; }", 5),
     ]),
-    ("Debian builds it with RFC SNMP", &[
-        ("enable_snmp_rfc", 0),
-        ("enable_snmp_rfcv2", 0),
-        ("enable_snmp_rfcv3", 0),
-    ]),
 ];
 
 /// Returns the exit status of keepalived 2.2.7 for the test configuration or sample `name`, if it is a known

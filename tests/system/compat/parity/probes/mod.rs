@@ -19,6 +19,8 @@ mod tracking;
 
 use std::fmt::Write;
 
+use vrrpd_test_support::keepalived::BuildOptions;
+
 /// A configuration to check with both `vrrpd -t` and `keepalived -t`.
 pub(crate) struct Probe {
     pub(crate) name: String,
@@ -33,6 +35,8 @@ pub(crate) struct Probe {
     /// The reason why vrrpd intentionally differs from keepalived on this configuration; empty if both must
     /// agree.
     pub(crate) differs: &'static str,
+    /// The build options, as `keepalived -v` prints them, without which keepalived rejects this configuration.
+    needs: &'static [&'static str],
 }
 
 /// Returns all test configurations.
@@ -75,7 +79,7 @@ pub(crate) fn all() -> Vec<Probe> {
 /// Creates a test configuration with a single file. `@V@` in `text` stands for a valid instance.
 pub(crate) fn file(name: &str, text: &str) -> Probe {
     let files = vec![("k.conf", text.replace("@V@", &valid("", "192.0.2.10")))];
-    Probe { name: name.replace('\n', "; "), files, strict: false, main: "k.conf", differs: "" }
+    Probe { name: name.replace('\n', "; "), files, strict: false, main: "k.conf", differs: "", needs: &[] }
 }
 
 impl Probe {
@@ -100,6 +104,16 @@ impl Probe {
     pub(crate) fn differs(mut self, why: &'static str) -> Self {
         self.differs = why;
         self
+    }
+
+    pub(crate) fn needs(mut self, build_options: &'static [&'static str]) -> Self {
+        self.needs = build_options;
+        self
+    }
+
+    /// Whether vrrpd is meant to differ from a keepalived with these build options.
+    pub(crate) fn must_differ(&self, build_options: &BuildOptions) -> bool {
+        !self.differs.is_empty() || !self.needs.iter().all(|option| build_options.contains(option))
     }
 }
 
