@@ -174,9 +174,16 @@ def test_stop(guest):
 def test_removed_takeover(guest):
     guest.run("systemctl start vrrpd")
     wait_for_services(guest)
-    guest.run("sed -i.full '/^vrrp_service scratch/,$d' /etc/keepalived/keepalived.conf && vrrpd reload")
+    guest.run("sed -i.full '/^vrrp_service scratch/,$d' /etc/keepalived/keepalived.conf")
+    status, output = guest.call("vrrpd reload")
+    expect("a reload that removes the takeover needs maintenance", (status, "Safe order" in output), (1, True))
+    expect("the rejected reload leaves the units running", take_events(guest), [])
+
+    guest.run("vrrpd maintenance on --force --release web")
+    wait_for("the reload is accepted", lambda: guest.succeeds("vrrpd reload"))
     wait_for("the drop-ins are removed", lambda: guest.run(DROP_INS) == "")
-    expect("a reload that removes the takeover leaves its units running", take_events(guest), [])
+    expect("the safe order stops the services in reverse order", take_events(guest), STOP_SEQUENCE)
+    guest.run("vrrpd maintenance off web")
     guest.run("systemctl stop vrrpd && mv /etc/keepalived/keepalived.conf.full /etc/keepalived/keepalived.conf")
 
 
