@@ -1,6 +1,6 @@
 #!/bin/sh
 # The notify script of notify-scripts.conf. It appends this node's role and state to files that other programs can read.
-# Add your own actions to the branches below. The scripts of the next state change wait up to 10 seconds for them.
+# Add your own actions to the branches below. They must be safe to run twice for the same state.
 # See docs/reference/notify.md.
 directory=/run/keepalived-notify
 mkdir -p "$directory"

@@ -469,3 +469,21 @@ fn every_table_names_a_keyword_once() {
         all.iter().map(|row| (row.block, row.name)).collect();
     assert_eq!(names.len(), all.len());
 }
+
+#[test]
+fn an_invalid_notify_wait_is_reported_with_its_range_and_gets_the_default() {
+    let valid = [("0", 0), ("0.5", 500), ("60", 60_000)];
+    let invalid = [("61", 1_000), ("-1", 1_000), ("5s", 1_000)];
+    for (cases, is_reported) in [(valid, false), (invalid, true)] {
+        for (value, milliseconds) in cases {
+            let text = format!("global_defs {{\nnotify_wait {value}\n}}{}", VALID.replace("@@", ""));
+            let (reading, problems) = reading(&[("keepalived.conf", &text)]);
+            assert_eq!(problems.contains("0 to 60 seconds"), is_reported, "{value}: {problems}");
+            assert_eq!(
+                reading.model.unwrap().global.notify_wait,
+                Duration::from_millis(milliseconds),
+                "{value}"
+            );
+        }
+    }
+}

@@ -253,6 +253,8 @@ impl Search<'_> {
         let Model { statics, virtual_servers, .. } = self.model;
         let restores_routes = statics.routes.iter().any(|route| !route.no_track)
             || statics.rules.iter().any(|rule| !rule.no_track);
+        let is_queued =
+            QUEUED_SCRIPTS.contains(&setting.keyword()) && !self.model.global.notify_wait.is_zero();
         for found in self.host.scripts().map(|scripts| scripts.occurrences(&command.argv)).unwrap_or_default()
         {
             let (difference, text) = match found.operation {
@@ -263,9 +265,9 @@ impl Search<'_> {
                 Operation::KillsProcess => {
                     (Difference::ProcessReplaced, "kills a process that is replaced without a failover")
                 }
-                Operation::RunsLong if QUEUED_SCRIPTS.contains(&setting.keyword()) => (
+                Operation::RunsLong if is_queued => (
                     Difference::NotifyWaits,
-                    "may run long, and the next notify script waits up to 10 s for it",
+                    "may run long, so the next notify script may wait for it and run twice",
                 ),
                 Operation::RemovesRoutes if restores_routes => (
                     Difference::ChangeReverted,

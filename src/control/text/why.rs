@@ -145,7 +145,7 @@ fn takeover_condition(instance: &Instance) -> Option<String> {
     let (address, priority) = (master_address(instance), master.priority);
     let may_preempt = instance.preempt && instance.hold.is_none() && instance.priority > priority;
     let preemption = if may_preempt {
-        ". It also preempts, but only with its whole sync group, after any `preempt_delay` and running notify script"
+        ". It also preempts, but only with its whole sync group and after any `preempt_delay`"
     } else {
         ""
     };

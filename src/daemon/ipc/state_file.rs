@@ -8,7 +8,7 @@ use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::fs::FileExt;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use rustc_hash::FxHashMap;
@@ -27,12 +27,11 @@ use super::host_id::host_id;
 use super::state_records::{
     CHECK_UNKNOWN, COUNT, GROUP, HAS_NOTIFICATIONS, HEADER_WORDS, HEARTBEAT, LEASE, LEASE_UNTIL,
     LEFT_RUNNING, MAX_SCRIPTS, NOTIFY_PENDING, NOTIFY_SCRIPT, RECORD_WORDS, SESSION_DOWN, SESSION_UNKNOWN,
-    SESSION_UP, TAKEOVER_FILE, check_word, condition, condition_word, name_hash, read_whole, session_word,
-    state_word,
+    SESSION_UP, SavedScript, TAKEOVER_FILE, check_word, condition, condition_word, name_hash, read_whole,
+    session_word, state_word,
 };
 pub(crate) use super::state_records::{MAGIC, Record, Records, build_hash};
 use crate::daemon::process::heartbeat;
-use crate::daemon::process::procfs::ProcessId;
 use crate::daemon::process::run_files::RunFile;
 
 /// The supervisor's handle to the state file.
@@ -276,13 +275,9 @@ impl StateWriter {
         }
         for id in scripts {
             let key = self.offset_of(*id).map_or(0, |owner| self.words[owner].load(Ordering::Acquire));
-            let mut saved = previous.scripts.get(old_keys.get(id).unwrap_or(&key)).into_iter().flatten();
+            let saved = previous.scripts.get(old_keys.get(id).unwrap_or(&key));
             self.scripts.insert(*id, offset);
-            for _ in 0..MAX_SCRIPTS {
-                self.write(offset + 2, &[NOTIFY_SCRIPT]);
-                offset = self
-                    .write(offset, &[key, saved.next().map_or(0, |script| script.to_word()), NOTIFY_SCRIPT]);
-            }
+            offset = self.write_scripts(offset, key, saved.map_or(&[], Vec::as_slice));
         }
         self.write(COUNT, &[count as u64]);
         Ok(())
@@ -402,28 +397,36 @@ impl StateWriter {
         }
     }
 
-    /// Records a running notify script, in place of one that has exited or else of the oldest.
-    pub(crate) fn record_script(&self, id: InstanceId, script: ProcessId) {
-        let replaced = self.script_words(id).min_by_key(|word| {
-            let word = word.load(Ordering::Acquire);
-            (word != 0 && ProcessId::from_word(word).is_running(), word)
-        });
-        if let Some(word) = replaced {
-            word.store(script.to_word(), Ordering::Release);
+    /// Records the running notify scripts of an instance or sync group, which are given oldest first.
+    pub(crate) fn record_scripts(&self, id: InstanceId, scripts: &[SavedScript]) {
+        if let Some(&offset) = self.scripts.get(&id) {
+            self.write_scripts(offset, self.words[offset].load(Ordering::Acquire), scripts);
         }
     }
 
-    /// Returns the recorded notify scripts, each with its instance or sync group. They may have exited.
-    pub(crate) fn scripts(&self) -> impl Iterator<Item = (InstanceId, ProcessId)> {
-        self.scripts.keys().flat_map(|id| {
-            let words = self.script_words(*id).map(|word| word.load(Ordering::Acquire));
-            words.filter(|word| *word != 0).map(|word| (*id, ProcessId::from_word(word)))
-        })
+    /// Fills [`MAX_SCRIPTS`] records with the latest of `scripts`. Returns the offset after them.
+    fn write_scripts(&self, mut offset: usize, key: u64, scripts: &[SavedScript]) -> usize {
+        let latest = &scripts[scripts.len().saturating_sub(MAX_SCRIPTS)..];
+        for index in 0..MAX_SCRIPTS {
+            let record = latest.get(index).map_or([key, 0, NOTIFY_SCRIPT], |script| script.to_record(key));
+            // The type comes first, so that a half-written record is not read as another kind.
+            self.write(offset + 2, &record[2..]);
+            offset = self.write(offset, &record);
+        }
+        offset
     }
 
-    fn script_words(&self, id: InstanceId) -> impl Iterator<Item = &AtomicU64> {
-        let words = self.scripts.get(&id).into_iter().flat_map(|offset| &self.words[offset + 1..]);
-        words.step_by(RECORD_WORDS).take(MAX_SCRIPTS)
+    /// Returns the recorded notify scripts, each with its instance or sync group. They may have exited.
+    pub(crate) fn scripts(&self) -> Vec<(InstanceId, SavedScript)> {
+        let saved = self.records().scripts;
+        let mut scripts = Vec::new();
+        for (id, offset) in &self.scripts {
+            let key = self.words[*offset].load(Ordering::Acquire);
+            for script in saved.get(&key).into_iter().flatten() {
+                scripts.push((*id, *script));
+            }
+        }
+        scripts
     }
 
     /// Whether the state file has a record for this instance or sync group.

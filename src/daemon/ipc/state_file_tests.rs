@@ -4,6 +4,7 @@ use vrrpd_model::config::VrrpInstance;
 use vrrpd_model::units::{AdvertInterval, Seconds, Vrid};
 
 use super::*;
+use crate::daemon::process::procfs::ProcessId;
 
 fn instances(vrids: &[u8]) -> Vec<(InstanceId, InstanceKey)> {
     let interval = AdvertInterval::V2(Seconds::new(1).unwrap());
@@ -137,7 +138,14 @@ fn a_truncated_file_or_one_from_another_boot_is_ignored() {
         leases: [(2, [77, 9]), (1, [78, 0])].into(),
         has_takeover_file: true,
         groups: [(3, Record::new(State::Fault, true))].into_iter().collect(),
-        scripts: [(3, vec![ProcessId::from_word(u64::MAX)])].into_iter().collect(),
+        scripts: [(
+            3,
+            [false, true]
+                .map(|is_overtaken| SavedScript { process: ProcessId::from_word(u64::MAX), is_overtaken })
+                .into(),
+        )]
+        .into_iter()
+        .collect(),
         has_notifications: true,
     };
     let text = known.to_bytes(1);

@@ -63,9 +63,11 @@ pub(crate) const GROUP: u64 = 72;
 /// Record type of a notify script that may still be running. The record holds the hash that identifies its instance or
 /// sync group, and a [`ProcessId`] or 0.
 pub(crate) const NOTIFY_SCRIPT: u64 = 76;
-/// Number of [`NOTIFY_SCRIPT`] records per instance or sync group: for the state's own script, `notify` and
-/// `notify_master_rx_lower_pri`.
-pub(crate) const MAX_SCRIPTS: usize = 3;
+/// Replaces [`NOTIFY_SCRIPT`] once the scripts of a later state change have started. Releases up to 192e8d42 ignore it.
+const OVERTAKEN_SCRIPT: u64 = 77;
+/// Number of notify script records per instance or sync group. A link flap can leave two scripts running for each of
+/// MASTER, FAULT, BACKUP and MASTER.
+pub(crate) const MAX_SCRIPTS: usize = 8;
 /// The VRRP states, indexed by their value in the state file.
 const STATES: [State; 4] = [State::Init, State::Backup, State::Master, State::Fault];
 const CONDITIONS: [Condition; 5] =
@@ -88,13 +90,27 @@ impl Record {
     }
 }
 
+/// A notify script whose exit the VRRP process has not seen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct SavedScript {
+    pub(crate) process: ProcessId,
+    /// Whether the scripts of a later state change have started.
+    pub(crate) is_overtaken: bool,
+}
+
+impl SavedScript {
+    pub(crate) fn to_record(self, key: u64) -> [u64; RECORD_WORDS] {
+        [key, self.process.to_word(), if self.is_overtaken { OVERTAKEN_SCRIPT } else { NOTIFY_SCRIPT }]
+    }
+}
+
 /// The parsed contents of a state file. Everything is keyed by a hash of its name or key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Records {
     pub(crate) instances: FxHashMap<u64, Record>,
     pub(crate) groups: FxHashMap<u64, Record>,
     /// The latest notify scripts of each instance and sync group, which may have exited.
-    pub(crate) scripts: FxHashMap<u64, Vec<ProcessId>>,
+    pub(crate) scripts: FxHashMap<u64, Vec<SavedScript>>,
     /// Whether the writer has saved `groups` and `scripts`.
     pub(crate) has_notifications: bool,
     /// Whether each BFD session is up.
@@ -131,8 +147,10 @@ impl Records {
             match *entry {
                 TAKEOVER_FILE => records.has_takeover_file = true,
                 HAS_NOTIFICATIONS => records.has_notifications = true,
-                [key, process, NOTIFY_SCRIPT] if process != 0 => {
-                    records.scripts.entry(key).or_default().push(ProcessId::from_word(process));
+                [key, process, kind @ (NOTIFY_SCRIPT | OVERTAKEN_SCRIPT)] if process != 0 => {
+                    let process = ProcessId::from_word(process);
+                    let script = SavedScript { process, is_overtaken: kind == OVERTAKEN_SCRIPT };
+                    records.scripts.entry(key).or_default().push(script);
                 }
                 [key, _, SESSION_DOWN] => drop(records.sessions.insert(key, false)),
                 [key, _, SESSION_UP] => drop(records.sessions.insert(key, true)),
@@ -215,7 +233,7 @@ impl Records {
         );
         entries.extend(self.groups.iter().map(|(key, one)| [*key, 0, GROUP + state_word(one)]));
         for (key, scripts) in &self.scripts {
-            entries.extend(scripts.iter().map(|script| [*key, script.to_word(), NOTIFY_SCRIPT]));
+            entries.extend(scripts.iter().map(|script| script.to_record(*key)));
         }
         entries.extend(self.has_notifications.then_some(HAS_NOTIFICATIONS));
         entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));

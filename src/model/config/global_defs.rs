@@ -76,6 +76,9 @@ pub struct GlobalDefs {
     pub control_group: Option<ControlGroup>,
     /// `publish_script_output`: show script output and URL queries to every client, not only to operators.
     pub publish_script_output: bool,
+    /// `notify_wait`: how long a notify script of an instance or sync group may wait for earlier ones. Zero also
+    /// disables the repetition of scripts. The default is 1 s.
+    pub notify_wait: Duration,
     /// `warn_on_notify_failure`: a failed notify script is a health problem. On by default.
     pub warn_on_notify_failure: bool,
     /// `seccomp`: restrict the system calls of the processes that parse network input. On by default.
@@ -103,6 +106,8 @@ pub struct ControlGroup {
 impl GlobalDefs {
     /// Default of `child_wait_time`.
     pub const CHILD_WAIT_TIME: Duration = Duration::from_secs(5);
+    /// Default of `notify_wait`.
+    pub const NOTIFY_WAIT: Duration = Duration::from_secs(1);
     /// Limit on the addresses in `nodes`.
     pub const MAX_NODES: usize = 16;
 
@@ -139,6 +144,7 @@ impl Default for GlobalDefs {
             control: true,
             control_group: None,
             publish_script_output: false,
+            notify_wait: Self::NOTIFY_WAIT,
             warn_on_notify_failure: true,
             seccomp: true,
             metrics: Metrics::default(),

@@ -127,12 +127,12 @@ impl Difference {
             },
             Self::NotifyWaits => Definition {
                 name: "notify-waits",
-                title: "a slow notify script delays the next one",
-                explanation: "The notify scripts of a state change wait until those of the previous one have exited \
-                              or have run for 10 s. keepalived starts them at once. Preemption waits too, but a failover \
-                              does not.",
-                remedy: "Test a start and a failover. Run the slow part in the background only if it may finish after \
-                         the next script.",
+                title: "a slow notify script can delay or repeat the next one",
+                explanation: "A notify script waits up to `notify_wait` (1 s by default) for those of earlier states. If \
+                              one of those finishes last, the scripts of the current state run once more. keepalived \
+                              starts each script at once and never repeats it.",
+                remedy: "If a script must not run twice, as with `systemctl restart`, add `@vrrpd notify_wait 0` to \
+                         `global_defs`.",
             },
             Self::FifoAlerts => Definition {
                 name: "fifo-alerts",

@@ -4,7 +4,6 @@ use std::cmp::Reverse;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use rustc_hash::FxHashMap;
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
 use vrrpd_model::units::{IfIndex, Instant, WirePriority};
@@ -60,8 +59,6 @@ pub(super) struct Elections {
     foreign_routers: ForeignRouters,
     impairments: Impairments,
     causes: Causes,
-    /// Until when a new notify script of an instance or sync group would wait for an earlier one.
-    notify_waits: FxHashMap<InstanceId, Instant>,
     /// Whether the packet being handled has had no other effect so far than to restart an instance's timer.
     is_timer_only: bool,
     /// Reused buffer for the actions of an instance.
@@ -316,23 +313,6 @@ impl Elections {
         is_repeat
     }
 
-    pub(super) fn set_notify_wait(&mut self, id: InstanceId, until: Option<Instant>) {
-        if let Some(until) = until {
-            self.notify_waits.insert(id, until);
-        } else {
-            self.notify_waits.remove(&id);
-        }
-    }
-
-    /// Whether the instance or its sync group has a notify script for MASTER that could not start now.
-    fn is_master_script_blocked(&self, slot: usize, now: Instant) -> bool {
-        let own = (self.instances.id(slot), &*self.instances[slot].settings().notify);
-        std::iter::once(own).chain(self.groups.notify_scripts(slot)).any(|(id, scripts)| {
-            self.notify_waits.get(&id).is_some_and(|until| now < *until)
-                && (scripts.master.is_some() || scripts.every.is_some())
-        })
-    }
-
     /// Passes a packet to its instance. Returns whether it did nothing but restart a timer.
     pub(super) fn receive(
         &mut self,
@@ -345,9 +325,6 @@ impl Elections {
         let Ok(vrid) = vrid(datagram.payload) else { return true };
         match self.instances.recipient(listen, vrid, datagram, cx.index, cx.host.interfaces()) {
             Recipient::Slot(slot) => {
-                // A command such as `switchover --back` waits only as long as an ordinary election takes.
-                let defers = self.is_master_script_blocked(slot, now) && !cx.operator.commands().is_active();
-                self.instances[slot].election_mut().set_defers_preemption(defers);
                 self.run_member(slot, StepDown::Silent, cx, |instance, out| {
                     instance.receive(now, datagram, out)
                 });

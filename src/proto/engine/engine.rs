@@ -104,11 +104,6 @@ impl Engine {
         self.index.set_virtual_servers(&self.model, &self.virtual_services);
     }
 
-    /// Records until when a new notify script of an instance or sync group would wait for an earlier one.
-    pub fn set_notify_wait(&mut self, id: InstanceId, until: Option<Instant>) {
-        self.elections.set_notify_wait(id, until);
-    }
-
     /// Returns when to call [`Self::handle`] with [`Event::Due`]; `None` means never.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {

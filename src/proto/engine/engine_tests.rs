@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
-    AnnounceSchedule, Authentication, Command, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
+    AnnounceSchedule, Authentication, InitialState, OldChecksum, Prefix, TrackInterface, Transport,
     UnicastPeer, UnicastPeers, VirtualAddress, VrrpInstance,
 };
 use vrrpd_model::units::{
@@ -571,36 +571,6 @@ fn a_conflict_ends_in_the_same_wakeup_in_which_the_master_down_timer_expires() {
 
     handle(&mut engine, 20_000, Event::Due);
     assert_eq!((states(&engine), conflicts(&engine)), (vec![State::Master], 0));
-}
-
-#[test]
-fn a_slow_notify_script_postpones_only_the_preemption_of_a_working_master() {
-    // The master advertises priority 100 every second, and `later` from 5 s on.
-    for (case, has_master_script, script_ends, later, expected) in [
-        ("working master", true, 7_500, Some(100), 8_500),
-        ("endless script", true, u64::MAX, Some(100), 10_500),
-        ("short script", true, 1_500, Some(100), 3_500),
-        ("no notify_master", false, 7_500, Some(100), 3_500),
-        ("dead master", true, 7_500, None, 5_500),
-        ("resigning master", true, 7_500, Some(0), 5_500),
-        ("failing master", true, 7_500, Some(80), 5_500),
-    ] {
-        let mut settings = backup();
-        let script = Box::new(Command { argv: vec!["/bin/true".to_owned()], account: None });
-        Arc::make_mut(&mut settings.notify).master = has_master_script.then_some(script);
-        let mut engine = started([settings]);
-        let id = engine.ids().next().unwrap();
-        let took_over = (0..20_000_u64).step_by(100).find(|&now| {
-            engine.set_notify_wait(id, (now < script_ends).then_some(at(10_000)));
-            let priority = if now < 5_000 { Some(100) } else { later };
-            if let Some(priority) = priority.filter(|_| now.is_multiple_of(1_000)) {
-                receive_advert(&mut engine, now, priority);
-            }
-            handle(&mut engine, now, Event::Due);
-            states(&engine) == [State::Master]
-        });
-        assert_eq!(took_over, Some(expected), "{case}");
-    }
 }
 
 #[test]

@@ -167,6 +167,13 @@ impl SyncGroups {
         self.groups.iter().map(|group| (group.id, &group.name, group.notified))
     }
 
+    /// Returns the notification of each group's last notified state, with the current settings.
+    pub(super) fn last_notices(&self) -> impl Iterator<Item = (InstanceId, Notice)> {
+        self.groups
+            .iter()
+            .filter_map(|group| Some((group.id, group.notice(NoticeKind::Entered(group.notified?)))))
+    }
+
     /// Records the states that the previous VRRP process has notified, so that they are not notified again.
     pub(super) fn resume(&mut self, notified: &[(Arc<str>, State)]) {
         let notified: HashMap<_, _> = notified.iter().cloned().collect();
@@ -208,12 +215,6 @@ impl SyncGroups {
         self.members.get(slot)?.group
     }
 
-    /// Returns the ID and the notify scripts of the instance's group.
-    pub(super) fn notify_scripts(&self, slot: usize) -> Option<(InstanceId, &NotifyScripts)> {
-        let group = &self.groups[self.index_of(slot)?];
-        Some((group.id, &*group.scripts))
-    }
-
     /// Returns all members of the instance's group, or none if it has no group.
     #[inline]
     pub(super) fn with_siblings(&self, slot: usize) -> &[usize] {
@@ -241,10 +242,12 @@ impl Group {
     }
 
     fn notification(&self, kind: NoticeKind) -> Action {
+        Action::Vrrp(self.id, vrrp::Action::Notify(self.notice(kind)))
+    }
+
+    fn notice(&self, kind: NoticeKind) -> Notice {
         let (name, scripts) = (self.name.clone(), self.scripts.clone());
-        let notice =
-            Notice { name, kind, subject: Subject::Group, scripts, reason: Reason::Group, cause: None };
-        Action::Vrrp(self.id, vrrp::Action::Notify(notice))
+        Notice { name, kind, subject: Subject::Group, scripts, reason: Reason::Group, cause: None }
     }
 }
 

@@ -26,7 +26,9 @@ use crate::health::Problem;
 use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, TakeoverEntry};
 use crate::takeover::services::Condition;
 use crate::track::ScriptMonitor;
-use crate::vrrp::{Announcement, Instance, InstanceId, InterfaceAddress, ResumeState, Routing, State};
+use crate::vrrp::{
+    Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, State,
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Stage {
@@ -234,6 +236,17 @@ impl<'a> EngineView<'a> {
     /// Returns the ID and name of each sync group, and the state that was last notified for it.
     pub fn groups(self) -> impl Iterator<Item = (InstanceId, &'a Arc<str>, Option<State>)> {
         self.groups.notified()
+    }
+
+    /// Returns the notification of the last notified state of each instance and sync group, with the current settings.
+    pub fn last_notices(self) -> Vec<(InstanceId, Notice)> {
+        let mut notices: Vec<_> = self.groups.last_notices().collect();
+        for (id, instance) in self.instances.ids().zip(self.instances.iter()) {
+            if let Some(notice) = instance.notifier().last_notice(instance.election()) {
+                notices.push((id, notice));
+            }
+        }
+        notices
     }
 
     /// Returns the state from which another engine resumes, provided that all actions so far have been performed.

@@ -170,7 +170,7 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
         netlink: "netlink buffers", reload: "reload_*", balancing: "lvs_* or SSL", control: "control",
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
         metrics: "metrics", nodes: "nodes", snmp: "SNMP settings", message_bus: "D-Bus settings",
-        warn_on_notify_failure: "warn_on_notify_failure"
+        notify_wait: "notify_wait", warn_on_notify_failure: "warn_on_notify_failure"
     } except { place, startup_delay });
     join([], [global, top_level].concat())
 }

@@ -80,8 +80,6 @@ pub struct Election {
     grouped: bool,
     /// Whether the VIPs are withheld even in MASTER, because services must start first.
     is_withheld: bool,
-    /// Whether a working master keeps the VIPs for now, because the notify script for MASTER could not start here.
-    defers_preemption: bool,
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
@@ -112,7 +110,6 @@ impl Election {
             has_run: false,
             grouped: false,
             is_withheld: false,
-            defers_preemption: false,
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
             settings,
@@ -259,12 +256,6 @@ impl Election {
         backup.lower_master = Some((from, priority));
         backup.lower_master_until = Some(since + timeout);
         backup.silent_since = None;
-        backup.highest_discarded = backup.highest_discarded.max(Some(priority));
-        if self.defers_to(priority, &backup) {
-            // The timer only has to outlast the next advert, so it expires soon after the script or the master has ended.
-            let elapsed = self.wait(backup.wait).saturating_sub(advert.interval.duration() * 3 / 2);
-            backup.since = backup.since.max(since - elapsed);
-        }
         // A backup that waits for this master's lease may extend its timer again after each advert.
         backup.is_extended &= self.preempted_master().is_none();
         self.phase = Phase::Backup(backup);
@@ -272,20 +263,6 @@ impl Election {
             info!(instance = %self.name, "received lower priority ({priority}) advert from {from} - discarding");
         }
         false
-    }
-
-    pub(crate) fn set_defers_preemption(&mut self, defers: bool) {
-        self.defers_preemption = defers;
-    }
-
-    /// Whether to postpone the preemption of a master with `priority`. A master whose priority has fallen, or is the
-    /// lowest, is failing or handing over.
-    fn defers_to(&self, priority: Priority, backup: &Backup) -> bool {
-        self.defers_preemption
-            && backup.wait == Wait::MasterDown
-            && !backup.is_ready
-            && priority > Priority::clamped(1)
-            && Some(priority) >= backup.highest_discarded.max(self.last_master)
     }
 
     /// Restarts a backup's timer for a repetition of the last advert, which has `waited` in the socket buffer.

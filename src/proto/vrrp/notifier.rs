@@ -34,6 +34,14 @@ impl Notifier {
         self.must_renotify
     }
 
+    /// Returns the notification of [`Self::notified_state`] with the current settings, unless it is still to be sent.
+    pub(crate) fn last_notice(&self, election: &Election) -> Option<Notice> {
+        if self.must_renotify {
+            return None;
+        }
+        Some(describe(election, NoticeKind::Entered(self.notified?)))
+    }
+
     pub(super) fn renotify(&mut self) {
         self.must_renotify = true;
     }
@@ -69,12 +77,16 @@ impl Notifier {
 
 /// Returns the action that notifies an event of the instance.
 pub(super) fn notice(election: &Election, kind: NoticeKind) -> Action {
-    Action::Notify(Notice {
+    Action::Notify(describe(election, kind))
+}
+
+fn describe(election: &Election, kind: NoticeKind) -> Notice {
+    Notice {
         name: election.name().clone(),
         kind,
         subject: Subject::Instance(election.priority()),
         scripts: election.settings().notify.clone(),
         reason: election.reason(),
         cause: None,
-    })
+    }
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd_model::units::{Instant, Priority};
+use vrrpd_model::units::Instant;
 
 use super::advert_watch::AdvertWatch;
 use super::state::Peer;
@@ -36,8 +36,6 @@ pub(super) struct Backup {
     pub(super) lower_master: Option<Peer>,
     /// When this backup considers a lower-priority master dead, unless another advert arrives from it.
     pub(super) lower_master_until: Option<Instant>,
-    /// The highest priority in the adverts that this backup has discarded.
-    pub(super) highest_discarded: Option<Priority>,
 }
 
 impl Backup {
@@ -51,7 +49,6 @@ impl Backup {
             is_extended: false,
             lower_master: None,
             lower_master_until: None,
-            highest_discarded: None,
         }
     }
 }

@@ -12,4 +12,4 @@ pub use fifo::{FifoFiles, FifoWriters};
 #[doc(hidden)]
 pub use mail::fuzz;
 pub use mail::{Alert, Alerts, Envelope, Mailer};
-pub use runner::{NotifyRunEvent, NotifyRunner};
+pub use runner::{NotifyRunEvent, NotifyRunner, RunningScript};

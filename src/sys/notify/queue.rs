@@ -1,19 +1,12 @@
-//! Decides the order in which notify scripts start.
-//!
-//! The scripts of one state change start together. Those of the instance's next state change wait for them
-//! until they have exited or run for [`InstanceQueue::WAIT_TIMEOUT`]. At shutdown the limit is
-//! [`InstanceQueue::STOP_WAIT_TIMEOUT`]. Instances do not wait for each other.
+//! Schedules the notify scripts of all instances and sync groups. Each has an [`InstanceQueue`] and waits for no other.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
 
-use super::instance_queue::{InstanceQueue, StartReason};
-
-/// Identifies a started notify script; never reused.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct RunId(pub(super) u64);
+use super::instance_queue::{InstanceQueue, RunId, StartReason};
 
 /// An action that results from ordering notify scripts, and that the caller of the queue executes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,69 +17,73 @@ pub(super) enum Step<H> {
     Dropped(usize),
 }
 
-/// The instance and state change that a running notify script belongs to.
-#[derive(Clone, Copy, Debug)]
-struct Running {
-    instance: InstanceId,
-    state: u64,
-}
-
 /// The queued and running notify scripts of all instances.
 #[derive(Debug)]
 pub(super) struct Queue<H> {
+    /// The queues that are not empty.
     instances: HashMap<InstanceId, InstanceQueue<H>>,
-    due: BTreeSet<(Instant, InstanceId)>,
-    running: HashMap<RunId, Running>,
-    last: u64,
-    /// The running `notify_master_rx_lower_pri` script of each instance.
-    lower_priority_scripts: HashMap<InstanceId, RunId>,
+    /// The deadline of each queue that has one.
+    deadlines: BTreeSet<(Instant, InstanceId)>,
+    /// The instance of each running script.
+    owners: HashMap<RunId, InstanceId>,
+    last_id: u64,
     /// Running notify scripts that started after the shutdown began.
     stops: HashSet<RunId>,
     steps: Vec<Step<H>>,
-    /// The changes for [`Self::take_waits`].
-    waits: HashMap<InstanceId, Option<Instant>>,
 }
 
 impl<H> Default for Queue<H> {
     fn default() -> Self {
         Self {
             instances: HashMap::new(),
-            due: BTreeSet::new(),
-            running: HashMap::new(),
-            last: 0,
-            lower_priority_scripts: HashMap::new(),
+            deadlines: BTreeSet::new(),
+            owners: HashMap::new(),
+            last_id: 0,
             stops: HashSet::new(),
             steps: Vec::new(),
-            waits: HashMap::new(),
         }
     }
 }
 
 impl<H> Queue<H> {
-    /// Queues the scripts for a new state of an instance.
-    pub(super) fn state(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>) {
-        if !scripts.is_empty() {
-            let dropped = self.instances.entry(instance).or_default().push(scripts);
-            if dropped > 0 {
-                self.steps.push(Step::Dropped(dropped));
-            }
-            self.advance(now, instance);
+    /// Queues the scripts for a new state of an instance. They wait at most `wait` for earlier ones.
+    pub(super) fn state(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>, wait: Duration) {
+        let mut queue = self.take_queue(instance);
+        let dropped = queue.push(now, scripts, wait);
+        if dropped > 0 {
+            self.steps.push(Step::Dropped(dropped));
+        }
+        self.advance(now, instance, queue);
+    }
+
+    /// Sets the scripts that run if one of an earlier state exits after those of the instance's current state.
+    pub(super) fn set_repeatable(&mut self, instance: InstanceId, scripts: Vec<H>) {
+        let mut queue = self.take_queue(instance);
+        queue.set_repeatable(scripts);
+        self.store_queue(instance, queue);
+    }
+
+    pub(super) fn cancel_repetitions(&mut self) {
+        for instance in self.instance_ids() {
+            self.set_repeatable(instance, Vec::new());
         }
     }
 
     /// Queues the stop scripts of an instance. They and all other queued scripts start soon, in order.
-    pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>) {
-        self.instances.entry(instance).or_default().stop(now);
-        self.state(now, instance, scripts);
-        self.advance(now, instance);
+    pub(super) fn stop(&mut self, now: Instant, instance: InstanceId, scripts: Vec<H>, wait: Duration) {
+        let mut queue = self.take_queue(instance);
+        queue.stop(now);
+        self.instances.insert(instance, queue);
+        self.state(now, instance, scripts, wait);
     }
 
     /// At shutdown, shortens the time for which notify scripts wait for earlier ones. Covers every queue,
     /// including those of alert scripts and of deleted instances, which get no stop event.
     pub(super) fn stop_all(&mut self, now: Instant) {
-        let instances: Vec<InstanceId> = self.instances.keys().copied().collect();
-        for instance in instances {
-            self.stop(now, instance, Vec::new());
+        for instance in self.instance_ids() {
+            let mut queue = self.take_queue(instance);
+            queue.stop(now);
+            self.advance(now, instance, queue);
         }
     }
 
@@ -95,58 +92,47 @@ impl<H> Queue<H> {
         self.instances.values().any(InstanceQueue::has_waiting)
     }
 
-    /// Starts `notify_master_rx_lower_pri` alongside the scripts of the current state. Since a peer can
-    /// trigger this script at will, it is skipped while its previous run continues or other scripts are
-    /// queued.
-    pub(super) fn lower_priority_advert(&mut self, instance: InstanceId, script: H) {
-        if self.lower_priority_scripts.contains_key(&instance) {
-            return;
-        }
-        let queue = self.instances.entry(instance).or_default();
-        if queue.join() {
-            let state = queue.state();
-            let id = self.start(instance, state);
-            self.lower_priority_scripts.insert(instance, id);
+    /// Starts `notify_master_rx_lower_pri` alongside the scripts of the current state, or skips it.
+    pub(super) fn lower_priority_advert(&mut self, now: Instant, instance: InstanceId, script: H) {
+        let mut queue = self.take_queue(instance);
+        if queue.admits_lower_priority_script() {
+            let id = self.new_run(instance);
+            queue.record_lower_priority_start(id, now);
             self.steps.push(Step::Start(id, instance, StartReason::Due, script));
         }
+        self.store_queue(instance, queue);
     }
 
-    /// Makes later scripts of an instance wait for one that a previous process has `started`. Its exit must be reported
-    /// to [`Self::ended`].
-    pub(super) fn adopt(&mut self, instance: InstanceId, started: Instant) -> RunId {
-        let queue = self.instances.entry(instance).or_default();
-        queue.adopt(started);
-        self.waits.insert(instance, queue.blocked_until());
-        let state = queue.state();
-        self.start(instance, state)
+    /// Records a script that a previous process has `started`. Its exit must be reported to [`Self::ended`].
+    pub(super) fn adopt(&mut self, instance: InstanceId, started: Instant, is_overtaken: bool) -> RunId {
+        let id = self.new_run(instance);
+        let mut queue = self.take_queue(instance);
+        queue.adopt(id, started, is_overtaken);
+        self.store_queue(instance, queue);
+        id
     }
 
     /// Records that a script has exited or could not be started.
     pub(super) fn ended(&mut self, now: Instant, id: RunId) {
-        let Some(Running { instance, state }) = self.running.remove(&id) else { return };
+        let Some(instance) = self.owners.remove(&id) else { return };
         self.stops.remove(&id);
-        if self.lower_priority_scripts.get(&instance) == Some(&id) {
-            self.lower_priority_scripts.remove(&instance);
-        }
-        if let Some(queue) = self.instances.get_mut(&instance) {
-            queue.ended(state);
-        }
-        self.advance(now, instance);
+        let mut queue = self.take_queue(instance);
+        queue.record_exit(id, now);
+        self.advance(now, instance, queue);
     }
 
-    /// When a queued notify script next stops waiting for earlier ones; `None` if only the exit of a script
-    /// can let another start.
+    /// When a notify script next stops waiting for earlier ones.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.due.first().map(|(due, _)| *due)
+        self.deadlines.first().map(|(deadline, _)| *deadline)
     }
 
-    /// Starts the queued notify scripts whose wait for earlier scripts has timed out.
+    /// Starts the notify scripts whose wait for earlier scripts has timed out.
     pub(super) fn due(&mut self, now: Instant) {
-        while let Some((due, instance)) = self.due.first().copied() {
-            if due > now {
-                return;
-            }
-            self.advance(now, instance);
+        while let Some((deadline, instance)) = self.deadlines.first().copied()
+            && deadline <= now
+        {
+            let queue = self.take_queue(instance);
+            self.advance(now, instance, queue);
         }
     }
 
@@ -158,14 +144,18 @@ impl<H> Queue<H> {
 
     /// Whether a script is still running although those of a later state change have started.
     pub(super) fn is_overtaken(&self, id: RunId) -> bool {
-        self.running.get(&id).is_some_and(|Running { instance, state }| {
-            self.instances.get(instance).is_some_and(|queue| queue.state() != *state)
-        })
+        let queue = self.owners.get(&id).and_then(|instance| self.instances.get(instance));
+        queue.is_some_and(|queue| queue.is_overtaken(id))
     }
 
     /// Returns the instance of a script that has not exited.
     pub(super) fn owner(&self, id: RunId) -> Option<InstanceId> {
-        self.running.get(&id).map(|running| running.instance)
+        self.owners.get(&id).copied()
+    }
+
+    /// Returns the scripts of an instance that have not exited, oldest first.
+    pub(super) fn running(&self, instance: InstanceId) -> impl Iterator<Item = RunId> {
+        self.instances.get(&instance).into_iter().flat_map(InstanceQueue::running)
     }
 
     /// Whether notify scripts of this instance are queued.
@@ -173,9 +163,9 @@ impl<H> Queue<H> {
         self.instances.get(&instance).is_some_and(InstanceQueue::has_waiting)
     }
 
-    /// Returns the instances with queued scripts that start at a known time at the latest.
-    pub(super) fn scheduled(&self) -> impl Iterator<Item = InstanceId> {
-        self.due.iter().map(|(_, instance)| *instance)
+    /// Returns the instances with queued scripts.
+    pub(super) fn with_queued(&self) -> impl Iterator<Item = InstanceId> {
+        self.deadlines.iter().map(|(_, instance)| *instance).filter(|instance| self.has_queued(*instance))
     }
 
     /// Whether scripts of this instance are queued or running.
@@ -188,56 +178,54 @@ impl<H> Queue<H> {
         std::mem::take(&mut self.steps)
     }
 
-    /// Takes the [`InstanceQueue::blocked_until`] of each instance whose scripts have changed since the last call.
-    pub(super) fn take_waits(&mut self) -> HashMap<InstanceId, Option<Instant>> {
-        std::mem::take(&mut self.waits)
-    }
-
     /// Whether no notify script of any instance is queued or running.
-    #[cfg(test)]
     pub(super) fn is_empty(&self) -> bool {
         self.instances.is_empty()
     }
 
-    fn advance(&mut self, now: Instant, instance: InstanceId) {
-        self.unschedule(instance);
-        let stopping = self.instances.get(&instance).is_some_and(InstanceQueue::is_stopping);
-        while let Some((state, reason, scripts)) =
-            self.instances.get_mut(&instance).and_then(|queue| queue.next(now))
-        {
+    fn instance_ids(&self) -> Vec<InstanceId> {
+        self.instances.keys().copied().collect()
+    }
+
+    /// Starts the scripts of `queue` that are due, and stores it.
+    fn advance(&mut self, now: Instant, instance: InstanceId, mut queue: InstanceQueue<H>) {
+        while let Some((reason, scripts)) = queue.take_due(now) {
             for script in scripts {
-                let id = self.start(instance, state);
-                if stopping {
+                let id = self.new_run(instance);
+                queue.record_start(id, now);
+                if queue.is_stopping() {
                     self.stops.insert(id);
                 }
                 self.steps.push(Step::Start(id, instance, reason, script));
             }
         }
-        self.schedule(instance);
+        self.store_queue(instance, queue);
     }
 
-    fn start(&mut self, instance: InstanceId, state: u64) -> RunId {
-        self.last += 1;
-        let id = RunId(self.last);
-        self.running.insert(id, Running { instance, state });
+    fn new_run(&mut self, instance: InstanceId) -> RunId {
+        self.last_id += 1;
+        let id = RunId(self.last_id);
+        self.owners.insert(id, instance);
         id
     }
 
-    fn unschedule(&mut self, instance: InstanceId) {
-        if let Some(due) = self.instances.get_mut(&instance).and_then(|queue| queue.scheduled.take()) {
-            self.due.remove(&(due, instance));
+    /// Removes the queue of an instance and its deadline, so that a change to the queue leaves no stale deadline.
+    fn take_queue(&mut self, instance: InstanceId) -> InstanceQueue<H> {
+        let queue = self.instances.remove(&instance).unwrap_or_default();
+        if let Some(deadline) = queue.deadline() {
+            self.deadlines.remove(&(deadline, instance));
         }
+        queue
     }
 
-    fn schedule(&mut self, instance: InstanceId) {
-        let Some(queue) = self.instances.get_mut(&instance) else { return };
-        self.waits.insert(instance, queue.blocked_until());
+    fn store_queue(&mut self, instance: InstanceId, queue: InstanceQueue<H>) {
         if queue.is_empty() {
-            self.instances.remove(&instance);
             return;
         }
-        queue.scheduled = queue.due();
-        self.due.extend(queue.scheduled.map(|due| (due, instance)));
+        if let Some(deadline) = queue.deadline() {
+            self.deadlines.insert((deadline, instance));
+        }
+        self.instances.insert(instance, queue);
     }
 }
 

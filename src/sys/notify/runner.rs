@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use nix::sys::signal::Signal;
 use tokio::time::timeout;
-use tracing::warn;
+use tracing::{info, warn};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::notify::{Call, ScriptFailure, calls};
@@ -15,8 +15,8 @@ use vrrpd_proto::track::RunResult;
 use vrrpd_proto::vrrp::{Notice, NoticeKind};
 
 use super::failures::{Failures, Period};
-use super::instance_queue::{InstanceQueue, StartReason};
-use super::queue::{Queue, RunId, Step};
+use super::instance_queue::{FOREGROUND_AGE, RunId, STOP_WAIT_TIMEOUT, StartReason};
+use super::queue::{Queue, Step};
 use crate::script::{Group, NotifyRun, ScriptPermissions, Starter, TaskEvent, Tasks};
 
 /// Runs the notify scripts of all instances.
@@ -25,12 +25,19 @@ use crate::script::{Group, NotifyRun, ScriptPermissions, Starter, TaskEvent, Tas
 #[derive(Debug, Default)]
 pub struct NotifyRunner {
     permissions: ScriptPermissions,
+    /// The value of `notify_wait`.
+    wait: Duration,
+    is_shutting_down: bool,
     queue: Queue<Job>,
     /// Notify scripts that are ready to start, each with the time at which it became ready.
     ready: VecDeque<(Instant, RunId, InstanceId, Job)>,
     /// For each instance, the number of its notify scripts that are ready to start.
     ready_of: HashMap<InstanceId, usize>,
     groups: HashMap<RunId, (Group, Job)>,
+    /// The PIDs of the scripts that were adopted or have run for [`Self::BUSY_TIME`].
+    pids: HashMap<RunId, i32>,
+    /// The instances whose [`Self::running`] scripts may have changed.
+    changed: HashSet<InstanceId>,
     failures: Failures,
     starter: Starter,
     /// The notify scripts that have just been started and may still be using the CPU.
@@ -41,7 +48,7 @@ pub struct NotifyRunner {
 }
 
 /// A notify script that is queued or running.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Job {
     call: Call,
     period: Period,
@@ -56,8 +63,8 @@ type Exited = (RunId, Option<RunResult>);
 #[derive(Debug)]
 struct Settled {
     id: RunId,
-    /// The script's instance and PID; `None` while its spawn hangs.
-    process: Option<(InstanceId, i32)>,
+    /// `None` while the spawn of the script hangs.
+    pid: Option<i32>,
 }
 
 /// Reports that a notify script has exited, or has run long enough for another to start. Pass it to
@@ -65,19 +72,20 @@ struct Settled {
 #[derive(Debug)]
 pub struct NotifyRunEvent(TaskEvent<Settled, Exited>);
 
-impl NotifyRunEvent {
-    /// Returns the instance and the PID of the script, if it is still running.
-    pub fn running(&self) -> Option<(InstanceId, i32)> {
-        match &self.0 {
-            TaskEvent::Progress(settled) => settled.process,
-            TaskEvent::Finished(_) => None,
-        }
-    }
+/// The process of a notify script.
+#[derive(Clone, Copy, Debug)]
+pub struct RunningScript {
+    pub pid: i32,
+    /// Whether the scripts of a later state change have started.
+    pub is_overtaken: bool,
 }
 
 impl NotifyRunner {
-    /// How long after its start a notify script delays those of the next state change.
-    pub const WAIT_TIMEOUT: Duration = InstanceQueue::<Job>::WAIT_TIMEOUT;
+    /// The age after which a notify script has no effect on any other.
+    pub const FOREGROUND_AGE: Duration = FOREGROUND_AGE;
+    /// How long a `notify_alert` script may wait for the previous one. No client depends on these scripts, and a
+    /// repetition would raise the alert twice, so they keep their order by waiting longer.
+    const ALERT_WAIT: Duration = Duration::from_secs(10);
     /// Maximum number of notify scripts that are starting at once, so that adverts stay on time when a
     /// thousand instances become MASTER. It also limits how many scripts a worker crash can lose, since the
     /// next worker assumes that they ran.
@@ -93,15 +101,29 @@ impl NotifyRunner {
     /// `child_wait_time 0`.
     pub const MIN_TIME_AT_STOP: Duration = Duration::from_secs(1);
 
-    /// Creates a runner for the notify scripts that passed validation in `permissions`.
-    pub fn new(permissions: ScriptPermissions) -> Self {
-        Self { permissions, ..Self::default() }
+    /// Creates a runner for the notify scripts that passed validation in `permissions`. `wait` is `notify_wait`.
+    pub fn new(permissions: ScriptPermissions, wait: Duration) -> Self {
+        Self { permissions, wait, ..Self::default() }
     }
 
-    /// Applies the script permissions of a new configuration, and forgets earlier failures. Running scripts continue.
-    pub fn reconfigure(&mut self, permissions: ScriptPermissions) {
+    /// Applies a new configuration, and forgets earlier failures. Running scripts continue.
+    pub fn reconfigure(&mut self, permissions: ScriptPermissions, wait: Duration) {
         self.permissions = permissions;
+        self.wait = wait;
         self.failures.clear();
+        if !self.may_repeat() {
+            self.queue.cancel_repetitions();
+        }
+    }
+
+    /// Ends all repetitions. The stop scripts are queued only when the services and VIPs have been removed.
+    pub fn begin_shutdown(&mut self) {
+        self.is_shutting_down = true;
+        self.queue.cancel_repetitions();
+    }
+
+    fn may_repeat(&self) -> bool {
+        !self.wait.is_zero() && !self.is_shutting_down
     }
 
     /// Returns the first script of an instance or sync group that has failed since its last state change or reload.
@@ -121,40 +143,82 @@ impl NotifyRunner {
         if matches!(notice.kind, NoticeKind::Entered(_)) {
             self.failures.end_period(instance);
         }
-        let is_repetitive = notice.kind == NoticeKind::LowerPriorityAdvert;
-        let mut jobs = Vec::new();
-        for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
-            call.variables.extend(variable.clone());
-            jobs.push(Job { call, period: self.failures.period(instance), is_repetitive });
-        }
+        let mut jobs = self.jobs(instance, notice, variable);
         match notice.kind {
-            NoticeKind::Entered(_) => self.queue.state(now, instance, jobs),
+            NoticeKind::Entered(_) => self.queue_state(now, instance, jobs),
             NoticeKind::Deleted => {
                 self.failures.end_period(instance);
-                self.queue.state(now, instance, jobs);
+                self.queue_state(now, instance, jobs);
             }
-            NoticeKind::Stopped => self.queue.stop(now, instance, jobs),
+            NoticeKind::Stopped => self.queue.stop(now, instance, jobs, self.wait),
             NoticeKind::LowerPriorityAdvert => {
                 if let Some(job) = jobs.pop() {
-                    self.queue.lower_priority_advert(instance, job);
+                    self.queue.lower_priority_advert(now, instance, job);
                 }
             }
             NoticeKind::Conflict { .. } | NoticeKind::Alert { .. } | NoticeKind::NodeAlert { .. } => {
-                self.queue.state(now, alerts_of(instance), jobs);
+                self.queue.state(now, alerts_of(instance), jobs, Self::ALERT_WAIT);
             }
             NoticeKind::PriorityChanged(_) | NoticeKind::Kept(_) => {}
         }
         self.take_steps(now, &notice.name);
     }
 
-    /// Makes the scripts of an instance wait for one that a previous VRRP process has `started`, until `exit` completes.
-    /// Must precede [`Self::notice`], and needs a tokio runtime.
-    pub fn adopt(&mut self, instance: InstanceId, started: Instant, exit: impl Future + Send + 'static) {
-        let id = self.queue.adopt(instance, started);
+    fn jobs(
+        &mut self,
+        instance: InstanceId,
+        notice: &Notice,
+        variable: Option<(String, String)>,
+    ) -> Vec<Job> {
+        let is_repetitive = notice.kind == NoticeKind::LowerPriorityAdvert;
+        let mut jobs = Vec::new();
+        for mut call in calls(notice).into_iter().filter(|call| self.permissions.get(&call.command).is_ok()) {
+            call.variables.extend(variable.clone());
+            jobs.push(Job { call, period: self.failures.period(instance), is_repetitive });
+        }
+        jobs
+    }
+
+    fn queue_state(&mut self, now: Instant, instance: InstanceId, jobs: Vec<Job>) {
+        self.queue.state(now, instance, jobs.clone(), self.wait);
+        if self.may_repeat() {
+            self.queue.set_repeatable(instance, jobs);
+        }
+    }
+
+    /// Makes a repetition run the scripts for `notice`, which describes the state that was notified last.
+    pub fn set_repeatable(
+        &mut self,
+        instance: InstanceId,
+        notice: &Notice,
+        variable: Option<(String, String)>,
+    ) {
+        if self.may_repeat() && self.has_scripts(instance) {
+            let jobs = self.jobs(instance, notice, variable);
+            self.queue.set_repeatable(instance, jobs);
+        }
+    }
+
+    /// Treats a script that a previous VRRP process has `started` as running until `exit` completes. Must precede
+    /// [`Self::notice`], and needs a tokio runtime.
+    pub fn adopt(
+        &mut self,
+        instance: InstanceId,
+        script: RunningScript,
+        started: Instant,
+        exit: impl Future + Send + 'static,
+    ) {
+        let id = self.queue.adopt(instance, started, script.is_overtaken);
+        self.pids.insert(id, script.pid);
         self.tasks.spawn(async move {
             exit.await;
             (id, None)
         });
+    }
+
+    /// Whether no script is queued or running.
+    pub fn is_idle(&self) -> bool {
+        self.queue.is_empty()
     }
 
     /// Whether scripts of this instance are queued or running.
@@ -162,10 +226,16 @@ impl NotifyRunner {
         self.queue.has_scripts(instance)
     }
 
-    /// Returns until when a new script would wait, for each instance or sync group whose scripts have started or exited
-    /// since the last call.
-    pub fn take_waits(&mut self) -> HashMap<InstanceId, Option<Instant>> {
-        self.queue.take_waits()
+    /// Returns the scripts of an instance that a replacement VRRP process would have to adopt, oldest first.
+    pub fn running(&self, instance: InstanceId) -> impl Iterator<Item = RunningScript> {
+        self.queue.running(instance).filter_map(|id| {
+            Some(RunningScript { pid: *self.pids.get(&id)?, is_overtaken: self.queue.is_overtaken(id) })
+        })
+    }
+
+    /// Takes the instances whose [`Self::running`] scripts may have changed since the last call.
+    pub fn take_changed(&mut self) -> HashSet<InstanceId> {
+        std::mem::take(&mut self.changed)
     }
 
     /// When notify scripts are next due to be started by [`Self::due`]; in the past while some are ready.
@@ -190,7 +260,7 @@ impl NotifyRunner {
             if !self.has_unstarted(instance) {
                 on_last(instance);
             }
-            if !self.start(id, instance, job) {
+            if !self.start(id, job) {
                 self.ended(now, NotifyRunEvent(TaskEvent::Finished((id, None))));
             }
         }
@@ -210,12 +280,17 @@ impl NotifyRunner {
     pub fn ended(&mut self, now: Instant, ended: NotifyRunEvent) {
         let (TaskEvent::Progress(Settled { id, .. }) | TaskEvent::Finished((id, _))) = ended.0;
         self.starting.remove(&id);
-        if let TaskEvent::Finished((_, result)) = ended.0 {
-            if let Some(((_, job), result)) = self.groups.remove(&id).zip(result) {
-                self.record_result(&job, &result);
+        self.changed.extend(self.queue.owner(id));
+        match ended.0 {
+            TaskEvent::Progress(Settled { pid, .. }) => self.pids.extend(pid.map(|pid| (id, pid))),
+            TaskEvent::Finished((_, result)) => {
+                self.pids.remove(&id);
+                if let Some(((_, job), result)) = self.groups.remove(&id).zip(result) {
+                    self.record_result(&job, &result);
+                }
+                self.queue.ended(now, id);
+                self.take_steps(now, "");
             }
-            self.queue.ended(now, id);
-            self.take_steps(now, "");
         }
     }
 
@@ -229,7 +304,7 @@ impl NotifyRunner {
 
     /// Returns the longest time that a shutdown may wait for notify scripts.
     pub fn longest_stop(child_wait_time: Duration) -> Duration {
-        child_wait_time.max(Self::MIN_TIME_AT_STOP) + InstanceQueue::<Job>::STOP_WAIT_TIMEOUT
+        child_wait_time.max(Self::MIN_TIME_AT_STOP) + STOP_WAIT_TIMEOUT
     }
 
     /// Begins the shutdown and returns how long to wait for notify scripts. That is longer if some are still queued, so
@@ -258,7 +333,7 @@ impl NotifyRunner {
     /// Returns the instances with scripts that are being spawned, or will be within a limited time.
     pub fn upcoming(&self) -> impl Iterator<Item = InstanceId> {
         let starting = self.starting.iter().filter_map(|id| self.queue.owner(*id));
-        self.queue.scheduled().chain(self.ready_of.keys().copied()).chain(starting)
+        self.queue.with_queued().chain(self.ready_of.keys().copied()).chain(starting)
     }
 
     pub fn has_unstarted(&self, instance: InstanceId) -> bool {
@@ -305,14 +380,8 @@ impl NotifyRunner {
         for step in self.queue.take_steps() {
             match step {
                 Step::Start(id, instance, reason, job) => {
-                    let call = &job.call;
-                    if reason == StartReason::Overlapping {
-                        let script = call.command.argv.join(" ");
-                        warn!(
-                            instance = &*call.instance,
-                            "Script {script} starts while earlier notify scripts are still running"
-                        );
-                    }
+                    log_start(reason, &job.call);
+                    self.changed.insert(instance);
                     *self.ready_of.entry(instance).or_default() += 1;
                     self.ready.push_back((now, id, instance, job));
                 }
@@ -334,7 +403,7 @@ impl NotifyRunner {
     }
 
     /// Spawns a script in the background. Returns `false` if it is not permitted to run.
-    fn start(&mut self, id: RunId, owner: InstanceId, job: Job) -> bool {
+    fn start(&mut self, id: RunId, job: Job) -> bool {
         let call = &job.call;
         let Ok(permission) = self.permissions.get(&call.command) else { return false };
         let configured = call.command.argv.iter().skip(1);
@@ -350,7 +419,7 @@ impl NotifyRunner {
             let started = match timeout(Self::SPAWN_TIMEOUT, &mut starts).await {
                 Ok(started) => started,
                 Err(_) => {
-                    settle(Settled { id, process: None });
+                    settle(Settled { id, pid: None });
                     starts.await
                 }
             };
@@ -361,15 +430,31 @@ impl NotifyRunner {
                     return (id, None);
                 }
             };
-            let process = Some((owner, run.pid()));
+            let pid = Some(run.pid());
             let mut ends = pin!(run.ended());
             if let Ok(result) = timeout(Self::BUSY_TIME, &mut ends).await {
                 return (id, Some(result));
             }
-            settle(Settled { id, process });
+            settle(Settled { id, pid });
             (id, Some(ends.await))
         });
         true
+    }
+}
+
+fn log_start(reason: StartReason, call: &Call) {
+    let instance = &*call.instance;
+    let program = call.command.argv.first().map_or("", String::as_str);
+    match reason {
+        StartReason::Due => {}
+        StartReason::Overlapping => {
+            info!(instance, "Script {program} starts while earlier notify scripts are still running");
+        }
+        StartReason::Repetition => warn!(
+            instance,
+            "Running notify script {program} again, because a script of an earlier state finished after it; \
+             `notify_wait 0` in `global_defs` disables this repetition"
+        ),
     }
 }
 

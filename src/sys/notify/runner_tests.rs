@@ -28,7 +28,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        Self { directory: tempfile::tempdir().unwrap(), runner: NotifyRunner::default(), now: Instant::ZERO }
+        let runner = NotifyRunner::new(ScriptPermissions::default(), Duration::from_secs(10));
+        Self { directory: tempfile::tempdir().unwrap(), runner, now: Instant::ZERO }
     }
 
     /// A script that runs `text`, in which `$L` is the log file.

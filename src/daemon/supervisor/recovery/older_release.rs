@@ -1,15 +1,18 @@
 //! Reconstructs the notification records that releases up to 84e3157 do not write to the state file.
 
 use std::ffi::OsString;
+use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{Model, NotifyScripts};
 use vrrpd_proto::notify::state_name;
 use vrrpd_proto::vrrp::State;
-use vrrpd_sys::notify::NotifyRunner;
 
-use crate::daemon::ipc::state_records::{MAX_SCRIPTS, Record, Records, build_hash, name_hash};
+use crate::daemon::ipc::state_records::{MAX_SCRIPTS, Record, Records, SavedScript, build_hash, name_hash};
 use crate::daemon::process::procfs::{ProcessId, Stat, runs};
+
+/// How long those releases wait for a notify script.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The notify scripts that the VRRP process of an older release is waiting for, each with the state that it reports.
 /// They are keyed like the records of their instances and sync groups.
@@ -19,7 +22,7 @@ pub(crate) struct UnrecordedScripts(Vec<(u64, Vec<(ProcessId, State)>)>);
 impl UnrecordedScripts {
     /// Recognizes the scripts of `model` among the children of the process `worker` by their command lines.
     pub(crate) fn find(worker: i32, model: &Model) -> Self {
-        let is_recent = |id: &ProcessId| id.age().is_some_and(|age| age < NotifyRunner::WAIT_TIMEOUT);
+        let is_recent = |id: &ProcessId| id.age().is_some_and(|age| age < WAIT_TIMEOUT);
         let children = Stat::all_running().filter(|stat| stat.parent == worker).map(|stat| stat.id);
         let children: Vec<_> = children.filter(is_recent).map(|id| (id, id.arguments())).collect();
         let instances =
@@ -43,7 +46,8 @@ impl UnrecordedScripts {
             if let Some(group) = records.groups.get_mut(&key) {
                 group.notify_pending = running.iter().all(|(_, state)| *state != group.state);
             }
-            records.scripts.insert(key, running.into_iter().map(|(id, _)| id).collect());
+            let saved = running.into_iter().map(|(process, _)| SavedScript { process, is_overtaken: false });
+            records.scripts.insert(key, saved.collect());
         }
         records
     }

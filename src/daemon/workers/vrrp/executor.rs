@@ -73,8 +73,6 @@ pub(super) enum Outcome {
     Event(Event<'static>),
     /// The resource or fence agent for this call has been started with this PID.
     AgentStarted(CallId, i32),
-    /// A notify script of this instance or sync group keeps running with this PID.
-    ScriptRunning(InstanceId, i32),
     /// An event was handled without the engine. The caller should check for new work and a new deadline.
     Handled,
 }
@@ -104,7 +102,7 @@ impl Executor {
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
             etcd: EtcdClients::new(confinement),
-            notify_scripts: NotifyRunner::new(permissions),
+            notify_scripts: NotifyRunner::new(permissions, model.global.notify_wait),
             fifos: FifoWriters::default(),
             mails: Vec::new(),
             node_alerts: NodeAlertFilter::default(),
@@ -128,7 +126,7 @@ impl Executor {
         permissions: ScriptPermissions,
         fifos: &[String],
     ) {
-        self.notify_scripts.reconfigure(permissions.clone());
+        self.notify_scripts.reconfigure(permissions.clone(), model.global.notify_wait);
         self.scripts.set_permissions(permissions);
         self.firewall.reconfigure(&model.global.firewall);
         self.etcd.cache().clear_clusters();
@@ -249,9 +247,8 @@ impl Executor {
             },
             response = self.etcd.next() => Outcome::Event(Event::EtcdResponse(response)),
             ended = self.notify_scripts.next() => {
-                let running = ended.running();
                 self.notify_scripts.ended(kernel::now(), ended);
-                running.map_or(Outcome::Handled, |(id, pid)| Outcome::ScriptRunning(id, pid))
+                Outcome::Handled
             }
             () = self.fifos.writable() => {
                 self.fifos.flush();
@@ -534,6 +531,20 @@ impl Executor {
         );
         if notice.scripts.smtp_alert && is_mailed {
             self.mails.push((id, notice.clone()));
+        }
+    }
+
+    /// Sets the notify scripts that a repetition would run. A replacement process has not started them itself, and a
+    /// reload may have changed them.
+    pub(super) fn update_repeatable_scripts(&mut self, engine: &Engine) {
+        if self.notify_scripts.is_idle() {
+            return;
+        }
+        for (id, notice) in engine.view().last_notices() {
+            if !self.backlog.has_notice(id) {
+                let token = self.etcd.tokens().for_notify_scripts(&notice.name);
+                self.notify_scripts.set_repeatable(id, &notice, token);
+            }
         }
     }
 

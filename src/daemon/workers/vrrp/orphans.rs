@@ -17,11 +17,12 @@ use vrrpd_model::config::{Agent, VrrpService, VrrpTakeover};
 use vrrpd_proto::engine::{InstanceId, SavedTakeover};
 use vrrpd_proto::takeover::services::{CallId, RunningCall, Task};
 use vrrpd_sys::kernel;
-use vrrpd_sys::notify::NotifyRunner;
+use vrrpd_sys::notify::{NotifyRunner, RunningScript};
 use vrrpd_sys::os::PidFd;
 use vrrpd_sys::script::{self, Agents, Orphan};
 
 use super::takeover_file::TakeoverFile;
+use crate::daemon::ipc::state_records::SavedScript;
 use crate::daemon::process::procfs::{ProcessId, Stat};
 
 /// Interval between checks for the exit of an agent process on a kernel without pidfds.
@@ -80,16 +81,19 @@ pub(super) fn adopt(
     resumed
 }
 
-/// Makes `runner` wait for those notify `scripts` of a previous VRRP process that are still running.
-pub(super) fn adopt_scripts(
-    scripts: impl Iterator<Item = (InstanceId, ProcessId)>,
-    runner: &mut NotifyRunner,
-) {
-    for (id, process) in scripts {
-        let Some(age) = process.age().filter(|age| *age < NotifyRunner::WAIT_TIMEOUT) else { continue };
+/// Hands the notify `scripts` of a previous VRRP process to `runner`.
+pub(super) fn adopt_scripts(scripts: Vec<(InstanceId, SavedScript)>, runner: &mut NotifyRunner) {
+    for (id, SavedScript { process, is_overtaken }) in scripts {
+        let Some(age) = process.age().filter(|age| *age < NotifyRunner::FOREGROUND_AGE) else { continue };
+        let script = RunningScript { pid: process.pid, is_overtaken };
+        let started = kernel::now() - age;
+
         let pidfd = PidFd::open(process.pid).ok();
         if process.is_running() {
-            runner.adopt(id, kernel::now() - age, exit(process, pidfd));
+            runner.adopt(id, script, started, exit(process, pidfd));
+        } else if is_overtaken {
+            // The script has exited while no VRRP process ran, which may require a repetition.
+            runner.adopt(id, script, started, std::future::ready(()));
         }
     }
 }

@@ -10,6 +10,7 @@ use vrrpd_proto::takeover::services::CallId;
 use vrrpd_proto::track::{SavedCheck, ScriptMonitor};
 use vrrpd_proto::vrrp::{self, NoticeKind, ResumeState, State};
 use vrrpd_sys::kernel;
+use vrrpd_sys::notify::{NotifyRunner, RunningScript};
 
 use super::etcd_clients::EtcdClients;
 use super::executor::Executor;
@@ -17,7 +18,7 @@ use super::orphans;
 use super::takeover_file::TakeoverFile;
 use crate::daemon::ipc::probes::key_of;
 use crate::daemon::ipc::state_file::{Layout, StateWriter};
-use crate::daemon::ipc::state_records::name_hash;
+use crate::daemon::ipc::state_records::{SavedScript, name_hash};
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
 
@@ -156,10 +157,16 @@ impl SavedState {
         }
     }
 
-    /// Saves the PID of a running notify script, so that a replacement VRRP process waits for it.
-    pub(super) fn record_script(&self, id: InstanceId, pid: i32) {
-        if let Some(stat) = Stat::running(pid) {
-            self.states.record_script(id, stat.id);
+    /// Saves the running notify scripts, so that a replacement VRRP process keeps them in order.
+    pub(super) fn save_scripts(&self, runner: &mut NotifyRunner) {
+        for id in runner.take_changed() {
+            let mut scripts = Vec::new();
+            for RunningScript { pid, is_overtaken } in runner.running(id) {
+                if let Some(stat) = Stat::running(pid) {
+                    scripts.push(SavedScript { process: stat.id, is_overtaken });
+                }
+            }
+            self.states.record_scripts(id, &scripts);
         }
     }
 

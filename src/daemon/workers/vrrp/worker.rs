@@ -239,6 +239,7 @@ impl Worker {
         let resume = self.saved.resume(self.driver.engine(), kept, &mut self.executor);
         self.handle_all(self.saved.resume_sessions());
         self.handle(Event::Start(&resume));
+        self.executor.update_repeatable_scripts(self.driver.engine());
     }
 
     async fn run(&mut self, receiver: &mut Receiver<ToVrrp>) -> io::Result<()> {
@@ -345,7 +346,6 @@ impl Worker {
             Wake::Signal(Signalled::Interrupt) => self.stop_on_signal("SIGINT"),
             Wake::Signal(Signalled::Hangup) => self.reporter.queue(FromVrrp::ReloadRequested),
             Wake::Signal(Signalled::Dump(dump)) => self.dump(dump),
-            Wake::Executor(Outcome::ScriptRunning(id, pid)) => self.saved.record_script(id, pid),
             Wake::Executor(Outcome::AgentStarted(id, pid)) => {
                 self.saved.record_agent(id, pid);
                 self.save_takeovers();
@@ -459,14 +459,13 @@ impl Worker {
         self.save_takeovers();
         self.executor.run(BACKLOG_BUDGET, self.driver.engine(), &mut self.monitor, self.saved.states());
         self.tap.update(kernel::now(), self.driver.engine_mut());
-        for (id, until) in self.executor.notify_scripts().take_waits() {
-            self.driver.engine_mut().set_notify_wait(id, until);
-        }
+        self.saved.save_scripts(self.executor.notify_scripts());
         self.report_queued_scripts();
         self.report_etcd_fallback();
         // The log must show the changes of a reload before the supervisor logs its end.
         if self.is_reload_complete() && !self.has_log_backlog {
             self.reloader.confirm();
+            self.executor.update_repeatable_scripts(self.driver.engine());
             self.driver.forget_send_errors();
             self.enable_flood_filter();
             self.reporter.queue_reloaded(self.driver.engine());
@@ -640,6 +639,7 @@ impl Worker {
         self.delayed_stop = None;
         debug!(reason, "stopping the VRRP instances");
         self.is_retiring = false;
+        self.executor.notify_scripts().begin_shutdown();
         if self.driver.engine().model().global.process.keep_at_stop {
             self.executor.leave_everything();
         }

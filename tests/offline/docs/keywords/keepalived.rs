@@ -49,6 +49,7 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("global_defs", "metrics_names"),
         ("global_defs", "nodes"),
         ("global_defs", "notify_alert"),
+        ("global_defs", "notify_wait"),
         ("global_defs", "publish_script_output"),
         ("global_defs", "seccomp"),
         ("global_defs", "set_supplementary_groups"),

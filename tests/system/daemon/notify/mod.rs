@@ -4,4 +4,5 @@ mod failures;
 pub(crate) mod fifos;
 mod order;
 mod scripts;
+mod slow_scripts;
 pub(crate) mod smtp;

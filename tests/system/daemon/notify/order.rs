@@ -16,6 +16,8 @@ use crate::harness::script::executable;
 
 const LIMIT: Duration = Duration::from_secs(15);
 const CURRENT: &str = env!("CARGO_BIN_EXE_vrrpd");
+/// The released versions ignore this keyword, and always wait that long.
+const LONG_WAIT: &str = "global_defs {\nnotify_wait 10\n}\n";
 
 /// A node with one instance in a sync group. Their scripts for MASTER block until [`Site::finish`].
 struct Site {
@@ -35,7 +37,7 @@ impl Site {
         );
         executable(directory.path(), "notify", &script);
         let configuration = format!(
-            "vrrp_sync_group pair {{\ngroup {{\nweb\n}}\nnotify {path}/notify\n}}\n\
+            "{LONG_WAIT}vrrp_sync_group pair {{\ngroup {{\nweb\n}}\nnotify {path}/notify\n}}\n\
              vrrp_instance web {{\nversion 3\ninterface eth0\nvirtual_router_id 51\nadvert_int 0.1\n\
              virtual_ipaddress {{\n10.0.0.100/24\n}}\nnotify {path}/notify\n}}\n"
         );
@@ -107,9 +109,9 @@ fn a_recreated_instance_and_a_renamed_group_wait_for_their_earlier_scripts() {
 #[test]
 fn an_upgrade_waits_for_the_scripts_of_what_it_removes() {
     let site = Site::with_queued_scripts(CURRENT.as_ref());
-    site.node.write_configuration(
-        "vrrp_instance other {\ninterface eth0\nvirtual_router_id 9\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n",
-    );
+    let other =
+        "vrrp_instance other {\ninterface eth0\nvirtual_router_id 9\nvirtual_ipaddress {\n10.0.0.9\n}\n}\n";
+    site.node.write_configuration(&format!("{LONG_WAIT}{other}"));
     let pid_file = site.node.directory().join("vrrp.pid");
     let mut upgrade = Command::new(CURRENT).arg("-r").arg(pid_file).arg("upgrade").spawn().unwrap();
     site.node.wait_for_log("Reload complete");
