@@ -334,7 +334,7 @@ fn path(settings: &VrrpInstance, source: IpAddr, interfaces: &Interfaces) -> Opt
         source,
         addresses,
         routing,
-        defended: if has_untracked { announcements(false) } else { all.clone() },
+        monitored: if has_untracked { announcements(false) } else { all.clone() },
         announcements: all,
         extra_announcements: extra_announcements(settings, interfaces),
         own_announcement: own

@@ -9,21 +9,21 @@ use std::net::IpAddr;
 use vrrpd_model::units::{Family, IfIndex};
 
 use super::index::Index;
-use crate::packet::{ClaimKind, ReceivedClaim};
+use crate::packet::{ClaimKind, NeighborMessage};
 use crate::track::{Interfaces, StackingKind};
 use crate::vrrp::{AddressProbe, Announcement, Evidence, Instance, Sighting};
 
-/// Returns what a message that arrived on `interface` shows about the VIPs that `instance` defends, if anything.
+/// Returns what a message that arrived on `interface` shows about the VIPs that `instance` monitors, if anything.
 pub(super) fn sighting(
     instance: &Instance,
     interface: IfIndex,
-    received: &ReceivedClaim,
+    message: &NeighborMessage,
     interfaces: &Interfaces,
     index: &Index,
 ) -> Option<Sighting> {
-    let claim = received.claim;
-    instance.vips().defended().iter().filter(|vip| vip.address == claim.address).find_map(|vip| {
-        let evidence = evidence(vip, interface, received, interfaces)?;
+    let claim = message.received.claim;
+    instance.vips().monitored().iter().filter(|vip| vip.address == claim.address).find_map(|vip| {
+        let evidence = evidence(vip, interface, message, interfaces)?;
         Some(Sighting { claim, evidence, probe: probe(vip, interfaces, index) })
     })
 }
@@ -49,15 +49,16 @@ pub(super) fn probes_after_yielding(
 ) -> impl Iterator<Item = AddressProbe> {
     let mut probed = HashSet::new();
     let vips = instance.vips().announceable().iter().filter(move |vip| probed.insert(vip.interface));
-    vips.filter_map(|vip| probe(vip, interfaces, index))
+    vips.filter_map(|vip| Some(AddressProbe { is_release: true, ..probe(vip, interfaces, index)? }))
 }
 
 fn evidence(
     vip: &Announcement,
     interface: IfIndex,
-    received: &ReceivedClaim,
+    message: &NeighborMessage,
     interfaces: &Interfaces,
 ) -> Option<Evidence> {
+    let NeighborMessage { received, is_release } = *message;
     let parent = vmac_parent(vip, interfaces);
     let is_on_parent = parent == Some(interface);
     let has_virtual_mac = parent.is_some() && received.claim.mac == vip.mac;
@@ -67,6 +68,7 @@ fn evidence(
         _ if interface != vip.interface && !is_on_parent => None,
         ClaimKind::Probe if is_local => Some(Evidence::ReflectedProbe),
         ClaimKind::Probe if is_on_parent => None,
+        ClaimKind::Probe if is_release => Some(Evidence::Release),
         ClaimKind::Probe => Some(Evidence::Probe),
         // The VMAC receives its own copy of an announcement.
         ClaimKind::Announcement | ClaimKind::Ready if is_on_parent => None,
@@ -86,7 +88,13 @@ pub(super) fn probe(vip: &Announcement, interfaces: &Interfaces, index: &Index) 
         // The reply to a solicitation from `::` would go to all nodes and override their entries for the VIP.
         Family::V6 => interfaces.source(interface, Family::V6, |address| index.is_vip(address))?,
     };
-    Some(AddressProbe { interface, mac: interfaces.by_index(interface)?.mac?, source, target: vip.address })
+    Some(AddressProbe {
+        interface,
+        mac: interfaces.by_index(interface)?.mac?,
+        source,
+        target: vip.address,
+        is_release: false,
+    })
 }
 
 /// Returns the parent of the VIP's interface, if that interface is a VMAC.

@@ -10,7 +10,7 @@ use super::*;
 use crate::engine::engine::tests::multicast;
 use crate::engine::{Action, Engine, Event};
 use crate::health::Code;
-use crate::packet::Claim;
+use crate::packet::{Claim, ReceivedClaim};
 use crate::track::{Link, LinkAddress, Stacking};
 use crate::vrrp;
 
@@ -60,7 +60,7 @@ impl Master {
 
     fn receive(&mut self, interface: u32, mac: MacAddr, kind: ClaimKind) {
         let claim = Claim { address: IpAddr::from([10, 0, 0, 100]), mac };
-        self.handle(Event::Claimed(IfIndex::new(interface).unwrap(), ReceivedClaim { claim, kind }));
+        self.handle(Event::Claimed(IfIndex::new(interface).unwrap(), ReceivedClaim { claim, kind }.into()));
     }
 
     /// Runs the timers during `time`, and answers each probe with `replies`.

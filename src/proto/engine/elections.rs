@@ -27,7 +27,7 @@ use super::reload::ReloadStep;
 use super::taps;
 use super::tracking::Tracking;
 use crate::packet::vrrp::{stated_interval, vrid};
-use crate::packet::{Datagram, ReceivedClaim};
+use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
@@ -365,10 +365,10 @@ impl Elections {
     }
 
     /// Passes an ARP or neighbor discovery message about a VIP to the master that holds the VIP.
-    pub(super) fn defend_vip(
+    pub(super) fn handle_claim(
         &mut self,
         interface: IfIndex,
-        received: &ReceivedClaim,
+        message: &NeighborMessage,
         cx: &mut Environment<'_>,
     ) {
         let now = cx.now;
@@ -376,10 +376,11 @@ impl Elections {
         let name = link.name.clone();
         // The index has only one instance for each VIP, but instances on different links may share one.
         let others = cx.index.on_interface(&name).iter().copied();
-        let found = cx.index.with_vip(received.claim.address).into_iter().chain(others).find_map(|slot| {
-            let instance = &self.instances[slot];
-            Some((slot, claims::sighting(instance, interface, received, cx.host.interfaces(), cx.index)?))
-        });
+        let found =
+            cx.index.with_vip(message.received.claim.address).into_iter().chain(others).find_map(|slot| {
+                let instance = &self.instances[slot];
+                Some((slot, claims::sighting(instance, interface, message, cx.host.interfaces(), cx.index)?))
+            });
         if let Some((slot, seen)) = found {
             self.run_instance(slot, cx, |instance, out| instance.handle_claim(now, &name, &seen, out));
         }

@@ -262,11 +262,11 @@ impl Engine {
             Event::AddressGone(address) => self.on_address_deleted(now, &address, false, out),
             Event::ManagerRemovedAddress(address) => self.on_address_deleted(now, &address, true, out),
             Event::SecondaryGone(address) => self.on_secondary_deleted(now, &address, out),
-            Event::Claimed(interface, received) => {
-                self.with_elections(now, out, |all, cx| all.defend_vip(interface, &received, cx));
-                if received.kind != ClaimKind::Probe {
+            Event::Claimed(interface, message) => {
+                self.with_elections(now, out, |all, cx| all.handle_claim(interface, &message, cx));
+                if message.received.kind != ClaimKind::Probe {
                     let instances = self.elections.instances();
-                    self.operator.commands_mut().record_announcement(interface, &received, instances);
+                    self.operator.commands_mut().record_announcement(interface, &message.received, instances);
                 }
             }
             Event::RoutingGone(routing) => self.on_routing_deleted(now, &routing, false, out),

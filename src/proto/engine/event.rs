@@ -10,7 +10,7 @@ use vrrpd_model::units::IfIndex;
 
 use super::{Listen, OperatorCommand, Resume, ScriptId};
 use crate::bfd;
-use crate::packet::{Datagram, ReceivedClaim};
+use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::lease;
 use crate::takeover::services::{CallId, CallResult};
 use crate::track::{Link, LinkAddress, Outcome, RunResult};
@@ -46,7 +46,7 @@ pub enum Event<'a> {
     SecondaryGone(LinkAddress),
     /// Another host on the given interface sent ARP or a neighbour advertisement for an address in
     /// [`super::EngineView::watched`].
-    Claimed(IfIndex, ReceivedClaim),
+    Claimed(IfIndex, NeighborMessage),
     /// Another program or the kernel deleted a tracked route or rule that the engine had added.
     RoutingGone(Box<Routing>),
     /// A network manager deleted a tracked route or rule that the engine had added.

@@ -216,22 +216,28 @@ mod tests {
     fn claimed(interface: u32, claim: Claim) -> Event<'static> {
         Event::Claimed(
             IfIndex::new(interface).unwrap(),
-            ReceivedClaim { claim, kind: ClaimKind::Announcement },
+            ReceivedClaim { claim, kind: ClaimKind::Announcement }.into(),
         )
     }
 
-    fn announced(actions: &[Action]) -> usize {
-        let count = |action: &Action| match action {
-            Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat }) => {
-                addresses.len() * *repeat as usize
+    /// Returns the addresses that are announced after `claim`, before the second regular burst.
+    fn announced_after(mut engine: Engine, claim: Event<'_>) -> Vec<IpAddr> {
+        assert_eq!(handle(&mut engine, 0, claim), [], "a claim gets no immediate answer");
+        let mut announced = Vec::new();
+        while let Some(now) = engine.deadline().filter(|now| *now < at(4)) {
+            let mut actions = Vec::new();
+            engine.handle(now, Event::Due, &mut actions);
+            for action in actions {
+                if let Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) = action {
+                    announced.extend(addresses.iter().map(|vip| vip.address));
+                }
             }
-            other => panic!("{other:?}"),
-        };
-        actions.iter().map(count).sum()
+        }
+        announced
     }
 
     #[test]
-    fn only_a_foreign_claim_on_the_same_link_is_answered() {
+    fn only_a_foreign_claim_on_the_same_link_is_followed_by_an_announcement() {
         let cases = [
             ("another host", 2, "10.0.0.101", FOREIGN, 2),
             ("ourselves", 2, "10.0.0.101", OWN, 0),
@@ -242,27 +248,18 @@ mod tests {
         ];
         for (case, interface, address, mac, expected) in cases {
             let claim = claimed(interface, Claim { address: ip(address), mac });
-            assert_eq!(announced(&handle(&mut master(), 1, claim)), expected, "{case}");
+            assert_eq!(announced_after(master(), claim).len(), expected, "{case}");
         }
     }
 
     #[test]
-    fn a_no_track_address_is_not_defended_even_along_with_a_tracked_one() {
+    fn a_no_track_address_is_not_announced_after_a_claim() {
         let mut settings = multicast(51, &["10.0.0.100", "10.0.0.101"]);
         settings.addresses[1].no_track = true;
-        let mut engine = master_with(settings);
-        let claim = |address| claimed(2, Claim { address: ip(address), mac: FOREIGN });
-        assert_eq!(handle(&mut engine, 0, claim("10.0.0.101")), []);
-
-        // The second claim is rate-limited and answered when the timer expires.
-        let mut actions = handle(&mut engine, 0, claim("10.0.0.100"));
-        actions.extend(handle(&mut engine, 0, claim("10.0.0.100")));
-        actions.extend(handle(&mut engine, 1, Event::Due));
-        let addresses = actions.iter().flat_map(|action| match action {
-            Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) => &addresses[..],
-            _ => &[],
-        });
-        assert_eq!(addresses.map(|vip| vip.address).collect::<Vec<_>>(), [ip("10.0.0.100"); 2]);
+        for (address, expected) in [("10.0.0.101", vec![]), ("10.0.0.100", vec![ip("10.0.0.100")])] {
+            let claim = claimed(2, Claim { address: ip(address), mac: FOREIGN });
+            assert_eq!(announced_after(master_with(settings.clone()), claim), expected);
+        }
     }
 
     #[test]

@@ -94,12 +94,12 @@ impl<'a> EngineView<'a> {
     }
 
     /// Returns the VIPs to watch for other hosts' ARP and neighbour advertisements, which are reported as
-    /// `Event::Claimed`. These are the VIPs that this node defends as MASTER, and those that a switchover
+    /// `Event::Claimed`. These are the VIPs that this node monitors as MASTER, and those that a switchover
     /// is moving to a peer.
     pub fn watched(self) -> impl Iterator<Item = (IfIndex, IpAddr)> {
-        let defended = self.instances.iter().flat_map(|instance| instance.vips().defended());
+        let monitored = self.instances.iter().flat_map(|instance| instance.vips().monitored());
         let moving = self.moving_vips().map(|vip| (vip.interface, vip.address));
-        defended.flat_map(move |vip| claims::watched(vip, self.host.interfaces())).chain(moving)
+        monitored.flat_map(move |vip| claims::watched(vip, self.host.interfaces())).chain(moving)
     }
 
     /// Returns the adverts to capture ahead of the firewall, which are reported as `Event::Tapped`: those for the

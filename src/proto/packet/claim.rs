@@ -5,6 +5,8 @@ use std::net::IpAddr;
 use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
 use vrrpd_model::units::MacAddr;
 
+use super::neighbour::{NONCE_OPTION, RELEASE_MARK};
+
 /// The ICMPv6 types of neighbor discovery, and the types of its link-layer address options (RFC 4861 §4).
 const SOLICITATION: u8 = 135;
 const ADVERTISEMENT: u8 = 136;
@@ -76,6 +78,37 @@ impl ReceivedClaim {
     }
 }
 
+/// An ARP or neighbor discovery message about an address.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NeighborMessage {
+    /// The address and the kind of the message.
+    pub received: ReceivedClaim,
+    /// Whether the message is the probe of a vrrpd that has just removed the address.
+    pub is_release: bool,
+}
+
+impl From<ReceivedClaim> for NeighborMessage {
+    fn from(received: ReceivedClaim) -> Self {
+        Self { received, is_release: false }
+    }
+}
+
+impl NeighborMessage {
+    /// Parses the messages that [`ReceivedClaim::from_arp`] accepts.
+    pub fn from_arp(message: &[u8]) -> Option<Self> {
+        let received = ReceivedClaim::from_arp(message)?;
+        let has_mark = message.get(18..24) == Some(&RELEASE_MARK.0);
+        Some(Self { received, is_release: has_mark && received.kind == ClaimKind::Probe })
+    }
+
+    /// Parses the messages that [`ReceivedClaim::from_na`] accepts.
+    pub fn from_icmpv6(message: &[u8]) -> Option<Self> {
+        let received = ReceivedClaim::from_na(message)?;
+        let nonce = neighbor_message(message, SOLICITATION, NONCE_OPTION).map(|option| option.mac);
+        Some(Self { received, is_release: nonce == Some(RELEASE_MARK) })
+    }
+}
+
 /// Returns the sender's addresses from an ARP request or reply; hosts learn from both (RFC 826).
 ///
 /// Returns `None` unless the message is complete and for IPv4 over Ethernet.
@@ -125,7 +158,8 @@ mod tests {
 
     use super::*;
     use crate::packet::neighbour::{
-        arp_probe, gratuitous_arp, readiness_arp, readiness_na, solicitation, unsolicited_na,
+        arp_probe, gratuitous_arp, readiness_arp, readiness_na, release_arp_probe, release_solicitation,
+        solicitation, unsolicited_na,
     };
 
     const MAC: MacAddr = MacAddr([2, 0, 0, 0, 0, 7]);
@@ -166,6 +200,21 @@ mod tests {
     }
 
     #[test]
+    fn a_release_is_a_probe_with_a_mark() {
+        let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 100), "2001:db8::100".parse().unwrap());
+        let source = "fe80::1".parse().unwrap();
+        let arp = |frame: &[u8]| NeighborMessage::from_arp(&frame[14..]).unwrap();
+        let icmpv6 = |frame: &[u8]| NeighborMessage::from_icmpv6(&frame[54..]).unwrap();
+        for (probe, release) in [
+            (arp(&arp_probe(MAC, v4)), arp(&release_arp_probe(MAC, v4))),
+            (icmpv6(&solicitation(MAC, source, v6)), icmpv6(&release_solicitation(MAC, source, v6))),
+        ] {
+            assert!(!probe.is_release);
+            assert_eq!(release, NeighborMessage { is_release: true, ..probe });
+        }
+    }
+
+    #[test]
     fn the_link_layer_address_is_found_behind_other_options() {
         let mut message = unsolicited_na(MAC, "fe80::1".parse().unwrap(), false)[54..].to_vec();
         // A nonce (RFC 3971 §5.3.2) of one unit.
@@ -178,7 +227,7 @@ mod tests {
     proptest! {
         #[test]
         fn arbitrary_bytes_cause_no_panic_or_endless_loop(bytes in prop::collection::vec(any::<u8>(), 0..80)) {
-            let _ = (ReceivedClaim::from_arp(&bytes), ReceivedClaim::from_na(&bytes));
+            let _ = (NeighborMessage::from_arp(&bytes), NeighborMessage::from_icmpv6(&bytes));
         }
     }
 }

@@ -17,7 +17,7 @@ pub mod vrrp;
 
 pub use authentication::{Authentication, Freshness, RequiredAuthentication};
 pub use authentication_header::{AhPacket, AhSigner, HeaderError};
-pub use claim::{Claim, ClaimKind, ReceivedClaim, claim_by_arp, claim_by_na};
+pub use claim::{Claim, ClaimKind, NeighborMessage, ReceivedClaim, claim_by_arp, claim_by_na};
 pub use datagram::{Datagram, captured_datagram, ipv4_datagram};
 pub use hmac_trailer::{Stamp, TrailerError, TrailerKey, TrailerRequirements};
 pub use listing::{Listing, format_addresses};

@@ -22,6 +22,12 @@ pub const NA_FRAME: usize = ETHERNET + IPV6 + ADVERTISEMENT + OPTION;
 /// The IPv6 flow label of a [`solicitation`], by which a socket filter tells it from ordinary address resolution.
 pub const PROBE_FLOW_LABEL: u32 = 112;
 
+/// Marks the probe of a master that has just removed the address: the virtual MAC address of the invalid VRID 0. It is
+/// sent in a field that other hosts ignore.
+pub(super) const RELEASE_MARK: MacAddr = MacAddr([0, 0, 0x5e, 0, 1, 0]);
+/// The type of the Nonce option of neighbor discovery (RFC 3971 §5.3.2).
+pub(super) const NONCE_OPTION: u8 = 14;
+
 const ETHERNET: usize = 14;
 const IPV6: usize = 40;
 const ADVERTISEMENT: usize = 24;
@@ -48,6 +54,14 @@ pub fn arp_probe(mac: MacAddr, target: Ipv4Addr) -> [u8; ARP_FRAME] {
     let mut frame = arp_frame(mac, target, ArpOperations::Request, MacAddr([0; 6]));
     let mut arp = MutableArpPacket::new(&mut frame[ETHERNET..]).expect("28 bytes are left for ARP");
     arp.set_sender_proto_addr(Ipv4Addr::UNSPECIFIED);
+    frame
+}
+
+/// Builds an [`arp_probe`] whose target hardware address shows that the sender has just removed `target`.
+pub fn release_arp_probe(mac: MacAddr, target: Ipv4Addr) -> [u8; ARP_FRAME] {
+    let mut frame = arp_probe(mac, target);
+    let mut arp = MutableArpPacket::new(&mut frame[ETHERNET..]).expect("28 bytes are left for ARP");
+    arp.set_target_hw_addr(RELEASE_MARK.0.into());
     frame
 }
 
@@ -108,6 +122,19 @@ pub fn solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr) -> [u8; NA
     packet.set_icmpv6_type(Icmpv6Types::NeighborSolicit);
     packet.set_target_addr(target);
     fill_checksum(message, source, group);
+    frame
+}
+
+/// Builds a [`solicitation`] with a Nonce option that shows that the sender has just removed `target`.
+pub fn release_solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr) -> Vec<u8> {
+    let mut frame = solicitation(mac, source, target).to_vec();
+    frame.extend([NONCE_OPTION, 1]);
+    frame.extend(RELEASE_MARK.0);
+
+    let (header, message) = frame[ETHERNET..].split_at_mut(IPV6);
+    let mut ipv6 = MutableIpv6Packet::new(header).expect("40 bytes are given for IPv6");
+    ipv6.set_payload_length((ADVERTISEMENT + 2 * OPTION) as u16);
+    fill_checksum(message, source, ipv6.get_destination());
     frame
 }
 

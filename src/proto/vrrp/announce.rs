@@ -1,24 +1,25 @@
 //! The schedule of a master's gratuitous ARP and neighbour advertisements (`garp_master_*`,
 //! `garp_lower_prio_*`).
+//!
+//! A master does not answer another host's claim to a VIP. That host may be about to win the election, and two masters
+//! that answer each other make clients alternate between them. The VIPs are announced once that host no longer has them.
 
 use std::time::Duration;
 
-use tracing::info;
 use vrrpd_model::config::AnnounceSchedule;
-use vrrpd_model::units::{IfName, Instant};
+use vrrpd_model::units::Instant;
 
+use super::announce_limit::AnnounceLimit;
 use super::conflicts::Conflicts;
 use super::context::Context;
-use super::defence::{Contest, Defence, RivalAdverts};
-use super::log_limiter::PacketMessage;
 use super::reason::Reason;
-use super::sighting::{Evidence, Sighting};
 use super::timing::next_period;
 use super::vips::{Vips, push_announcements};
-use crate::packet::Claim;
 
 /// The time that a preempted master is given to remove its VIPs.
 const YIELD_TIME: Duration = Duration::from_millis(50);
+/// The time without claims after which another host no longer has the VIP. The reply to one probe may be lost.
+const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 /// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -30,12 +31,13 @@ pub(super) struct Bursts {
     /// When the next `garp_extra_if` announcements are due.
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
-    defence: Defence,
-    /// Rate limit for announcing the VIPs again after another host announced one of them.
-    claims: Defence,
+    repairs: AnnounceLimit,
+    /// Rate limit for announcing the VIPs after another master has released them.
+    releases: AnnounceLimit,
     /// Rate limit for answering probes. It is separate, so that a host that keeps probing cannot delay the others.
-    probes: Defence,
-    contest: Option<Contest>,
+    probes: AnnounceLimit,
+    /// Until when another host is assumed to have a VIP. The VIPs are announced at that time.
+    claimed_until: Option<Instant>,
 }
 
 impl Bursts {
@@ -75,16 +77,16 @@ impl Bursts {
     /// Returns when the next announcement burst is due.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let (defence, claims, probes) =
-            (self.defence.deadline(), self.claims.deadline(), self.probes.deadline());
-        let answers = Instant::earliest(&[defence, claims, probes, self.contest.map(Contest::ends_at)]);
         Instant::earliest(&[
             self.second,
             self.refresh,
             self.after_lower,
             self.after_yield,
             self.extra,
-            answers,
+            self.repairs.deadline(),
+            self.releases.deadline(),
+            self.probes.deadline(),
+            self.claimed_until,
         ])
     }
 
@@ -93,9 +95,9 @@ impl Bursts {
         let schedule = &cx.settings().announce;
         let rounds = self.take_due_rounds(cx.now, schedule);
         let is_extra_due = self.take_extra_due(cx.now, schedule);
-        let final_rounds = self.end_contest(cx.now, conflicts);
-        let defence_rounds = self.claims.due(cx.now).max(self.probes.due(cx.now)).max(final_rounds);
-        self.answer(defence_rounds, conflicts, cx);
+        let has_claim_ended = self.take_expired_claim(cx.now, conflicts);
+        let postponed = self.releases.due(cx.now).max(self.probes.due(cx.now));
+        self.announce_unless_claimed(postponed.max(has_claim_ended.into()), cx);
         if let Some(path) = Vips::of(cx.election).held_path() {
             push_announcements(&path.announcements, rounds, cx.out);
             push_announcements(&path.extra_announcements, is_extra_due.into(), cx.out);
@@ -104,7 +106,7 @@ impl Bursts {
 
     /// Announces all VIPs `rounds` times, as soon as the rate limit allows.
     pub(super) fn repair_caches(&mut self, rounds: u32, cx: &mut Context<'_>) {
-        Vips::of(cx.election).announce(self.defence.request(cx.now, rounds), cx.out);
+        Vips::of(cx.election).announce(self.repairs.request(cx.now, rounds), cx.out);
     }
 
     /// Announces the VIPs after a lower-priority advert, and schedules the repeat.
@@ -114,32 +116,39 @@ impl Bursts {
         self.repair_caches(schedule.lower_prio_repeat, cx);
     }
 
-    /// Announces the defended VIPs in response to a claim, with exponential backoff. Returns whether the backoff has
-    /// reached its maximum.
-    pub(super) fn defend(
-        &mut self,
-        interface: &IfName,
-        seen: &Sighting,
-        conflicts: &Conflicts,
-        cx: &mut Context<'_>,
-    ) -> bool {
-        let contest = self.contest.get_or_insert(Contest::new(cx.now));
-        contest.record_claim(cx.now, seen.evidence == Evidence::Announcement);
-        let rounds = self.claims.request(cx.now, 1);
-        self.answer(rounds, conflicts, cx);
-        if !self.contest.is_some_and(Contest::is_conceded) && cx.may_log(PacketMessage::Claimed) {
-            let Claim { address, mac } = seen.claim;
-            info!(instance = %cx.election.name(), "{mac} on {interface} claims {address}; announcing the VIPs again");
-        }
-        self.claims.is_persistent()
+    /// Records that another host has a VIP.
+    pub(super) fn record_claim(&mut self, now: Instant) {
+        self.claimed_until = self.claimed_until.max(Some(now + CLAIM_TIMEOUT));
     }
 
-    /// Announces the defended VIPs in response to a probe, unless a burst is pending anyway, as after a preemption.
-    pub(super) fn answer_probe(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
-        if self.second.or(self.after_lower).is_none() {
-            let rounds = self.probes.request(cx.now, 1);
-            self.answer(rounds, conflicts, cx);
+    /// Lets the next lower-priority advert be answered without a backoff, as in keepalived, because another host has
+    /// drawn the clients to itself.
+    pub(super) fn record_foreign_announcement(&mut self) {
+        self.repairs.reset();
+    }
+
+    /// Announces the VIPs because another master has released them. After a preemption, the regular bursts suffice.
+    pub(super) fn answer_release(&mut self, cx: &mut Context<'_>) {
+        let was_claimed = self.claimed_until.take().is_some();
+        if was_claimed || !self.is_burst_pending() {
+            let rounds = self.releases.request(cx.now, 1);
+            self.announce_unless_claimed(rounds, cx);
         }
+    }
+
+    /// Announces the VIPs after an ordinary probe, which vrrpd 0.9.0 sends when it has released them. A second master
+    /// probes too, so during a conflict the announcement waits for its end.
+    pub(super) fn answer_probe(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
+        if self.is_burst_pending() || self.claimed_until.is_some() {
+            return;
+        }
+        self.claimed_until = conflicts.other_holder_expected_by().filter(|at| cx.now < *at);
+        let rounds = self.probes.request(cx.now, 1);
+        self.announce_unless_claimed(rounds, cx);
+    }
+
+    fn is_burst_pending(&self) -> bool {
+        self.second.is_some() || self.after_lower.is_some()
     }
 
     /// Whether the VIPs were added less than `garp_master_delay` ago.
@@ -147,26 +156,21 @@ impl Bursts {
         self.second.is_some()
     }
 
-    /// Announces the defended VIPs `rounds` times, unless this node leaves the clients to another master.
-    fn answer(&mut self, rounds: u32, conflicts: &Conflicts, cx: &mut Context<'_>) {
-        let Some(path) = Vips::of(cx.election).held_path().filter(|_| rounds > 0) else { return };
-        let adverts = conflicts.rival_adverts(cx.now);
-        if adverts == RivalAdverts::Dropped && self.contest.is_none() {
-            self.contest = Some(Contest::new(cx.now));
-        }
-        if self.contest.as_mut().is_none_or(|contest| contest.admit_answer(cx.now, adverts)) {
-            push_announcements(&path.defended, rounds, cx.out);
+    /// Announces the monitored VIPs `rounds` times, unless another host has one of them.
+    fn announce_unless_claimed(&self, rounds: u32, cx: &mut Context<'_>) {
+        if self.claimed_until.is_none()
+            && let Some(path) = Vips::of(cx.election).held_path()
+        {
+            push_announcements(&path.monitored, rounds, cx.out);
         }
     }
 
-    /// Ends the contest if the other host no longer has the VIPs. Returns how many times they must then be announced.
-    fn end_contest(&mut self, now: Instant, conflicts: &Conflicts) -> u32 {
-        if let (Some(contest), Some(at)) = (&mut self.contest, conflicts.rival_expected_by()) {
-            contest.extend_to(at);
+    /// Forgets the claim of a host that shows no more signs of having the VIP. Returns whether there was such a claim.
+    fn take_expired_claim(&mut self, now: Instant, conflicts: &Conflicts) -> bool {
+        if self.claimed_until.is_some() {
+            self.claimed_until = self.claimed_until.max(conflicts.other_holder_expected_by());
         }
-        let ended = self.contest.take_if(|contest| contest.ends_at() <= now);
-        // A lasting conflict has raised the backoff, so a postponed answer could take another 10 s.
-        ended.is_some_and(|contest| contest.is_conceded() || self.claims.deadline().is_some()).into()
+        self.claimed_until.take_if(|until| *until <= now).is_some()
     }
 
     /// Returns whether the `garp_extra_if` announcements are due, and if so schedules the next ones.
@@ -180,7 +184,7 @@ impl Bursts {
 
     /// Returns how many times the VIPs must be announced now, and advances the schedule.
     fn take_due_rounds(&mut self, now: Instant, schedule: &AnnounceSchedule) -> u32 {
-        let mut rounds = self.defence.due(now);
+        let mut rounds = self.repairs.due(now);
         if self.after_yield.take_if(|at| *at <= now).is_some() {
             rounds = rounds.max(1);
         }

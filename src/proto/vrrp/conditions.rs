@@ -93,7 +93,7 @@ pub struct Path {
     /// The announcements for the VIPs on interfaces that have ARP, in the order of `addresses`.
     pub announcements: Arc<[Announcement]>,
     /// The announcements to send when another host announces a VIP. VIPs with `no_track` are left out.
-    pub defended: Arc<[Announcement]>,
+    pub monitored: Arc<[Announcement]>,
     /// The announcements for `garp_extra_if`, one address for each interface.
     pub extra_announcements: Arc<[Announcement]>,
     /// The gratuitous ARP or neighbour advertisement for the advert source address, which refreshes the

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use tracing::warn;
+use tracing::{info, warn};
 use vrrpd_model::config::{OwnKind, VrrpInstance};
 use vrrpd_model::units::{AdvertInterval, IfName, Instant, MacAddr, WirePriority};
 
@@ -27,6 +27,31 @@ pub(super) struct ConflictMonitor {
     conflicts: Conflicts,
     /// One of the instance's VIPs from the latest advert that had a different list.
     shared_vip: Option<IpAddr>,
+    sporadic_claims: SporadicClaims,
+}
+
+/// Counts the claims of a host that answers no probe, and is therefore seen too rarely to confirm a conflict.
+#[derive(Debug, Default)]
+struct SporadicClaims {
+    count: u8,
+    last: Option<Instant>,
+}
+
+impl SporadicClaims {
+    /// The number of claims after which the host is reported.
+    const THRESHOLD: u8 = 5;
+    /// A longer pause between two claims restarts the count.
+    const MAX_PAUSE: Duration = Duration::from_secs(20);
+
+    /// Records a claim, and returns whether the host must be reported.
+    fn record(&mut self, now: Instant) -> bool {
+        if self.last.is_some_and(|last| now.since(last) > Self::MAX_PAUSE) {
+            self.count = 0;
+        }
+        self.last = Some(now);
+        self.count = self.count.saturating_add(1);
+        self.count >= Self::THRESHOLD
+    }
 }
 
 impl ConflictMonitor {
@@ -53,7 +78,7 @@ impl ConflictMonitor {
     }
 
     /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
-    /// defends its VIPs and probes that one until the other host stops answering.
+    /// probes for it until the other host stops answering.
     pub(super) fn handle_claim(
         &mut self,
         interface: &IfName,
@@ -76,15 +101,31 @@ impl ConflictMonitor {
                 }
                 return bursts.answer_probe(&self.conflicts, cx);
             }
+            Evidence::Release => {
+                self.sporadic_claims = SporadicClaims::default();
+                return bursts.answer_release(cx);
+            }
             Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
             Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
             Evidence::VirtualMacMessage | Evidence::VirtualMacReply => Claimant::VirtualRouter,
             Evidence::Announcement => Claimant::Announcer,
             Evidence::Use => Claimant::Host,
         };
-        // Answering a message that may be this node's own would never end.
+        // An announcement after a message that may be this node's own would cause the next such message.
         let is_verified = seen.evidence != Evidence::VirtualMacMessage;
-        let is_persistent = is_verified && bursts.defend(interface, seen, &self.conflicts, cx);
+        if is_verified {
+            bursts.record_claim(cx.now);
+            if cx.may_log(PacketMessage::Claimed) {
+                info!(
+                    instance = %cx.election.name(),
+                    "{mac} on {interface} claims {address}; the VIPs will be announced when that host has released it"
+                );
+            }
+        }
+        if seen.evidence == Evidence::Announcement {
+            bursts.record_foreign_announcement();
+        }
+
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
             // The other master's adverts may stop: keepalived postpones its own for each one that it rejects. Unlike an
             // announcement, a probe also reveals this node to that master without attracting clients.
@@ -92,7 +133,8 @@ impl ConflictMonitor {
         }
         let what = Conflict::Claimed(address, mac, claimant);
         // A host that answers probes is seen every second. Without this exception, any other would never be reported.
-        let is_silent = (is_persistent && !self.conflicts.is_continuous(cx.now, what))
+        let is_sporadic = is_verified && !self.conflicts.is_continuous(cx.now, what);
+        let is_silent = (is_sporadic && self.sporadic_claims.record(cx.now))
             || (seen.evidence == Evidence::Announcement && self.conflicts.has_silent_host());
         let timing = if is_silent {
             Timing::SILENT_HOST

@@ -8,7 +8,6 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::conflict::Conflict;
-use super::defence::RivalAdverts;
 use super::sighting::AddressProbe;
 
 /// Minimum time that conflicting adverts must last to be reported, however short the advert interval.
@@ -209,21 +208,9 @@ impl Conflicts {
     }
 
     /// Returns the time by which another host that still has a VIP will have shown that again.
-    pub(super) fn rival_expected_by(&self) -> Option<Instant> {
-        let rivals = self.entries.iter().filter(|entry| entry.what.shows_holder());
-        rivals.map(|entry| entry.last + entry.timing.max_pause).max()
-    }
-
-    /// Returns what has recently happened to the adverts of another master.
-    pub(super) fn rival_adverts(&self, now: Instant) -> RivalAdverts {
-        let recent = || self.entries.iter().filter(move |entry| now < entry.last + entry.timing.max_pause);
-        if recent().any(|entry| matches!(entry.what, Conflict::SecondMaster(..))) {
-            RivalAdverts::Received
-        } else if recent().any(|entry| matches!(entry.what, Conflict::AdvertsBlocked(..))) {
-            RivalAdverts::Dropped
-        } else {
-            RivalAdverts::Unknown
-        }
+    pub(super) fn other_holder_expected_by(&self) -> Option<Instant> {
+        let holders = self.entries.iter().filter(|entry| entry.what.shows_holder());
+        holders.map(|entry| entry.last + entry.timing.max_pause).max()
     }
 
     /// Whether a conflict is open with [`Timing::SILENT_HOST`].

@@ -29,7 +29,7 @@ pub enum Effect<'a> {
     /// A master has received an advert from one that should yield.
     LowerMaster(Peer, AdvertInterval),
     /// Repair the neighbor caches that such a master has changed. In a flood, not every advert `is_answered`.
-    DefendVips {
+    AnswerLowerPriority {
         is_answered: bool,
     },
 }

@@ -538,7 +538,7 @@ impl Election {
         if answers && advertises {
             self.advertise(now, out);
         }
-        out.apply(self, Effect::DefendVips { is_answered: answers });
+        out.apply(self, Effect::AnswerLowerPriority { is_answered: answers });
     }
 
     fn take_answer_slot(&mut self, now: Instant, gap: Duration, by_advert: bool) -> bool {

@@ -133,7 +133,7 @@ impl Instance {
         probe_for: impl FnOnce(&Announcement) -> Option<AddressProbe>,
     ) {
         let Some(shared) = self.monitor.vip_in_other_list(now) else { return };
-        let probe = self.vips().defended().iter().find(|vip| vip.address == shared).and_then(probe_for);
+        let probe = self.vips().monitored().iter().find(|vip| vip.address == shared).and_then(probe_for);
         self.monitor.probe_other_master(now, probe, None, self.election.settings());
     }
 
@@ -488,7 +488,7 @@ impl Effects for Parts<'_> {
             }
             Effect::MasterChanged => cx.log_limiter.reset(),
             Effect::LowerMaster(peer, interval) => self.monitor.record_lower_master(peer, interval, cx),
-            Effect::DefendVips { is_answered } => {
+            Effect::AnswerLowerPriority { is_answered } => {
                 self.bursts.answer_lower_priority(cx);
                 cx.out.extend(is_answered.then(|| notice(election, NoticeKind::LowerPriorityAdvert)));
             }
@@ -514,8 +514,8 @@ impl Effects for Parts<'_> {
 #[path = "advert_cache_tests.rs"]
 mod advert_cache_tests;
 #[cfg(test)]
-#[path = "defence_tests.rs"]
-mod defence_tests;
+#[path = "split_brain_tests.rs"]
+mod split_brain_tests;
 #[cfg(test)]
 #[path = "instance_tests.rs"]
 mod tests;

@@ -44,7 +44,7 @@ pub(in crate::vrrp) fn healthy(settings: &VrrpInstance) -> InstanceConditions {
             addresses: settings.all_addresses().map(place).collect(),
             routing: Arc::new([]),
             announcements: settings.all_addresses().map(|one| announcement(one.prefix.address())).collect(),
-            defended: Arc::default(),
+            monitored: Arc::default(),
             extra_announcements: Arc::default(),
             own_announcement: Some(announcement(OWN.into())),
         }),

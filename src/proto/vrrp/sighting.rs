@@ -28,8 +28,10 @@ pub enum Evidence {
     VirtualMacReply,
     /// This node has received its own probe, so the link reflects frames and the reply will be this node's too.
     ReflectedProbe,
-    /// Another host probes for the VIP, as a master does that has just yielded.
+    /// Another host probes for the VIP, and may have it too.
     Probe,
+    /// Another master has yielded and removed the VIP.
+    Release,
 }
 
 /// An ARP probe (RFC 5227 §2.1.1) or a neighbor solicitation for a VIP. Neither changes a neighbor's entry for the VIP.
@@ -41,4 +43,6 @@ pub struct AddressProbe {
     /// The interface's link-local address for IPv6, and 0.0.0.0 for IPv4.
     pub source: IpAddr,
     pub target: IpAddr,
+    /// Whether the probe also shows other vrrpd nodes that this one has removed the VIP.
+    pub is_release: bool,
 }

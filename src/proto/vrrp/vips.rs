@@ -55,12 +55,12 @@ impl<'a> Vips<'a> {
         self.path.map_or(&[], |path| &path.announcements)
     }
 
-    /// Returns the announced VIPs that are defended against other hosts.
+    /// Returns the announced VIPs that are monitored for claims by other hosts.
     ///
-    /// Addresses with `no_track` are never defended: an external manager such as OpenStack Neutron moves them
+    /// Addresses with `no_track` are never monitored: an external manager such as OpenStack Neutron moves them
     /// between hosts before it updates the configuration.
-    pub fn defended(self) -> &'a [Announcement] {
-        self.held.map_or(&[], |path| &path.defended)
+    pub fn monitored(self) -> &'a [Announcement] {
+        self.held.map_or(&[], |path| &path.monitored)
     }
 
     /// Adds the routes of an interface that came up. The kernel dropped them when it went down, mostly

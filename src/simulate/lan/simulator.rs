@@ -262,7 +262,7 @@ impl<W: Observer> Lan<W> {
             }
             Input::RoutingGone(gone) => self.dispatch(host, Cause::RoutingGone, Event::RoutingGone(gone)),
             Input::Claimed(interface, claim) => {
-                self.dispatch(host, Cause::Announcement, Event::Claimed(interface, claim))
+                self.dispatch(host, Cause::Announcement, Event::Claimed(interface, claim.into()))
             }
             Input::Tapped(interface, packet) => {
                 self.dispatch(host, Cause::Tapped, Event::Tapped(interface, packet.datagram(Duration::ZERO)))

@@ -17,7 +17,7 @@ use vrrpd_proto::doctor::{Examination, Observation, Shell};
 use vrrpd_proto::engine::{Event, ListenTo};
 use vrrpd_proto::packet::vrrp::decode;
 use vrrpd_proto::packet::{
-    Addresses, Advert, AhSigner, Authentication, ChecksumForm, Datagram, ReceivedClaim,
+    Addresses, Advert, AhSigner, Authentication, ChecksumForm, Datagram, NeighborMessage,
     RequiredAuthentication, Requirements, Stamp, TrailerKey, TrailerRequirements, authentication_header,
     captured_datagram, ipv4_datagram,
 };
@@ -38,8 +38,8 @@ pub(super) fn run(input: &[u8]) {
             (b'c', _) => vrrpd_proto::check_packet_invariants(bytes),
             (b'p', _) => host.receive(captured_datagram(bytes).or(ipv4_datagram(bytes).ok())),
             (b'v', _) => _ = send_advert(&mut host, bytes),
-            (b'a', _) => host.claim(ReceivedClaim::from_arp(bytes)),
-            (b'n', _) => host.claim(ReceivedClaim::from_na(bytes)),
+            (b'a', _) => host.claim(NeighborMessage::from_arp(bytes)),
+            (b'n', _) => host.claim(NeighborMessage::from_icmpv6(bytes)),
             (b't', [tenths, ..]) => host.node.advance(Duration::from_millis(100) * u32::from(tenths % 64)),
             _ => {}
         }
@@ -68,7 +68,7 @@ impl Host {
         }
     }
 
-    fn claim(&mut self, claim: Option<ReceivedClaim>) {
+    fn claim(&mut self, claim: Option<NeighborMessage>) {
         if let Some(claim) = claim {
             self.node.handle(Event::Claimed(ETH0, claim));
         }

@@ -118,15 +118,15 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "what it understands of the broken file is applied",
     ),
     (
-        "an_ipv4_master_defends_its_vip_against_a_foreign_announcement",
+        "an_ipv4_master_announces_its_vip_after_a_foreign_claim_has_ended",
         "it ignores announcements of other hosts",
     ),
     (
-        "an_ipv6_master_defends_its_vip_against_a_foreign_announcement",
+        "an_ipv6_master_announces_its_vip_after_a_foreign_claim_has_ended",
         "it ignores announcements of other hosts",
     ),
     (
-        "a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement",
+        "a_master_with_a_vmac_announces_its_vip_after_a_foreign_claim_has_ended",
         "it ignores announcements of other hosts",
     ),
     ("a_master_that_ignores_our_adverts_is_logged", "it logs that it received a lower priority, once"),
@@ -135,7 +135,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
         "it logs that the lists differ, but not their contents",
     ),
     (
-        "repeated_foreign_announcements_get_few_responses_and_one_log_line",
+        "repeated_foreign_announcements_get_no_response_and_one_log_line",
         "it ignores announcements of other hosts",
     ),
     ("a_vip_removed_during_a_netlink_overflow_is_restored", "it does not resynchronize after an overflow"),

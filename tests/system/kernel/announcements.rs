@@ -110,7 +110,7 @@ fn a_claim_to_a_vip_is_received_and_other_traffic_causes_no_wake_up() {
                     claim: Claim { address, mac: FOREIGN_MAC },
                     kind: ClaimKind::Announcement,
                 };
-                assert_eq!(counting(&poll_count, claims.next()).await, (hv0, claim));
+                assert_eq!(counting(&poll_count, claims.next()).await, (hv0, claim.into()));
                 // The first poll, one to clear the previous readiness, and the wake-up by the socket.
                 assert!(poll_count.get() <= 4, "polled {} times", poll_count.get());
             }

@@ -404,7 +404,7 @@ impl Executor {
         self.firewall.begin();
     }
 
-    /// Updates the set of VIPs that are defended against other hosts, once the address changes are complete.
+    /// Updates the set of VIPs that are monitored for claims by other hosts, once the address changes are complete.
     fn update_claim_filter(&mut self, engine: &Engine) {
         if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
             return;

@@ -35,7 +35,7 @@ pub fn stray_vips(
             || held.contains(&(interface, address));
         // This excludes `no_track`, and other interfaces such as `lo` with direct routing.
         let is_exclusive =
-            || path.defended.iter().any(|vip| vip.interface == interface && vip.address == address);
+            || path.monitored.iter().any(|vip| vip.interface == interface && vip.address == address);
         (!is_entitled && !tentative && now.since(since) >= REMOVAL_GRACE && is_exclusive()).then(|| {
             let cause = format!("This node has the VIP {address} of {name}, although {master} is MASTER");
             // Not critical, because ARP filters or a cloud's routing may keep clients away from this node.

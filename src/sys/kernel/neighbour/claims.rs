@@ -16,7 +16,7 @@ use nix::sys::socket::{LinkAddr, recvfrom, setsockopt, sockopt};
 use socket2::{Domain, Protocol, SockFilter, SockRef, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant};
-use vrrpd_proto::packet::ReceivedClaim;
+use vrrpd_proto::packet::NeighborMessage;
 
 use super::filter::{arp_filter, na_filter};
 use crate::kernel::sys::{self, Watched};
@@ -36,7 +36,7 @@ pub struct Claims {
     held: Box<[(IfIndex, IpAddr)]>,
     arp: Option<Watched<OwnedFd>>,
     na: Option<Watched<OwnedFd>>,
-    received: VecDeque<(IfIndex, ReceivedClaim)>,
+    received: VecDeque<(IfIndex, NeighborMessage)>,
     /// The time before which the ARP and ICMPv6 sockets are not read again, which limits the cost of a flood.
     paused_until: Option<Instant>,
 }
@@ -60,7 +60,7 @@ impl Claims {
 
     /// Waits until another host claims a watched address through ARP or a neighbour advertisement.
     /// Cancel-safe.
-    pub async fn next(&mut self) -> (IfIndex, ReceivedClaim) {
+    pub async fn next(&mut self) -> (IfIndex, NeighborMessage) {
         loop {
             if let Some(claim) = self.received.pop_front() {
                 return claim;
@@ -79,13 +79,14 @@ impl Claims {
 
     fn read_sockets(&mut self) {
         let Self { held, arp, na, received, paused_until } = self;
-        let mut on_claim = |interface, claim: Option<ReceivedClaim>| {
-            let ours = |new: &ReceivedClaim| held.binary_search(&(interface, new.claim.address)).is_ok();
+        let mut on_claim = |interface, claim: Option<NeighborMessage>| {
+            let ours =
+                |new: &NeighborMessage| held.binary_search(&(interface, new.received.claim.address)).is_ok();
             let new = claim.filter(ours).map(|claim| (interface, claim));
             received.extend(new.filter(|claim| !received.contains(claim)));
         };
-        read(arp, (receive_arp, ReceivedClaim::from_arp), &mut on_claim);
-        read(na, (receive_na, ReceivedClaim::from_na), &mut on_claim);
+        read(arp, (receive_arp, NeighborMessage::from_arp), &mut on_claim);
+        read(na, (receive_na, NeighborMessage::from_icmpv6), &mut on_claim);
         *paused_until = Some(now() + READ_PAUSE);
     }
 }
@@ -136,13 +137,13 @@ async fn readable(socket: &Option<Watched<OwnedFd>>) {
 type Receive = fn(&OwnedFd, &mut [u8]) -> nix::Result<(Option<IfIndex>, usize)>;
 
 /// A function that parses an ARP message or a neighbour advertisement, and returns the address that its sender claims.
-type ClaimOf = fn(&[u8]) -> Option<ReceivedClaim>;
+type ClaimOf = fn(&[u8]) -> Option<NeighborMessage>;
 
 /// Reads up to [`MAX_MESSAGES`] queued ARP messages or neighbour advertisements.
 fn read(
     socket: &Option<Watched<OwnedFd>>,
     (receive, claim_of): (Receive, ClaimOf),
-    on_claim: &mut impl FnMut(IfIndex, Option<ReceivedClaim>),
+    on_claim: &mut impl FnMut(IfIndex, Option<NeighborMessage>),
 ) {
     let Some(socket) = socket else { return };
     let mut message = [0; MESSAGE];

@@ -14,7 +14,8 @@ use socket2::{Domain, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 use vrrpd_proto::packet::neighbour::{
-    arp_probe, gratuitous_arp, readiness_arp, readiness_na, solicitation, unsolicited_na,
+    arp_probe, gratuitous_arp, readiness_arp, readiness_na, release_arp_probe, release_solicitation,
+    solicitation, unsolicited_na,
 };
 use vrrpd_proto::vrrp::{AddressProbe, Announcement};
 
@@ -76,8 +77,14 @@ impl Announcer {
 
     /// Sends a duplicate address probe, and returns the kernel's error.
     pub(crate) fn try_probe(&self, probe: &AddressProbe) -> io::Result<()> {
-        let AddressProbe { interface, mac, source, target } = *probe;
+        let AddressProbe { interface, mac, source, target, is_release } = *probe;
         match (source, target) {
+            (_, IpAddr::V4(target)) if is_release => {
+                self.send(&release_arp_probe(mac, target), interface, libc::ETH_P_ARP)
+            }
+            (IpAddr::V6(source), IpAddr::V6(target)) if is_release => {
+                self.send(&release_solicitation(mac, source, target), interface, libc::ETH_P_IPV6)
+            }
             (_, IpAddr::V4(target)) => self.send(&arp_probe(mac, target), interface, libc::ETH_P_ARP),
             (IpAddr::V6(source), IpAddr::V6(target)) => {
                 self.send(&solicitation(mac, source, target), interface, libc::ETH_P_IPV6)

@@ -1,5 +1,5 @@
 //! Tests the master's response when another host announces its VIP: neighbours must learn the master's MAC address
-//! again, without a flood of gratuitous ARP.
+//! again, but only when that host no longer has the VIP.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use crate::harness::pair::wait_for_vip;
 use crate::harness::protocol::{HIGH, Protocol};
 use crate::harness::wire::Wire;
 
-const LIMIT: Duration = Duration::from_secs(5);
+const LIMIT: Duration = Duration::from_secs(8);
 /// Configuration line that disables the delayed second burst of gratuitous ARP. A test could mistake that burst for the
 /// master's response to an address conflict.
 const ONE_BURST: &str = "garp_master_delay 0";
@@ -33,18 +33,17 @@ fn neighbour(lab: &Lab, address: &str) -> String {
     lab.bridge.ip_output(&format!("neigh show {address} dev br0"))
 }
 
-fn assert_defends_vip(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
+fn assert_repairs_cache(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8]) {
     let (_node, foreign, lab) = start_master(protocol, lines);
     let address = protocol.bare_vip();
+    // Otherwise the kernel ignores an ARP reply during the first second of an entry.
+    lab.bridge.ip("ntable change name arp_cache dev br0 locktime 0");
     lab.bridge.ip(&format!("neigh replace {address} lladdr {mac} dev br0 nud reachable"));
     let capture = Capture::start(&lab);
     // keepalived sends five announcements when it briefly becomes MASTER.
     (0..5).for_each(|_| foreign.send(claim));
-    // Allow time for the response to the last of the five.
-    let deadline = std::time::Instant::now() + Duration::from_millis(150);
-    lab.wait(LIMIT, "the host finds the master again", || {
-        std::time::Instant::now() > deadline && neighbour(&lab, address).contains(mac)
-    });
+    lab.wait(LIMIT, "the host follows the claim", || neighbour(&lab, address).contains(FOREIGN_MAC_TEXT));
+    lab.wait(LIMIT, "the host finds the master again", || neighbour(&lab, address).contains(mac));
     let frames = capture.frames();
     let last = |mac: &str| {
         let matching = frames.announcements.iter().filter(|sent| sent.mac == mac && sent.address == address);
@@ -54,49 +53,43 @@ fn assert_defends_vip(protocol: Protocol, lines: &[&str], mac: &str, claim: &[u8
 }
 
 #[test]
-fn an_ipv4_master_defends_its_vip_against_a_foreign_announcement() {
-    fails_in_keepalived("an_ipv4_master_defends_its_vip_against_a_foreign_announcement", || {
-        assert_defends_vip(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(false));
-        assert_defends_vip(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(true));
+fn an_ipv4_master_announces_its_vip_after_a_foreign_claim_has_ended() {
+    fails_in_keepalived("an_ipv4_master_announces_its_vip_after_a_foreign_claim_has_ended", || {
+        assert_repairs_cache(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(false));
+        assert_repairs_cache(Protocol::V3, &[], "02:00:00:00:00:01", &arp_claim(true));
     });
 }
 
 #[test]
-fn an_ipv6_master_defends_its_vip_against_a_foreign_announcement() {
-    fails_in_keepalived("an_ipv6_master_defends_its_vip_against_a_foreign_announcement", || {
-        assert_defends_vip(Protocol::V3Ipv6, &[], "02:00:00:00:00:01", &na_claim());
+fn an_ipv6_master_announces_its_vip_after_a_foreign_claim_has_ended() {
+    fails_in_keepalived("an_ipv6_master_announces_its_vip_after_a_foreign_claim_has_ended", || {
+        assert_repairs_cache(Protocol::V3Ipv6, &[], "02:00:00:00:00:01", &na_claim());
     });
 }
 
 #[test]
-fn a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement() {
-    fails_in_keepalived("a_master_with_a_vmac_defends_its_vip_against_a_foreign_announcement", || {
-        assert_defends_vip(Protocol::V3, &["use_vmac"], "00:00:5e:00:01:33", &arp_claim(false));
-        assert_defends_vip(Protocol::V3Ipv6, &["use_vmac"], "00:00:5e:00:02:33", &na_claim());
+fn a_master_with_a_vmac_announces_its_vip_after_a_foreign_claim_has_ended() {
+    fails_in_keepalived("a_master_with_a_vmac_announces_its_vip_after_a_foreign_claim_has_ended", || {
+        assert_repairs_cache(Protocol::V3, &["use_vmac"], "00:00:5e:00:01:33", &arp_claim(false));
+        assert_repairs_cache(Protocol::V3Ipv6, &["use_vmac"], "00:00:5e:00:02:33", &na_claim());
     });
 }
 
 #[test]
-fn repeated_foreign_announcements_get_few_responses_and_one_log_line() {
-    fails_in_keepalived("repeated_foreign_announcements_get_few_responses_and_one_log_line", || {
+fn repeated_foreign_announcements_get_no_response_and_one_log_line() {
+    fails_in_keepalived("repeated_foreign_announcements_get_no_response_and_one_log_line", || {
         let (node, foreign, lab) = start_master(Protocol::V3, &[]);
         let capture = Capture::start(&lab);
-        let (address, started_at) = (Protocol::V3.bare_vip(), std::time::Instant::now());
+        let address = Protocol::V3.bare_vip();
         lab.assert_holds(Duration::from_secs(5), "the node keeps the VIP", || {
             foreign.send(&arp_claim(false));
             node.has_address(Protocol::V3.vip()) && node.count_log("Entering") == 2
         });
-        let seconds = started_at.elapsed().as_secs_f64();
         let sent = capture.frames().announcements;
-        let first = sent
-            .iter()
-            .find(|sent| sent.mac == FOREIGN_MAC_TEXT)
-            .expect("the foreign host announced the VIP")
-            .at;
-        let is_answer = |sent: &&Announcement| sent.node == 1 && sent.address == address && sent.at > first;
-        let answers = sent.iter().filter(is_answer).count();
-        // The master responds at 0, 0.1 and 0.3 s, and then only when the other host has stopped.
-        assert!((3..=6).contains(&answers) || seconds > 6.0, "{answers} in {seconds} s: {sent:#?}");
+        let claims: Vec<_> = sent.iter().filter(|sent| sent.mac == FOREIGN_MAC_TEXT).collect();
+        let conflict = claims[0].at..claims[claims.len() - 1].at;
+        let is_answer = |sent: &Announcement| sent.node == 1 && conflict.contains(&sent.at);
+        assert!(!sent.iter().any(is_answer), "{sent:#?}");
         node.assert_logged(&format!("{FOREIGN_MAC_TEXT} on eth0 claims {address}"), 1);
     });
 }

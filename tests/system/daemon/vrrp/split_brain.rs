@@ -142,6 +142,33 @@ fn the_switch_relearns_the_virtual_mac_address_after_a_master_has_yielded() {
     assert_client_returns(Protocol::V3, &["use_vmac", "vmac_xmit_base"], "bridge fdb show br br0", entries);
 }
 
+/// Node 1 never receives an advert, so only the probe of node 2 can end the conflict before it times out.
+#[test]
+fn the_remaining_master_announces_as_soon_as_the_second_master_has_yielded() {
+    for protocol in [Protocol::V3, Protocol::V3Ipv6] {
+        let lab = Lab::new(2);
+        drop_adverts(&lab, 1, Hook::Input);
+        drop_adverts(&lab, 2, Hook::Input);
+        lab.bridge
+            .ip(&format!("neigh add {} lladdr 02:00:00:00:00:09 dev br0 nud stale", protocol.bare_vip()));
+        let client_uses = |number: usize| {
+            let entry = lab.bridge.ip_output(&format!("neigh show {}", protocol.bare_vip()));
+            entry.contains(&format!("02:00:00:00:00:0{number}"))
+        };
+        let nodes = [(1, HIGH), (2, LOW)].map(|(number, priority)| {
+            let configuration = protocol.configuration(number, priority, &["garp_master_delay 0"]);
+            let node = lab.host(number).start(Program::Vrrpd, &configuration);
+            lab.wait(LIMIT, "the client follows the new master", || client_uses(number));
+            node
+        });
+        lab.assert_holds(Duration::from_secs(3), "the client stays with node 2", || client_uses(2));
+
+        allow_adverts(&lab, &[2], Hook::Input);
+        lab.wait(LIMIT, "node 2 yields", || !nodes[1].has_address(protocol.vip()));
+        lab.wait(Duration::from_secs(1), "the client returns to node 1", || client_uses(1));
+    }
+}
+
 #[test]
 fn ipv6_adverts_dropped_at_ingress_with_a_vmac() {
     assert_reported(Protocol::V3Ipv6, &["use_vmac"], Hook::Ingress, &[1, 2]);

@@ -33,7 +33,7 @@ fn node(priority: u8, now: Instant, base: VrrpInstance) -> Instance {
     let settings = VrrpInstance { priority, initial_state: InitialState::Backup, ..base };
     let mut conditions = healthy(&settings);
     let path = conditions.path.as_mut().unwrap();
-    path.defended = path.announcements.clone();
+    path.monitored = path.announcements.clone();
     let mut instance = Instance::new(Arc::new(settings), Instant::ZERO);
     instance.update(now, conditions, &mut Vec::new());
     instance
@@ -52,6 +52,10 @@ fn own_interface(kind: OwnKind) -> Box<OwnInterface> {
         group: None,
         wish: NameWish { given: None, prefix: "vrrp".to_owned(), vrid: settings().vrid },
     })
+}
+
+fn announces(actions: &[Action]) -> bool {
+    actions.iter().any(|action| matches!(action, Action::Announce { .. }))
 }
 
 impl Pair {
@@ -122,7 +126,7 @@ impl Pair {
     fn arp(&mut self, to: usize, evidence: Evidence) -> Vec<Action> {
         let (address, mac) = (IpAddr::from([10, 0, 0, 100]), MacAddr([2, 0, 0, 0, 0, 9]));
         let (interface, source) = (IfIndex::new(2).unwrap(), IpAddr::from([0, 0, 0, 0]));
-        let probe = Some(AddressProbe { interface, mac, source, target: address });
+        let probe = Some(AddressProbe { interface, mac, source, target: address, is_release: false });
         let seen = Sighting { claim: Claim { address, mac }, evidence, probe };
         let mut out = Vec::new();
         if let Some(node) = &mut self.nodes[to] {
@@ -141,8 +145,8 @@ impl Pair {
 }
 
 #[test]
-fn a_master_that_drops_adverts_never_draws_clients_from_the_new_master() {
-    for deliveries in [[Dropped, Lost], [Dropped, Dropped]] {
+fn a_master_that_receives_no_adverts_never_draws_clients_from_the_new_master() {
+    for deliveries in [[Dropped, Lost], [Dropped, Dropped], [Lost, Dropped], [Lost, Lost]] {
         assert_eq!(Pair::settled().run(60, deliveries), [1], "{deliveries:?}");
     }
 }
@@ -186,23 +190,35 @@ fn a_second_master_stays_reported_while_it_sends_no_adverts() {
 }
 
 #[test]
-fn a_host_that_announces_a_vip_three_times_is_answered_each_time() {
+fn the_vips_are_announced_once_and_only_after_the_claims_have_ended() {
     let mut pair = Pair::settled();
-    for _ in 0..3 {
-        assert!(matches!(pair.arp(0, Evidence::Announcement)[..], [Action::Announce { .. }, ..]));
-        pair.run(2, [Received; 2]);
+    for evidence in [[Evidence::Announcement; 15], [Evidence::Use; 15]].concat() {
+        assert!(!announces(&pair.arp(0, evidence)));
+        assert!(pair.run(1, [Received; 2]).is_empty());
+    }
+    pair.run(2, [Received; 2]);
+    assert_eq!(pair.announcers, [0]);
+    assert!(pair.run(60, [Received; 2]).is_empty());
+}
+
+#[test]
+fn in_a_split_brain_a_release_is_answered_at_once_and_a_probe_is_not() {
+    for deliveries in [[Lost; 2], [Dropped; 2]] {
+        let mut pair = Pair::settled();
+        pair.run(30, deliveries);
+        assert!(!announces(&pair.arp(0, Evidence::Probe)), "{deliveries:?}");
+        assert!(announces(&pair.arp(0, Evidence::Release)), "{deliveries:?}");
     }
 }
 
 #[test]
-fn a_master_resumes_its_defence_against_a_host_that_only_keeps_the_address() {
+fn the_lower_priority_advert_after_a_foreign_announcement_is_answered_without_a_backoff() {
     let mut pair = Pair::settled();
-    let mut is_answered = |evidence| {
-        let at_once = pair.arp(0, evidence).iter().any(|action| matches!(action, Action::Announce { .. }));
-        !pair.run(1, [Received; 2]).is_empty() || at_once
-    };
-    assert_eq!([Evidence::Announcement; 5].map(&mut is_answered), [true, true, true, false, false]);
-    assert!((0..22).any(|_| is_answered(Evidence::Use)));
+    pair.run(30, [Received, Lost]);
+    for _ in 0..3 {
+        assert!(!announces(&pair.arp(0, Evidence::Announcement)));
+        assert_eq!(pair.run(1, [Received, Lost]), [0]);
+    }
 }
 
 #[test]
