@@ -3,6 +3,7 @@
 use socket2::SockFilter;
 
 pub(super) const LOAD_WORD: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_ABS;
+pub(super) const LOAD_HALF_WORD: u32 = libc::BPF_LD | libc::BPF_H | libc::BPF_ABS;
 pub(crate) const LOAD_BYTE: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_ABS;
 pub(crate) const LOAD_X: u32 = libc::BPF_LDX | libc::BPF_IMM;
 pub(super) const LOAD_BYTE_AFTER_X: u32 = libc::BPF_LD | libc::BPF_B | libc::BPF_IND;

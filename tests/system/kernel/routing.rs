@@ -8,7 +8,7 @@ use vrrpd::config::model::{Placing, Prefix, Route, Rule, RuleAction};
 use vrrpd::units::{Family, IfName, Instant};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
-use vrrpd_sys::kernel::{RoutingError, RoutingTables};
+use vrrpd_sys::kernel::{AddressChange, RoutingError, RoutingTables};
 
 use super::fixtures::{block_on, index, ip, with_link};
 
@@ -87,7 +87,7 @@ fn removals_are_detected_despite_lost_notifications() {
             let flood = |verb: &'static str| {
                 (0..20_000).map(move |n| {
                     format!("route {verb} 172.{}.{}.0/24 dev hv0", 16 + n / 256 % 16, n % 256)
-                        + &format!(" metric {n}")
+                        + &format!(" metric {n} proto 18")
                 })
             };
             batch(flood("add"));
@@ -266,6 +266,38 @@ fn an_entry_with_two_owners_stays_until_both_remove_it() {
                     assert_eq!(shown(), 0, "{both:?}, {goes} gone");
                 }
             }
+        }
+    });
+}
+
+#[test]
+fn only_a_related_address_removal_restores_a_route() {
+    with_link(|| {
+        let mut tables = RoutingTables::new().unwrap();
+        add(&mut tables, &[route("10.1.0.0/16", |route| route.no_track = true)]);
+        ip("route del 10.1.0.0/16");
+        for (interface, is_restored) in [("peer0", false), ("hv0", true)] {
+            tables.record_own_address_change(AddressChange::Removed(index(interface), [192, 0, 2, 1].into()));
+            tables.retry(Instant::ZERO, |_| true);
+            assert_eq!(ip("route show proto 18").contains("10.1.0.0/16"), is_restored, "{interface}");
+        }
+    });
+}
+
+#[test]
+fn a_route_that_outlasts_the_subnet_of_its_gateway_is_not_reported_as_rejected() {
+    with_link(|| {
+        ip("address add 198.51.100.1/24 dev hv0");
+        for (to, address, length, gateway) in
+            [("0.0.0.0/0", "192.0.2.1", 24, "192.0.2.9"), ("::/0", "2001:db8::1", 64, "2001:db8::9")]
+        {
+            let mut tables = RoutingTables::new().unwrap();
+            ip(&format!("address add {address}/{length} dev hv0"));
+            add(&mut tables, &[route(to, |route| route.gateway = gateway.parse().ok())]);
+            ip(&format!("address del {address}/{length} dev hv0"));
+            tables.record_own_address_change(AddressChange::Removed(index("hv0"), address.parse().unwrap()));
+            tables.retry(Instant::ZERO, |_| true);
+            assert_eq!(tables.rejected().count(), 0, "{to}");
         }
     });
 }

@@ -196,9 +196,11 @@ impl Executor {
         let change = match event {
             LinkChange::LinkGone(gone) => {
                 self.addresses.forget_interface(*gone);
-                AddressChange::Removed
+                AddressChange::InterfaceRemoved(*gone)
             }
-            LinkChange::AddressGone(_) | LinkChange::AddressSwept(_) => AddressChange::Removed,
+            LinkChange::AddressGone(gone) | LinkChange::AddressSwept(gone) => {
+                AddressChange::Removed(gone.interface, gone.address)
+            }
             LinkChange::Address(added) => {
                 self.addresses.clear_missing(added.interface, added.address);
                 AddressChange::Added
@@ -431,8 +433,11 @@ impl Executor {
                 self.routing.record_own_address_change(AddressChange::Added);
             }
             Slice::Remove(owner, addresses, range) => {
-                log_address_errors(&addresses, &self.addresses.release(owner, &addresses, range));
-                self.routing.record_own_address_change(AddressChange::Removed);
+                log_address_errors(&addresses, &self.addresses.release(owner, &addresses, range.clone()));
+                for InterfaceAddress { interface, address } in &addresses[range] {
+                    let change = AddressChange::Removed(*interface, address.prefix.address());
+                    self.routing.record_own_address_change(change);
+                }
             }
             Slice::AddRouting(owner, routing, range) => {
                 let routing = &routing[range];

@@ -7,6 +7,7 @@ use nix::errno::Errno;
 use nix::sys::socket::{
     AddressFamily, NetlinkAddr, SockFlag, SockProtocol, SockType, bind, recvfrom, setsockopt, socket, sockopt,
 };
+use socket2::{SockFilter, SockRef};
 use vrrpd_model::config::ReceiveBuffer;
 
 use super::set_receive_buffer;
@@ -53,6 +54,10 @@ impl Subscription {
 
     pub(crate) fn set_receive_buffer(&self, wanted: ReceiveBuffer) {
         set_receive_buffer(self.socket.get(), wanted);
+    }
+
+    pub(crate) fn attach_filter(&self, filter: &[SockFilter]) -> io::Result<()> {
+        SockRef::from(self.socket.get()).attach_filter(filter)
     }
 
     pub(crate) async fn readable(&self) -> io::Result<()> {

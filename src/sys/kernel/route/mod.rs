@@ -110,7 +110,7 @@ pub(super) fn realm(realms: Realms) -> RouteRealm {
 }
 
 /// Resolves table number 0 to the main table.
-fn real_table(number: u32) -> u32 {
+pub(super) fn real_table(number: u32) -> u32 {
     if number == 0 { Route::MAIN } else { number }
 }
 

@@ -7,6 +7,7 @@ use vrrpd_host::netlink::RouteNetlinkMessage::{self, DelRoute, DelRule, NewRoute
 use vrrpd_model::config::Route;
 use vrrpd_proto::vrrp::Routing;
 
+use super::removed_addresses::RemovedAddresses;
 use crate::kernel::owners::{OwnerId, Owners};
 use crate::kernel::route::{self, RouteKey};
 use crate::kernel::rule::{self, RuleKey};
@@ -105,26 +106,9 @@ impl Installed {
 
     /// Marks the installed routes or rules that match a message of a netlink dump as seen.
     pub(super) fn mark_seen(&mut self, message: &RouteNetlinkMessage) {
-        self.mark_seen_if(message, |_| true);
-    }
-
-    /// Marks the installed routes or rules that match a message of a netlink dump as seen, except a route
-    /// that has lost its preferred source address.
-    pub(super) fn mark_seen_if_intact(&mut self, message: &RouteNetlinkMessage) {
-        let source = match message {
-            NewRoute(message) => route::source(message),
-            _ => None,
-        };
-        self.mark_seen_if(message, |routing| match routing {
-            Routing::Route(placed) => placed.route.source == source,
-            Routing::Rule(_) => true,
-        });
-    }
-
-    fn mark_seen_if(&mut self, message: &RouteNetlinkMessage, is_intact: impl Fn(&Routing) -> bool) {
         let Some(entries) = key_of(message).and_then(|key| self.by_key.get_mut(&key)) else { return };
         for entry in entries.iter_mut().filter(|entry| describes(message, &entry.routing)) {
-            entry.seen |= is_intact(&entry.routing);
+            entry.seen = true;
         }
     }
 
@@ -135,21 +119,6 @@ impl Installed {
             Routing::Route(placed) => placed.route.protocol == Route::KEEPALIVED,
             Routing::Rule(_) => true,
         };
-        self.take_unseen_of(is_read).into_iter().map(|entry| entry.routing).collect()
-    }
-
-    /// Removes and returns the installed routes that the last dump lacked, once per owner and in installation
-    /// order.
-    pub(super) fn take_unseen_routes(&mut self) -> Vec<(OwnerId, Routing)> {
-        let mut missing = self.take_unseen_of(Routing::is_route);
-        missing.sort_unstable_by_key(|entry| entry.number);
-        let per_owner = |Entry { routing, owners, .. }: Entry| {
-            owners.iter().map(|owner| (owner, routing.clone())).collect::<Vec<_>>()
-        };
-        missing.into_iter().flat_map(per_owner).collect()
-    }
-
-    fn take_unseen_of(&mut self, is_read: impl Fn(&Routing) -> bool) -> Vec<Entry> {
         let mut gone = Vec::new();
         self.by_key.retain(|_, entries| {
             gone.extend(entries.extract_if(.., |entry| !entry.seen && is_read(&entry.routing)));
@@ -158,7 +127,26 @@ impl Installed {
             }
             !entries.is_empty()
         });
-        gone
+        gone.into_iter().map(|entry| entry.routing).collect()
+    }
+
+    /// Returns the routes that the kernel may have dropped, once per owner and in installation order.
+    pub(super) fn routes_affected_by(&self, removed: &RemovedAddresses) -> Vec<(OwnerId, Routing)> {
+        let mut affected = Vec::new();
+        for entry in self.by_key.values().flatten() {
+            if let Routing::Route(placed) = &entry.routing
+                && removed.may_affect(placed)
+            {
+                affected.push(entry);
+            }
+        }
+        affected.sort_unstable_by_key(|entry| entry.number);
+
+        let mut routes = Vec::new();
+        for entry in affected {
+            routes.extend(entry.owners.iter().map(|owner| (owner, entry.routing.clone())));
+        }
+        routes
     }
 
     pub(super) fn all(&self) -> impl Iterator<Item = &Routing> {

@@ -2,7 +2,9 @@
 //! removal by other processes.
 
 mod installed;
+mod lookup;
 mod rejections;
+mod removed_addresses;
 mod restoration;
 mod tables;
 mod watch;

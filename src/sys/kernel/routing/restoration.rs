@@ -2,13 +2,14 @@
 //! with that source address, and routes through an interface that has no address left.
 
 use std::collections::VecDeque;
-use std::io;
+use std::net::IpAddr;
 use std::time::Duration;
 
-use tracing::{info, warn};
-use vrrpd_model::units::{Backoff, Instant, LogLimit};
+use tracing::info;
+use vrrpd_model::units::{IfIndex, Instant, LogLimit};
 use vrrpd_proto::vrrp::Routing;
 
+use super::removed_addresses::RemovedAddresses;
 use crate::kernel::owners::OwnerId;
 
 /// Number of routes restored in one step, at about 0.2 ms each, so that adverts can be sent between steps.
@@ -20,17 +21,19 @@ const LOG_INTERVAL: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AddressChange {
     /// An address was removed, and the kernel may have dropped routes with it.
-    Removed,
+    Removed(IfIndex, IpAddr),
+    /// An interface was removed with all its routes.
+    InterfaceRemoved(IfIndex),
     /// An address was added, so a gateway may have become reachable.
     Added,
 }
 
-/// A route or rule that should be installed but is not.
+/// A route or rule that should be installed but may be missing.
 #[derive(Debug)]
 pub(super) struct Missing {
     pub(super) owner: OwnerId,
     pub(super) routing: Routing,
-    /// Whether the missing route was installed before, and disappeared when an IP address was removed.
+    /// Whether the route was installed when an IP address was removed. Otherwise the kernel has rejected it.
     pub(super) was_installed: bool,
 }
 
@@ -39,11 +42,8 @@ pub(super) struct Missing {
 pub(super) struct Restoration {
     /// When to check the routes next.
     at: Option<Instant>,
-    /// Whether an IP address has been removed since the last route check, so that routes may be missing.
-    may_have_lost_routes: bool,
-    /// Backoff between failed attempts to read the kernel's routes.
-    backoff: Backoff,
-    /// Routes and rules that are missing, or were rejected and may succeed now.
+    removed: RemovedAddresses,
+    /// Routes and rules that may be missing, or were rejected and may succeed now.
     missing: VecDeque<Missing>,
     log: LogLimit<()>,
 }
@@ -51,7 +51,7 @@ pub(super) struct Restoration {
 impl Default for Restoration {
     fn default() -> Self {
         let log = LogLimit::new(LOG_INTERVAL);
-        Self { at: None, may_have_lost_routes: false, backoff: Backoff::RETRY, missing: VecDeque::new(), log }
+        Self { at: None, removed: RemovedAddresses::default(), missing: VecDeque::new(), log }
     }
 }
 
@@ -62,7 +62,11 @@ impl Restoration {
 
     /// Schedules a check of the routes no later than `at`.
     pub(super) fn schedule(&mut self, at: Instant, change: AddressChange) {
-        self.may_have_lost_routes |= change == AddressChange::Removed;
+        match change {
+            AddressChange::Removed(interface, address) => self.removed.record_address(interface, address),
+            AddressChange::InterfaceRemoved(interface) => self.removed.record_interface(interface),
+            AddressChange::Added => {}
+        }
         self.at = Some(self.at.map_or(at, |earlier| earlier.min(at)));
     }
 
@@ -71,37 +75,22 @@ impl Restoration {
         if self.missing.is_empty() { self.at } else { Some(Instant::ZERO) }
     }
 
-    /// If a check for missing routes is due, unschedules it and returns the address change that caused it. A
-    /// removal takes precedence over an addition.
-    pub(super) fn take_due(&mut self, now: Instant) -> Option<AddressChange> {
+    /// If a check of the routes is due and the previous one is complete, unschedules it and returns what was removed.
+    pub(super) fn take_due(&mut self, now: Instant) -> Option<RemovedAddresses> {
+        if !self.missing.is_empty() {
+            return None;
+        }
         self.at.take_if(|at| *at <= now)?;
-        let has_removal = std::mem::take(&mut self.may_have_lost_routes);
-        Some(if has_removal { AddressChange::Removed } else { AddressChange::Added })
+        Some(std::mem::take(&mut self.removed))
     }
 
-    /// Logs and queues the routes that a check has found to be missing.
-    pub(super) fn record_check(&mut self, now: Instant, missing: Vec<(OwnerId, Routing)>) {
-        self.backoff.reset();
-        if let Some(((_, first), others)) = missing.split_first()
-            && let Some(left_out) = self.log.admit(now, &())
-        {
-            let others =
-                if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
+    pub(super) fn log_dropped(&mut self, now: Instant, route: &Routing) {
+        if let Some(left_out) = self.log.admit(now, &()) {
             info!(
-                "{first}{others} disappeared when an address was removed; restoring the routes that are still \
+                "{route} disappeared when an address was removed; restoring the routes that are still \
                  reachable{left_out}"
             );
         }
-        self.enqueue(missing, true);
-    }
-
-    /// Schedules another check after the kernel's routes could not be read.
-    pub(super) fn record_failed_check(&mut self, now: Instant, error: &io::Error) {
-        if self.backoff.is_fresh() {
-            warn!("cannot check for routes that disappeared with an address, retrying: {error}");
-        }
-        let later = now + self.backoff.next_pause();
-        self.schedule(later, AddressChange::Removed);
     }
 
     pub(super) fn enqueue(&mut self, routes: Vec<(OwnerId, Routing)>, was_installed: bool) {

@@ -4,7 +4,7 @@
 //! `0.0.0.0/0 via G dev eth0`), and a removal request may match another object that has all the requested
 //! attributes.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::io;
 use std::net::IpAddr;
 
@@ -15,10 +15,11 @@ use nix::errno::Errno;
 use tracing::{debug, info, trace, warn};
 use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, name_of};
 use vrrpd_model::config::{NetlinkBuffers, Placing, RouteTable, Rule};
-use vrrpd_model::units::{Family, IfName, Instant};
+use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 
 use super::installed::{Installed, Key, Released};
+use super::lookup;
 use super::rejections::{RejectedRouting, Rejections};
 use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::{RemovedRouting, Watch};
@@ -29,6 +30,13 @@ use crate::kernel::{route, rule};
 
 /// The routes and rules that the kernel rejected, each as its index in the request and the error.
 type Failures = Vec<(usize, RoutingError)>;
+
+/// The outcome of adding routes and rules, each identified by its index in the request.
+struct Additions {
+    /// The routes and rules that the kernel already had.
+    adopted: Vec<usize>,
+    failed: Failures,
+}
 
 /// A netlink request with its flags.
 type Request = (RouteNetlinkMessage, u16);
@@ -87,7 +95,7 @@ impl RoutingTables {
     /// Returns the index and error of each that the kernel rejected. Those are retried at [`Self::deadline`]
     /// until they are removed.
     pub fn add(&mut self, now: Instant, owner: OwnerId, wanted: &[Routing]) -> Failures {
-        let failed = self.try_add(now, wanted, |_| owner);
+        let failed = self.try_add(now, wanted, |_| owner).failed;
         for (index, _) in &failed {
             self.retries.push(now, (owner, wanted[*index].clone()));
         }
@@ -196,7 +204,7 @@ impl RoutingTables {
         }
         let waiting = self.retries.take(now, |(_, routing)| is_wanted(routing));
         let (owners, waiting): (Vec<OwnerId>, Vec<Routing>) = waiting.into_iter().unzip();
-        let failed = self.try_add(now, &waiting, |index| owners[index]);
+        let failed = self.try_add(now, &waiting, |index| owners[index]).failed;
         for (index, (owner, routing)) in owners.into_iter().zip(waiting).enumerate() {
             match failed.iter().find(|(of, _)| *of == index) {
                 Some((_, error)) => {
@@ -223,7 +231,7 @@ impl RoutingTables {
         }
     }
 
-    fn try_add(&mut self, now: Instant, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Failures {
+    fn try_add(&mut self, now: Instant, wanted: &[Routing], owner: impl Fn(usize) -> OwnerId) -> Additions {
         let replaced: Vec<_> = wanted.iter().map(|routing| self.take_replaced(routing)).collect();
         let mut messages: Vec<_> = wanted.iter().map(|routing| self.addition(routing)).collect();
         for (message, replaced) in messages.iter_mut().zip(&replaced) {
@@ -233,6 +241,7 @@ impl RoutingTables {
         }
         let sent = messages.iter().flatten().cloned();
         let mut results = self.requests.perform_each(sent).into_iter();
+        let mut adopted = Vec::new();
         let mut failed = Vec::new();
         for (index, (routing, message)) in wanted.iter().zip(messages).enumerate() {
             if let Err(error) = message {
@@ -243,7 +252,11 @@ impl RoutingTables {
                 Some(Err(error)) if !self.is_adopted(routing, &error) => {
                     failed.push((index, RoutingError::Add(error)));
                 }
-                _ => self.record_installed(routing, owner(index)),
+                Some(Err(_)) => {
+                    adopted.push(index);
+                    self.record_installed(routing, owner(index));
+                }
+                Some(Ok(())) | None => self.record_installed(routing, owner(index)),
             }
         }
         for (index, error) in &failed {
@@ -252,7 +265,7 @@ impl RoutingTables {
         // An old route must go even if its replacement was rejected.
         let stale: Vec<_> = failed.iter().filter_map(|(index, _)| replaced[*index].clone()).collect();
         self.remove_stale(&stale);
-        failed
+        Additions { adopted, failed }
     }
 
     fn take_replaced(&mut self, routing: &Routing) -> Option<Routing> {
@@ -287,9 +300,12 @@ impl RoutingTables {
     }
 
     fn exists(&mut self, placed: &InterfaceRoute) -> bool {
-        let Ok(table) = self.table(placed) else { return false };
-        let found = self.dump_by_key(Key::Route(route::key(&placed.route, table)), placed);
-        found.unwrap_or_default().iter().any(|found| route::describes(found, placed))
+        self.table(placed).is_ok_and(|table| lookup::exists(&mut self.requests, placed, table))
+    }
+
+    fn is_selected(&mut self, routing: &Routing) -> bool {
+        let Routing::Route(placed) = routing else { return false };
+        self.table(placed).is_ok_and(|table| lookup::is_selected(&mut self.requests, placed, table))
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<Request, RoutingError> {
@@ -339,7 +355,9 @@ impl RoutingTables {
         let others: Vec<Routing> = self.installed.by_key(key).cloned().collect();
         match routing {
             Routing::Rule(rule) => removal_of_rule(rule, &others),
-            Routing::Route(placed) if !others.is_empty() => self.removal_beside(key, placed, &others),
+            Routing::Route(placed) if others.iter().any(|other| may_be_confused(placed, other)) => {
+                self.removal_beside(placed, &others)
+            }
             Routing::Route(placed) => self.plain_removal(placed).into_iter().collect(),
         }
     }
@@ -352,8 +370,9 @@ impl RoutingTables {
 
     /// The netlink requests that remove the route `placed`, but keep the kernel routes that the configured
     /// routes in `others` still need.
-    fn removal_beside(&mut self, key: Key, placed: &InterfaceRoute, others: &[Routing]) -> Vec<Request> {
-        let Ok(found) = self.dump_by_key(key, placed) else {
+    fn removal_beside(&mut self, placed: &InterfaceRoute, others: &[Routing]) -> Vec<Request> {
+        let Ok(table) = self.table(placed) else { return Vec::new() };
+        let Ok(found) = lookup::dump_same_key(&mut self.requests, placed, table) else {
             return self.plain_removal(placed).into_iter().collect();
         };
         let (ours, rest): (Vec<_>, Vec<_>) =
@@ -394,64 +413,44 @@ impl RoutingTables {
         }
     }
 
-    /// Checks for routes that were dropped with an address, if that is due, and restores a few of the missing
-    /// ones.
+    /// Adds a few of the routes again that an address change may have dropped or made possible. The kernel's reply shows
+    /// whether a route was missing, so the host's other routes need not be read.
     fn restore_missing(&mut self, now: Instant, is_wanted: impl Fn(&Routing) -> bool) {
-        if let Some(change) = self.restoration.take_due(now) {
-            self.find_missing(now, change, &is_wanted);
+        if let Some(removed) = self.restoration.take_due(now) {
+            self.enqueue_rejected(now);
+            self.restoration.enqueue(self.installed.routes_affected_by(&removed), true);
         }
-        let batch = self.restoration.next_batch(is_wanted);
+        let mut batch = self.restoration.next_batch(is_wanted);
+        // The kernel keeps some routes that it would not accept again, such as one with a next hop that is down.
+        batch.retain(|missing| !(missing.was_installed && self.is_selected(&missing.routing)));
+
         let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
-        let failed = self.try_add(now, &wanted, |index| batch[index].owner);
+        let Additions { adopted, failed } = self.try_add(now, &wanted, |index| batch[index].owner);
         for (index, Missing { owner, routing, was_installed }) in batch.into_iter().enumerate() {
-            match failed.iter().find(|(of, _)| *of == index) {
-                Some((_, error)) => {
-                    debug!(%routing, %error, "cannot restore the route yet");
-                    self.retries.push(now, (owner, routing));
+            if was_installed && !adopted.contains(&index) {
+                self.restoration.log_dropped(now, &routing);
+            }
+            if let Some((_, error)) = failed.iter().find(|(of, _)| *of == index) {
+                debug!(%routing, %error, "cannot restore the route yet");
+                if let Some(key) = self.key(&routing) {
+                    self.installed.release(key, &routing, owner);
                 }
-                None if was_installed => debug!(%routing, "restored the route"),
-                None => info!("added {routing} after a retry"),
+                self.retries.push(now, (owner, routing));
+            } else if !was_installed {
+                info!("added {routing} after a retry");
             }
         }
     }
 
-    fn find_missing(&mut self, now: Instant, change: AddressChange, is_wanted: impl Fn(&Routing) -> bool) {
-        // Rejected routes may succeed now.
+    /// Queues all rejected routes and rules for another attempt.
+    fn enqueue_rejected(&mut self, now: Instant) {
         loop {
             let rejected = self.retries.take(now, |_| true);
             if rejected.is_empty() {
-                break;
+                return;
             }
             self.restoration.enqueue(rejected, false);
         }
-        if change == AddressChange::Added {
-            return;
-        }
-        if let Err(error) = self.read_routes() {
-            return self.restoration.record_failed_check(now, &error);
-        }
-        let mut missing = self.installed.take_unseen_routes();
-        missing.retain(|(_, routing)| is_wanted(routing));
-        self.restoration.record_check(now, missing);
-    }
-
-    /// Reads the kernel's routes, and records which of the routes that vrrpd installed are still present.
-    fn read_routes(&mut self) -> io::Result<()> {
-        let routes = self.installed.all().filter_map(|routing| match routing {
-            Routing::Route(placed) => Some((placed.route.family(), placed.route.protocol)),
-            Routing::Rule(_) => None,
-        });
-        let kinds: HashSet<(Family, u8)> = routes.collect();
-        // Finish all dumps first: marks from a failed attempt would carry over to the next one.
-        let mut found = Vec::new();
-        for (family, protocol) in kinds {
-            let request = RouteNetlinkMessage::GetRoute(route::request(family, protocol));
-            found.push(self.requests.dump(&request)?);
-        }
-        for entry in found.iter().flatten() {
-            self.installed.mark_seen_if_intact(entry);
-        }
-        Ok(())
     }
 
     /// Restores the preferred source of an IPv6 route. The kernel keeps the route but clears its source when
@@ -459,10 +458,10 @@ impl RoutingTables {
     fn complete_source(&mut self, placed: &InterfaceRoute) {
         let Some(IpAddr::V6(_)) = placed.route.source else { return };
         let Ok(table) = self.table(placed) else { return };
-        let dumped = self.dump_by_key(Key::Route(route::key(&placed.route, table)), placed);
+        let siblings = lookup::ipv6_siblings(&mut self.requests, placed, table);
         // If several routes share the key, the kernel would replace all of them.
-        let Some([dumped]) = dumped.as_deref().ok() else { return };
-        if route::source(dumped).is_some() || !route::describes(dumped, placed) {
+        let [found] = siblings.as_slice() else { return };
+        if route::source(found).is_some() || !route::describes(found, placed) {
             return;
         }
         let message = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
@@ -470,17 +469,15 @@ impl RoutingTables {
             warn!("{}: cannot restore the source address: {error}", placed.route);
         }
     }
+}
 
-    /// Returns the kernel's routes that match `key` and have the same routing protocol number as the route `placed`.
-    fn dump_by_key(&mut self, key: Key, placed: &InterfaceRoute) -> io::Result<Vec<RouteMessage>> {
-        let request = route::request(placed.route.family(), placed.route.protocol);
-        let entries = self.requests.dump(&RouteNetlinkMessage::GetRoute(request))?;
-        let dumped = entries.iter().flat_map(|entry| match entry {
-            RouteNetlinkMessage::NewRoute(dumped) => route::split_multipath(dumped),
-            _ => Vec::new(),
-        });
-        Ok(dumped.filter(|dumped| route::key_of(dumped).map(Key::Route) == Some(key)).collect())
-    }
+/// Whether a request to remove `placed` may remove `other` instead, which has the same [`Key`].
+fn may_be_confused(placed: &InterfaceRoute, other: &Routing) -> bool {
+    let Routing::Route(other) = other else { return false };
+    let has_other_gateway =
+        matches!((placed.route.gateway, other.route.gateway), (Some(a), Some(b)) if a != b);
+    let has_other_interface = matches!((placed.interface, other.interface), (Some(a), Some(b)) if a != b);
+    !has_other_gateway && !has_other_interface
 }
 
 /// Whether adding the route `new` with `NLM_F_REPLACE` would replace `old` in the kernel. The caller must have checked
@@ -525,28 +522,4 @@ fn removal_of_rule(rule: &Rule, others: &[Routing]) -> Vec<Request> {
     let put_back = |other: &&Rule| (RouteNetlinkMessage::NewRule(rule::message(other)), rule::ADD_FLAGS);
     let removals = std::iter::repeat_with(remove).take(1 + shadowed.len());
     removals.chain(shadowed.iter().map(put_back)).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use vrrpd_model::config::{Prefix, Route};
-
-    use super::*;
-
-    #[test]
-    fn failed_route_dump_is_retried() {
-        let route = Route::plain(Prefix::host([192, 0, 2, 1].into()));
-        let routing = Routing::Route(Box::new(InterfaceRoute { interface: None, hops: Vec::new(), route }));
-        let mut tables = RoutingTables::new().unwrap();
-        tables.record_installed(&routing, None);
-        let working = std::mem::replace(&mut tables.requests, Requests::refused().unwrap());
-        tables.record_own_address_change(AddressChange::Removed);
-        tables.retry(Instant::ZERO, |_| true);
-        let again = tables.deadline().expect("a retry");
-        assert!(again > Instant::ZERO, "not at once");
-        tables.requests = working;
-        // The route is not wanted, so the host's tables are not changed.
-        tables.retry(again, |_| false);
-        assert_eq!((tables.deadline(), tables.installed.all().count()), (None, 0));
-    }
 }

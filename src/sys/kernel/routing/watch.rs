@@ -5,15 +5,15 @@ use std::io;
 
 use netlink_packet_core::NetlinkPayload;
 use netlink_packet_route::AddressFamily;
+use socket2::SockFilter;
 use vrrpd_host::netlink::RouteNetlinkMessage;
 use vrrpd_model::config::{ReceiveBuffer, Route};
 use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::Routing;
 
 use super::installed::Installed;
-use crate::kernel::netlink::{
-    HEADER, Notification, Requests, Resync, Subscription, message_type, parse, raw_messages, sender_port,
-};
+use crate::kernel::bpf::{DROP, IF_EQUAL, LOAD_BYTE, LOAD_HALF_WORD, LOAD_WORD, PASS, operation, step};
+use crate::kernel::netlink::{HEADER, Notification, Requests, Resync, Subscription, parse, raw_messages};
 use crate::kernel::network_manager::NetworkManagers;
 use crate::kernel::{route, rule};
 
@@ -25,7 +25,10 @@ const GROUPS: u32 = libc::RTMGRP_IPV4_ROUTE.cast_unsigned()
     | 1 << (libc::RTNLGRP_IPV6_RULE - 1);
 
 /// Offset of the routing protocol in a netlink route message.
-const PROTOCOL: usize = HEADER + 5;
+const PROTOCOL: u32 = HEADER as u32 + 5;
+/// Offsets of the message type and of the port of its originator in a netlink header.
+const MESSAGE_TYPE: u32 = 4;
+const PORT: u32 = 12;
 
 /// A tracked route or rule that another process has removed.
 #[derive(Debug)]
@@ -62,7 +65,9 @@ impl Watch {
         if !on {
             self.subscription = None;
         } else if self.subscription.is_none() {
-            self.subscription = Some(Subscription::new(GROUPS)?);
+            let subscription = Subscription::new(GROUPS)?;
+            subscription.attach_filter(&removals_by_others(self.own_port))?;
+            self.subscription = Some(subscription);
             self.set_receive_buffer(self.buffer_size);
         }
         Ok(())
@@ -97,9 +102,7 @@ impl Watch {
             let Some(subscription) = &mut self.subscription else { return };
             match subscription.receive() {
                 Ok(Notification::Datagram(datagram)) => {
-                    let relevant =
-                        raw_messages(datagram).filter(|message| may_concern(message, self.own_port));
-                    for message in relevant.filter_map(parse) {
+                    for message in raw_messages(datagram).filter_map(parse) {
                         let port = message.header.port_number;
                         if let NetlinkPayload::InnerMessage(payload) = message.payload
                             && !(port == 0 && is_side_effect(&payload))
@@ -172,13 +175,19 @@ fn read_again(requests: &mut Requests, installed: &mut Installed) -> io::Result<
     Ok(installed.take_unseen())
 }
 
-/// Whether a message may concern one of our routes or rules, judged without parsing it. Routing daemons
-/// change thousands of routes with other protocols.
-fn may_concern(message: &[u8], own_port: u32) -> bool {
-    match message_type(message) {
-        _ if sender_port(message) == Some(own_port) => false,
-        Some(libc::RTM_DELROUTE) => message.get(PROTOCOL) == Some(&Route::KEEPALIVED),
-        Some(libc::RTM_DELRULE) => true,
-        _ => false,
-    }
+/// Returns a socket filter for the notifications that another process has removed a rule, or a route with keepalived's
+/// protocol. The updates of a routing daemon would otherwise overflow the socket, and each overflow requires a dump.
+fn removals_by_others(own_port: u32) -> [SockFilter; 9] {
+    // BPF loads in network byte order, and netlink uses the host's.
+    [
+        step(LOAD_WORD, PORT),
+        operation(IF_EQUAL, 6, 0, own_port.to_be()),
+        step(LOAD_HALF_WORD, MESSAGE_TYPE),
+        operation(IF_EQUAL, 3, 0, libc::RTM_DELRULE.to_be().into()),
+        operation(IF_EQUAL, 0, 3, libc::RTM_DELROUTE.to_be().into()),
+        step(LOAD_BYTE, PROTOCOL),
+        operation(IF_EQUAL, 0, 1, Route::KEEPALIVED.into()),
+        PASS,
+        DROP,
+    ]
 }

@@ -7,6 +7,7 @@ mod foreign_announcements;
 mod networkd;
 mod read_only_sysctls;
 mod reset_connections;
+mod route_dumps;
 mod routing;
 mod shared_resources;
 mod side_effects;
