@@ -70,7 +70,10 @@ fn lenient_builder() -> Result<SslContextBuilder, ErrorStack> {
 
 fn verifying_builder(uses_trust_store: bool) -> Result<SslContextBuilder, ErrorStack> {
     let mut builder = client_builder()?;
-    builder.set_min_proto_version(Some(SslVersion::TLS1_2))?;
+    // `MinProtocol` in openssl.cnf may already be stricter.
+    if builder.min_proto_version() != Some(SslVersion::TLS1_3) {
+        builder.set_min_proto_version(Some(SslVersion::TLS1_2))?;
+    }
     builder.set_verify(SslVerifyMode::PEER);
     if uses_trust_store && vendored::IS_USED {
         vendored::load_trust_store(&mut builder);

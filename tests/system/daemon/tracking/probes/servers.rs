@@ -39,7 +39,7 @@ pub(super) enum Fault {
     Drops,
     /// The server receives the request and sends nothing.
     Silent,
-    /// Status 503, another certificate, SERVFAIL, or an echo reply with another identifier.
+    /// Status 503, another certificate over TLS 1.2, SERVFAIL, or an echo reply with another identifier.
     Wrong,
     /// Bytes of no protocol.
     Garbage,
@@ -81,6 +81,15 @@ impl Servers {
     /// Returns the path of the certificate that an HTTPS server presents with [`Fault::Wrong`].
     pub(super) fn other_certificate(&self) -> PathBuf {
         self.directory.path().join(format!("{}.pem", TLS_PORTS[1]))
+    }
+
+    /// Waits until both TLS servers accept connections.
+    pub(super) fn wait_until_listening(&self) {
+        let accepts =
+            |port: u16| self.host.namespace().inside(|| TcpStream::connect(("127.0.0.1", port)).is_ok());
+        self.host
+            .wait(Duration::from_secs(20), || TLS_PORTS.into_iter().all(accepts))
+            .expect("openssl listens");
     }
 
     /// Adds `address` to the host and starts a server on it.
@@ -144,7 +153,10 @@ fn start_tls_server(host: &Host, directory: &TempDir, port: u16) -> Child {
         "req -x509 -newkey ed25519 -nodes -keyout {port}.key -out {port}.pem -subj /CN=a.example"
     ));
     assert!(create.wait().unwrap().success());
-    openssl(format!("s_server -accept 127.0.0.1:{port} -www -cert {port}.pem -key {port}.key"))
+    let version = if port == TLS_PORTS[0] { "TLSv1.3" } else { "TLSv1.2" };
+    openssl(format!(
+        "s_server -accept 127.0.0.1:{port} -max_protocol {version} -www -cert {port}.pem -key {port}.key"
+    ))
 }
 
 /// One server. Its methods start a thread in the caller's network namespace.

@@ -12,6 +12,7 @@ use super::servers::{Fault, Servers, Service};
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::Program;
+use crate::harness::protocol::{HIGH, Protocol};
 
 /// A configuration that makes OpenSSL 3 and later unusable: it activates only a provider that does not exist.
 const FOREIGN_CONFIGURATION: &str = "config_diagnostics = 1\nopenssl_conf = init\n[init]\nproviders = providers\n\
@@ -69,4 +70,31 @@ fn only_a_tls_check_initializes_openssl() {
         node.wait_for_log("VRRP_Script(secure) succeeded");
         assert_eq!(initialized(), 1);
     });
+}
+
+#[test]
+fn a_verifying_probe_keeps_the_minimum_tls_version_of_the_host() {
+    // The vendored OpenSSL reads no configuration.
+    let with_tls_1_3 = if cfg!(feature = "vendored") { "succeeded" } else { "failed" };
+    for (minimum, result) in [("TLSv1.2", "succeeded"), ("TLSv1.3", with_tls_1_3)] {
+        let lab = Lab::new(2);
+        let mut servers = Servers::new(lab.host(2), Service::Https);
+        servers.add(IpAddr::from([10, 0, 0, 7]), Fault::Wrong);
+        servers.set_broken(true);
+        servers.wait_until_listening();
+
+        let file = NamedTempFile::new().unwrap();
+        let sections =
+            "openssl_conf = init\n[init]\nssl_conf = ssl\n[ssl]\nsystem_default = policy\n[policy]";
+        fs::write(&file, format!("{sections}\nMinProtocol = {minimum}\n")).unwrap();
+        fs::set_permissions(&file, fs::Permissions::from_mode(0o644)).unwrap();
+        let configuration = format!(
+            "vrrp_script site {{\nprobe https://10.0.0.7/ host a.example ca_file {}\ninterval 10\n}}\n{}",
+            servers.other_certificate().display(),
+            Protocol::V3.configuration(1, HIGH, &["track_script {\nsite\n}"])
+        );
+        let wrapper = ["env", &format!("OPENSSL_CONF={}", file.path().display())];
+        let node = lab.host(1).start_wrapped(&wrapper, Program::Vrrpd, &configuration);
+        node.wait_for_log(&format!("VRRP_Script(site) {result}"));
+    }
 }
