@@ -26,7 +26,7 @@ use super::supervisor::reload::Reader;
 use super::supervisor::upgrade::InheritedState;
 use super::supervisor::{Logs, Startup, Supervisor, global_script};
 use super::workers::config_reader::{CommandLine, ReadRequest, ReadResult};
-use super::{dumps, init};
+use super::{dumps, init, systemd};
 use crate::cli::Options;
 use crate::daemon::process::background::{self, Caller};
 use crate::exit::Exit;
@@ -291,6 +291,7 @@ fn log_file_with_suffix(file: &Path, suffix: &str) -> PathBuf {
 }
 
 fn to_background() -> Result<Caller, Exit> {
+    systemd::keep_watchdog_across_fork();
     background::to_background().map_err(|error| fatal(format!("cannot daemonize: {error}")))
 }
 

@@ -1,5 +1,6 @@
 //! Notifications to systemd (`Type=notify`, see `sd_notify(3)`). Without `NOTIFY_SOCKET` they do nothing.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use sd_notify::{NotifyState, notify};
@@ -7,6 +8,9 @@ use tracing::debug;
 
 /// Added to each `EXTEND_TIMEOUT_USEC=` for systemd, to cover the time between two steps of a start, reload or stop.
 const MARGIN: Duration = Duration::from_secs(5);
+
+/// The unit's `WatchdogSec=`, or `None` if it has none or `WATCHDOG_PID` names another process.
+static WATCHDOG_TIMEOUT: LazyLock<Option<Duration>> = LazyLock::new(sd_notify::watchdog_enabled);
 
 /// Whether a service manager listens for notifications.
 pub(super) fn is_listening() -> bool {
@@ -43,9 +47,14 @@ pub(super) fn status(line: &str) {
     send(&[NotifyState::Status(line)]);
 }
 
+/// Reads the watchdog's settings while `WATCHDOG_PID` still names this process, so that a forked child inherits them.
+pub(super) fn keep_watchdog_across_fork() {
+    LazyLock::force(&WATCHDOG_TIMEOUT);
+}
+
 /// Returns the interval for watchdog pings, which is half of `WatchdogSec=`, or `None` without a watchdog.
 pub(super) fn watchdog_interval() -> Option<Duration> {
-    sd_notify::watchdog_enabled().map(|timeout| timeout / 2)
+    WATCHDOG_TIMEOUT.map(|timeout| timeout / 2)
 }
 
 /// Sends `MAINPID=`. systemd accepts it only from the current main process.

@@ -322,6 +322,7 @@ const KEEPALIVED_FAILS: &[(&str, &str)] = &[
     ("terminating_the_foreground_process_aborts_the_start", "the command comes back before anything runs"),
     ("the_worker_keeps_the_privileges_that_its_configuration_needs", "it keeps all"),
     ("systemd_is_notified_of_every_step_and_gets_watchdog_pings", "it does not report the states"),
+    ("watchdog_pings_continue_after_the_fork_into_the_background", "it sends no watchdog pings"),
     ("shared_entries_stay_until_the_last_instance_releases_them", "it goes with the first of them"),
     (
         "an_instance_added_by_a_reload_removes_nothing_from_a_master",

@@ -76,6 +76,34 @@ fn systemd_is_notified_of_every_step_and_gets_watchdog_pings() {
 }
 
 #[test]
+fn watchdog_pings_continue_after_the_fork_into_the_background() {
+    fails_in_keepalived("watchdog_pings_continue_after_the_fork_into_the_background", || {
+        let lab = Lab::new(1);
+        let directory = TempDir::new().unwrap();
+        let path = directory.path().join("notify");
+        let socket = UnixDatagram::bind(&path).unwrap();
+        socket.set_nonblocking(true).unwrap();
+
+        // The shell removes `-n`, which is the daemon's first argument, and sets `WATCHDOG_PID` as systemd does.
+        let script = r#"shift; export WATCHDOG_PID=$$; exec "$0" "$@""#;
+        let variable = format!("NOTIFY_SOCKET={}", path.display());
+        let wrapper = ["env", &variable, "WATCHDOG_USEC=1000000", "sh", "-c", script];
+        let node = lab.host(1).start_wrapped(&wrapper, Program::Subject, &owner(&[]));
+
+        let mut pings = 0;
+        lab.wait(LIMIT, "three watchdog pings arrive after the foreground process has exited", || {
+            let mut buffer = [0; 512];
+            while let Ok(len) = socket.recv(&mut buffer) {
+                if buffer[..len].starts_with(b"WATCHDOG=1") && node.exit_status().is_some() {
+                    pings += 1;
+                }
+            }
+            pings >= 3
+        });
+    });
+}
+
+#[test]
 fn the_first_process_of_a_container_leaves_no_zombies() {
     let lab = Lab::new(1);
     let directory = TempDir::new().unwrap();
