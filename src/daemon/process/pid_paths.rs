@@ -128,9 +128,10 @@ impl PidPaths {
         directory.join("read.sock")
     }
 
-    /// Removes the pid file directories if they are empty.
+    /// Removes the pid file directory of a network namespace if it is empty. `/run/keepalived` stays, so that it keeps
+    /// its owner and mode across a restart.
     pub(crate) fn remove_directories(&self) {
-        for directory in self.directories.iter().rev() {
+        for directory in self.directories.iter().filter(|path| path.as_path() != Path::new(PID_DIRECTORY)) {
             // Another daemon on this host may have files there.
             let _ = fs::remove_dir(directory);
         }
