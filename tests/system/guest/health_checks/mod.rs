@@ -11,10 +11,12 @@ mod http;
 mod others;
 
 use std::collections::HashMap;
-use std::process::Command;
-use std::{env, fs};
+use std::fs;
 
 use case::{Case, Outcome};
+use vrrpd_test_support::keepalived::{self, BuildOptions};
+
+use crate::harness::summary;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 /// Time limit for all health checks of a daemon to have a result. Only a failing test waits this long.
@@ -28,14 +30,19 @@ const PREAMBLE: &str = "global_defs {; script_user root; enable_script_security;
 
 /// Runs the cases in vrrpd and keepalived, and panics with a list of all unexpected results.
 fn compare(cases: Vec<Case>) {
-    let keepalived = env::var("KEEPALIVED").unwrap_or_else(|_| "keepalived".to_owned());
-    let version = Command::new(&keepalived).arg("-v").output().expect("keepalived is installed");
-    let has_regex = String::from_utf8_lossy(&[version.stdout, version.stderr].concat()).contains(" REGEX");
+    let keepalived = keepalived::path().unwrap();
+    let has_regex = BuildOptions::of(&keepalived).contains("REGEX");
+    if !has_regex && cases.iter().any(Case::uses_regex) {
+        summary::list_test_under(
+            "Ran its regex cases without keepalived, because KEEPALIVED lacks that feature",
+        );
+    }
+
     let ours: Vec<_> = cases.iter().map(|case| (case, case.expected())).collect();
     let supported = cases.iter().filter(|case| has_regex || !case.uses_regex());
     let theirs: Vec<_> = supported.filter_map(|case| Some((case, case.expected_of_keepalived()?))).collect();
     let mut errors = run(env!("CARGO_BIN_EXE_vrrpd"), &ours);
-    errors.extend(run(&keepalived, &theirs));
+    errors.extend(run(keepalived.to_str().unwrap(), &theirs));
     let differences = fs::read_to_string(format!("{ROOT}/docs/differences.md")).unwrap();
     let undocumented =
         cases.iter().filter_map(Case::exception).filter(|title| !differences.contains(&format!("**{title}")));
