@@ -54,6 +54,10 @@ impl BuildOptions {
     pub fn contains(&self, option: &str) -> bool {
         self.0.iter().any(|built| built == option)
     }
+
+    pub fn contains_all<'a>(&self, options: impl IntoIterator<Item = &'a str>) -> bool {
+        options.into_iter().all(|option| self.contains(option))
+    }
 }
 
 fn version(path: &Path) -> [u32; 3] {

@@ -14,11 +14,10 @@ pub(crate) struct Differences(BTreeSet<&'static str>);
 impl Differences {
     /// Parses `differences.tsv`, and keeps the rows that apply to a keepalived with these `build_options`.
     pub(crate) fn read(build_options: &BuildOptions) -> Self {
-        let is_built_with = |option: &str| build_options.contains(option);
         let mut ids = BTreeSet::new();
         for row in TABLE.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             match row.split('\t').collect::<Vec<_>>()[..] {
-                [_id, _reason, options] if options.split(' ').all(is_built_with) => {}
+                [_id, _reason, options] if build_options.contains_all(options.split(' ')) => {}
                 [id, _reason] | [id, _reason, _] => {
                     ids.insert(id);
                 }

@@ -79,15 +79,13 @@ fn assert_guarantees(rows: Range<usize>) {
     );
     let only = std::env::var("FAULT").unwrap_or_default();
     assert!(all.iter().any(|name| name.contains(&only)), "no row has this in its name");
-    if !all[rows.clone()].iter().any(|name| name.contains(&only)) {
+    let mut rows: Vec<_> = FAULTS[rows.clone()].iter().zip(&documented_limits[rows]).collect();
+    rows.retain(|((name, _), _)| name.contains(&only));
+    if rows.is_empty() {
         return summary::list_test_under("Checked nothing, because FAULT selects only rows of another test");
     }
 
-    let rows = FAULTS[rows.clone()]
-        .iter()
-        .zip(&documented_limits[rows])
-        .filter(|((name, _), _)| name.contains(&only));
-    let (waiting, done) = (Mutex::new(rows.enumerate()), Mutex::new(Vec::new()));
+    let (waiting, done) = (Mutex::new(rows.into_iter().enumerate()), Mutex::new(Vec::new()));
     thread::scope(|scope| {
         for _ in 0..CONCURRENCY {
             scope.spawn(|| {

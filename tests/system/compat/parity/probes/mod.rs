@@ -113,7 +113,7 @@ impl Probe {
 
     /// Whether vrrpd is meant to differ from a keepalived with these build options.
     pub(crate) fn must_differ(&self, build_options: &BuildOptions) -> bool {
-        !self.differs.is_empty() || !self.needs.iter().all(|option| build_options.contains(option))
+        !self.differs.is_empty() || !build_options.contains_all(self.needs.iter().copied())
     }
 }
 
