@@ -337,6 +337,11 @@ impl CheckerProcess {
 
     /// Starts the checker process if none is running and one is needed.
     pub(super) fn start(&mut self) {
+        self.start_after(None);
+    }
+
+    /// Starts the checker process like [`Self::start`]. After a `retirement`, it continues the previous one's checks.
+    fn start_after(&mut self, retirement: Option<&Retirement>) {
         if self.process.is_running() {
             return;
         }
@@ -344,7 +349,7 @@ impl CheckerProcess {
         self.process.kind_mut().set_mode(mode.clone());
         match (self.process.start(), mode) {
             (Err(_), _) => self.has_failed = true,
-            (Ok(()), Mode::Ipvs(privileges)) => self.start_balancing(privileges),
+            (Ok(()), Mode::Ipvs(privileges)) => self.start_balancing(privileges, retirement.is_some()),
             (Ok(()), Mode::Probes(setup)) => {
                 self.process.send(&ToChecker::RunProbes(setup, self.probes.to_vec()))
             }
@@ -352,7 +357,7 @@ impl CheckerProcess {
     }
 
     /// Tells a new process to take over the IPVS table.
-    fn start_balancing(&mut self, privileges: Privileges) {
+    fn start_balancing(&mut self, privileges: Privileges, is_replacement: bool) {
         let Some(config) = self.applied.clone().or_else(|| self.config.clone()) else { return };
         // Used only once, because that configuration may be what crashed the previous process.
         let applied = self.applied.take();
@@ -360,7 +365,7 @@ impl CheckerProcess {
             config,
             privileges,
             is_first: !self.has_filled_table,
-            continues_checks: self.retirement.is_some() && applied.is_some(),
+            continues_checks: is_replacement && applied.is_some(),
             resume: self.resume.clone().map(Box::new),
             orphan: self.orphan.take(),
             is_master: self.is_master,
@@ -466,10 +471,9 @@ impl CheckerProcess {
 
     fn handle_exit(&mut self, ChildExit { status, lifetime }: ChildExit) {
         self.lost_commands.append(&mut self.pending_commands);
-        if self.retirement.is_some() {
-            // Started before the retirement is cleared, because the new process must know that it replaces this one.
-            self.start();
-            if let Some(Retirement { status_query: Some(from), .. }) = self.retirement.take() {
+        if let Some(retirement) = self.retirement.take() {
+            self.start_after(Some(&retirement));
+            if let Some(from) = retirement.status_query {
                 self.process.send(&ToChecker::QueryServers(from));
             }
             return;
