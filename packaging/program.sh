@@ -70,33 +70,3 @@ install_static_program() {
 write_tar() {
     tar --sort=name --mtime="@$SOURCE_DATE_EPOCH" --owner=0 --group=0 --numeric-owner -C "$1" -cf - "$2"
 }
-
-# unit_for_keepalived [KILL_MODE]: prints keepalived.service, which is vrrpd.service with the behavior that scripts for
-# keepalived rely on. KILL_MODE is that of the distribution's own unit, by default Debian's. Like Debian's unit, it is
-# skipped on a node without a configuration, because it is enabled by default.
-# shellcheck disable=SC2016,SC2120
-unit_for_keepalived() {
-    local clean_up='/bin/sh -c '\''[ "$$EXIT_STATUS" != KILL ] || exec /usr/sbin/vrrpd --clean-up "$$@"'\'
-    clean_up+=' sh $DAEMON_ARGS $KEEPALIVED_OPTIONS $VRRPD_OPTIONS'
-    sed -e 's|^Conflicts=keepalived\.service|Conflicts=vrrpd.service|' -e '/^After=keepalived\.service$/d' \
-        -e 's|^ExecStart=/usr/sbin/vrrpd |ExecStart=/usr/sbin/keepalived |' \
-        -e 's|^\[Service\]|ConditionFileNotEmpty=/etc/keepalived/keepalived.conf\n\n&|' \
-        -e '/^# Only the main process/,/^NotifyAccess=/d' -e '/^# SIGTERM goes/,/^KillMode=/d' -e '/^Restart=/d' \
-        -e '/^ExecReload=/r /dev/stdin' packaging/systemd/vrrpd.service << END
-# The daemon stops in order (services, priority 0 advert, virtual IPs, notify_stop) before KillMode applies to the
-# processes that its scripts have left.
-ExecStop=/bin/sh -c 'kill \$\$MAINPID 2> /dev/null; while kill -0 \$\$MAINPID 2> /dev/null; do sleep 0.05; done'
-KillMode=${1:-control-group}
-# Scripts fail over with "pkill -9 keepalived", so SIGKILL leads to a cleanup and a failed unit, but not to a restart.
-# systemd runs ExecStop only after a successful exit. ExecStopPost covers a daemon that is killed while it starts or stops.
-SuccessExitStatus=SIGKILL
-ExecStop=-$clean_up
-ExecStopPost=-$clean_up
-ExecStopPost=/bin/sh -c '[ "\$\$EXIT_STATUS" != KILL ]'
-# The cleanup extends the stop timeout while services stop.
-NotifyAccess=exec
-# Other failures cause a restart. To restart after SIGKILL too, set Restart=on-failure in a drop-in.
-Restart=on-abnormal
-RestartForceExitStatus=1 4
-END
-}

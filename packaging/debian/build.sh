@@ -18,7 +18,6 @@ cp packaging/systemd/vrrpd.sysusers "$tree/vrrpd.conf"
 cp packaging/systemd/strict.conf "$tree/"
 cp packaging/systemd/vrrpd.service "$tree/debian/vrrpd.service"
 packaging/notices.sh "$target" "$program" > "$tree/notices.txt"
-unit_for_keepalived > "$tree/debian/vrrpd-keepalived.keepalived.service"
 cat > "$tree/debian/changelog" << END
 vrrpd ($version-1) unstable; urgency=medium
 

@@ -9,7 +9,6 @@ libc=gnu
 
 packaging/notices.sh "$target" "$program" > "$work/notices.txt"
 write_manual "$work/manual"
-unit_for_keepalived process > "$work/keepalived.service"
 rpmbuild -bb --quiet --target "${target%%-*}-linux" packaging/rpm/vrrpd.spec \
     --define "_topdir $work" \
     --define "_rpmdir $out" \
@@ -21,7 +20,6 @@ rpmbuild -bb --quiet --target "${target%%-*}-linux" packaging/rpm/vrrpd.spec \
     --define "version_of_vrrpd $version" \
     --define "binutils $binutils%{nil}" \
     --define "program $program" \
-    --define "unit_for_keepalived $work/keepalived.service" \
     --define "notices $work/notices.txt" \
     --define "manual $work/manual" \
     --define "sources $PWD"

@@ -52,7 +52,7 @@ put 755 packaging/create-user /usr/lib/vrrpd/create-user
 put 644 packaging/systemd/vrrpd.sysusers /usr/lib/sysusers.d/vrrpd.conf
 put 644 packaging/systemd/strict.conf /usr/share/vrrpd/strict.conf
 put 644 packaging/systemd/vrrpd.service %{_unitdir}/vrrpd.service
-put 644 %{unit_for_keepalived} %{_unitdir}/keepalived.service
+put 644 packaging/rpm/keepalived.service %{_unitdir}/keepalived.service
 put 644 packaging/debian/vrrpd.default /etc/sysconfig/vrrpd
 for page in docs/man/*; do
     put 644 $page %{_mandir}/man${page##*.}/${page##*/}

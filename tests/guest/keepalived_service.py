@@ -6,8 +6,6 @@
 Needs root and the packages user-mode-linux, kmod, busybox-static, systemd, psmisc and ipvsadm.
 """
 
-import subprocess
-
 from machine import HOST, REPOSITORY, VIP, Guest, expect, main, wait_for
 
 # The address owner is MASTER at once. The long interval lets the cleanup resume the instance even in a slow guest.
@@ -137,8 +135,7 @@ def test_restarts(guest):
 
 def test(work, vrrpd):
     guest = Guest(work, 1, vrrpd)
-    print_unit = 'eval "$(sed -n "/^unit_for_keepalived/,/^}/p" packaging/program.sh)"; unit_for_keepalived'
-    guest.add_unit("keepalived.service", subprocess.check_output(["bash", "-c", print_unit], cwd=REPOSITORY, text=True))
+    guest.add_unit("keepalived.service", (REPOSITORY / "packaging/debian/vrrpd-keepalived.keepalived.service").read_text())
     guest.add_unit("keepalived.service.d/test.conf", "[Unit]\nStartLimitIntervalSec=0\n")
     init_script = (REPOSITORY / "packaging/debian/vrrpd-keepalived.keepalived.init").read_text()
     guest.add_file("/etc/init.d/keepalived", init_script).chmod(0o755)
