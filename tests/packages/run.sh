@@ -140,6 +140,8 @@ test_takeover() {
     check "vrrpd-keepalived takes its place" \
         inside apt-get install -q -y "${debs[@]}"
     check "the keepalived command runs vrrpd" has "$(inside keepalived -v 2>&1)" "^Keepalived v2\.4\.3 \(vrrpd v$version\)"
+    check "the unit for Debian is installed" \
+        cmp packaging/debian/vrrpd-keepalived.keepalived.service "$work/root/lib/systemd/system/keepalived.service"
     check "its options are kept" is "$(cat "$work/root/etc/default/keepalived")" 'DAEMON_ARGS="-D"'
     check "its configuration is kept" cmp keepalived.conf.example "$work/root/etc/keepalived/keepalived.conf"
     check "the service stays enabled" is "$(inside systemctl is-enabled keepalived 2> /dev/null)" enabled
@@ -205,6 +207,9 @@ test_rpm() {
         check "they require $library" has "$(rpm -qp --requires "$OUT"/vrrpd-"$version"-*.rpm)" "^$library"
     done
     check "they hold what they should" packaged -V vrrpd vrrpd-keepalived
+    local unit=/usr/lib/systemd/system/keepalived.service
+    check "the unit for RPM is installed" cmp packaging/rpm/keepalived.service "$work/root$unit"
+    check "systemd has no complaint about it" is "$(inside systemd-analyze verify --man=no $unit 2>&1)" ""
     check "the whole manual is installed" has_whole_manual
     check "the binary is stripped and has separate symbols" has_separate_symbols
     check "an upgrade of vrrpd alone starts keepalived.service again" \

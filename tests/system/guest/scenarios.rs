@@ -60,6 +60,32 @@ fn keepalived_service_leaves_nothing_behind_when_a_script_ends_it() {
     run(launcher("keepalived_service.py").arg(VRRPD));
 }
 
+#[test]
+fn keepalived_service_honors_a_sample_of_drop_ins() {
+    let steps = "late_interface directory_owners capability_list";
+    run(launcher("drop_ins.py").arg(VRRPD).env("UNITS", "deb").env("STEPS", steps));
+}
+
+/// Every step of `drop_ins.py`, for each packaged unit.
+mod all_drop_ins {
+    use super::*;
+
+    #[test]
+    fn the_debian_unit_honors_drop_ins() {
+        run(launcher("drop_ins.py").arg(VRRPD).env("UNITS", "deb"));
+    }
+
+    #[test]
+    fn the_rpm_unit_honors_drop_ins() {
+        run(launcher("drop_ins.py").arg(VRRPD).env("UNITS", "rpm"));
+    }
+
+    #[test]
+    fn vrrpd_service_honors_drop_ins() {
+        run(launcher("drop_ins.py").arg(VRRPD).env("UNITS", "vrrpd"));
+    }
+}
+
 /// Tests that run alone, because a delay of 200 ms changes their result.
 mod exclusive {
     use super::*;
