@@ -1,0 +1,29 @@
+//! Runs several `ip` commands in one process, which saves CPU time and makes them take effect together.
+
+use std::io::{self, Write as _};
+use std::process::{Command, Stdio};
+
+use vrrpd_test_support::namespace::Namespace;
+
+use crate::topology::{Family, Lan};
+
+pub(super) fn ip_batch(namespace: &Namespace, commands: &[String]) -> io::Result<()> {
+    let mut ip =
+        namespace.inside(|| Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn())?;
+    writeln!(ip.stdin.take().expect("the input is a pipe"), "{}", commands.join("\n"))?;
+    if ip.wait()?.success() { Ok(()) } else { Err(io::Error::other(format!("ip failed in {commands:?}"))) }
+}
+
+/// Returns the commands that add the addresses of the host with this number, unless it has them.
+pub(super) fn address_commands(lan: Lan, number: u8, interface: &str) -> [String; 2] {
+    Family::ALL.map(|family| {
+        format!("address replace {}/{} dev {interface}", lan.address(family, number), family.prefix_length())
+    })
+}
+
+/// Sets a host's interface up with its addresses. An interface loses its IPv6 addresses when it is set down.
+pub(super) fn bring_up(namespace: &Namespace, lan: Lan, number: u8) -> io::Result<()> {
+    let mut commands = vec![format!("link set {} up", lan.interface())];
+    commands.extend(address_commands(lan, number, &lan.interface()));
+    ip_batch(namespace, &commands)
+}
