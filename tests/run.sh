@@ -112,7 +112,10 @@ note_listed_tests() {
 }
 
 # build TARGET...: builds the tests of the default tier and these.
-build() { cargo test "${options[@]}" --no-run --lib --test offline --test fuzz --test simulation --test system "$@"; }
+build() {
+    cargo test "${options[@]}" --no-run --lib --test offline --test fuzz --test simulation --test system \
+        --example random-differential "$@"
+}
 
 # The same tests as `cargo test`, which does not record their times and runs one program at a time.
 unprivileged_tests() {
@@ -133,6 +136,13 @@ ci_includes_default_tier() {
 }
 
 demonstration() { cargo run "${options[@]}" --profile test --example failover; }
+
+# Seed 12 has a virtual server with NAT, 9 has unicast and a partition, and 134 has slow notify scripts.
+# Later events reach known differences: a stalled master, and a recreated interface under keepalived 2.2.7.
+random_differential() {
+    cargo run "${options[@]}" --profile test --example random-differential -- \
+        --vrrpd "$target/debug/vrrpd" --seeds 12,134,9 --events 1-7 --jobs 2 --keep "$target/random-differential"
+}
 
 # packaging/install-tools.sh is left to the user, because its upgrades may restart services of the host.
 has_cross_tools() {
@@ -160,7 +170,8 @@ ci_tier() {
     leave_out_impossible ci
     list_tests ci 'not default()' | list_under "Left out, because only \`tests/run.sh all\` runs them"
     printf '%s\n' "conformance of keepalived, as a control" "random faults" "long simulations" \
-        "TLS with the vendored OpenSSL" | list_under "Stages that only \`tests/run.sh all\` has"
+        "random events, compared with keepalived" "TLS with the vendored OpenSSL" |
+        list_under "Stages that only \`tests/run.sh all\` has"
 
     unprivileged_tests
     stage "system tests" system_tests ci --test allocations -E "$runnable"
@@ -183,6 +194,7 @@ all_tier() {
     SUBJECT=keepalived stage "conformance of keepalived, as a control" system_tests conformance
     stage "failover demonstration" demonstration
     stage "random faults for 100 s" cargo test "${options[@]}" --bench chaos -- --bench 100 "${SEED:-1}"
+    stage "random events, compared with keepalived" random_differential
     stage "long simulations" "$nextest" nextest run "${options[@]}" --test soak --profile soak
     # OpenSSL ignores the optimization level of the profile.
     CFLAGS=-O0 stage "TLS with the vendored OpenSSL" system_tests tls --features vendored --lib

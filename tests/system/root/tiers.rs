@@ -62,6 +62,17 @@ fn a_failed_suite_fails_the_release_tier_and_the_others_still_run() {
 }
 
 #[test]
+fn a_worse_random_result_fails_the_all_tier_and_ci_lists_that_stage_as_left_out() {
+    let stage = "random events, compared with keepalived";
+    let scripts = scripts_with_keepalived("2.2.7");
+    scripts.replace("cargo", "case $* in run*random-differential*) exit 1;; esac");
+    assert_eq!(result_of(stage, &scripts.run("tests/run.sh all", 1)), Some("FAILED"));
+
+    let output = scripts.run("tests/run.sh ci", 0);
+    assert!(output.contains(&format!("\n  {stage}\n")), "{output}");
+}
+
+#[test]
 fn the_release_tier_does_not_start_if_it_would_leave_tests_out() {
     let output = scripts_with_keepalived("2.2.7").run("tests/run.sh release", 2);
     assert!(output.contains("against keepalived 2.4.3, not v2.2.7"), "{output}");
