@@ -1,6 +1,6 @@
 //! The network namespaces and interfaces in which the tests run.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use vrrpd::units::IfIndex;
 use vrrpd_sys::kernel::{LinkChange, LinkMonitor, OwnRemovals};
@@ -58,6 +58,16 @@ pub(crate) fn with_peer(test: impl FnOnce(Namespace) + Send) {
         wait_for_link_local("hv0");
         test(peer);
     });
+}
+
+/// Adds an address, and waits until the host accepts packets for it. The kernel adds the local route of an IPv6 address
+/// asynchronously, even without duplicate address detection.
+pub(crate) fn add_address(address: &str, length: u8, device: &str) {
+    ip(&format!("address add {address}/{length} dev {device}"));
+    let deadline = Instant::now() + TIMEOUT;
+    while !ip("route show table all").contains(&format!("local {address} dev {device} ")) {
+        assert!(Instant::now() < deadline, "{address} has no local route");
+    }
 }
 
 /// Waits for the IPv6 link-local address, which appears some time after the interface comes up.

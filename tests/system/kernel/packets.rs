@@ -11,7 +11,7 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use vrrpd_proto::vrrp::Transmission;
 use vrrpd_sys::kernel::{Contents, VrrpSockets};
 
-use super::fixtures::{Namespace, block_on, in_namespace, index, ip, with_link, with_peer};
+use super::fixtures::{Namespace, add_address, block_on, in_namespace, index, ip, with_link, with_peer};
 use super::wire::{Wire, bytes, is_vrrp};
 
 pub(crate) const GROUP4: &str = "224.0.0.18";
@@ -223,10 +223,8 @@ fn a_unicast_source_need_not_exist_yet() {
                     let mut sockets = VrrpSockets::new().unwrap();
                     let listen = unicast(bound.then(|| index("hv0")), address);
                     sockets.listen(&listen).unwrap();
-                    let nodad = if length == 64 { "nodad" } else { "" };
-                    ip(&format!("addr add {address}/{length} dev hv0 {nodad}"));
-                    let other = format!("addr add {source}/{length} dev peer0 {nodad}");
-                    peer.inside(move || ip(&other));
+                    add_address(address, length, "hv0");
+                    peer.inside(move || add_address(source, length, "peer0"));
                     send(&peer, move || transmission(None, source, address));
                     let incoming = receive(&mut sockets);
                     assert_eq!(incoming.listen, listen);
@@ -262,8 +260,7 @@ fn a_unicast_socket_receives_for_every_local_address_and_no_group() {
                 let mut others = VrrpSockets::new().unwrap();
                 others.listen(&group("hv0", group_address)).unwrap();
                 for address in own {
-                    let nodad = if length == 64 { "nodad" } else { "" };
-                    ip(&format!("addr add {address}/{length} dev hv0 {nodad}"));
+                    add_address(address, length, "hv0");
                     let route = format!("route replace {address} dev peer0");
                     peer.inside(move || ip(&route));
                     send(&peer, move || transmission(Some("peer0"), from, group_address));
@@ -284,8 +281,7 @@ fn an_advert_leaves_from_an_address_that_the_host_does_not_have() {
                 let mut sockets = VrrpSockets::new().unwrap();
                 let listen = unicast(Some(index("hv0")), receiver);
                 sockets.listen(&listen).unwrap();
-                let nodad = if length == 64 { "nodad" } else { "" };
-                ip(&format!("addr add {receiver}/{length} dev hv0 {nodad}"));
+                add_address(receiver, length, "hv0");
                 let route = format!("route add {receiver} dev peer0");
                 peer.inside(move || ip(&route));
                 send(&peer, move || transmission(Some("peer0"), foreign, receiver));
