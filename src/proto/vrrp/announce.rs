@@ -18,6 +18,8 @@ use super::vips::{Vips, push_announcements};
 
 /// The time that a preempted master is given to remove its VIPs.
 const YIELD_TIME: Duration = Duration::from_millis(50);
+/// Lower-priority adverts that follow each other more closely are a flood, whose answers back off.
+const FLOOD_GAP: Duration = Duration::from_millis(150);
 /// The time without claims after which another host no longer has the VIP. The reply to one probe may be lost.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
 
@@ -28,6 +30,7 @@ pub(super) struct Bursts {
     refresh: Option<Instant>,
     after_lower: Option<Instant>,
     after_yield: Option<Instant>,
+    last_lower_advert: Option<Instant>,
     /// When the next `garp_extra_if` announcements are due.
     extra: Option<Instant>,
     /// Rate limit for announcing all addresses after a lower-priority advert or a pause of the machine.
@@ -112,6 +115,11 @@ impl Bursts {
     /// Announces the VIPs after a lower-priority advert, and schedules the repeat.
     pub(super) fn answer_lower_priority(&mut self, cx: &mut Context<'_>) {
         let schedule = &cx.settings().announce;
+        // As in keepalived, each regular advert is answered at once. A delayed answer would make clients alternate.
+        let previous = self.last_lower_advert.replace(cx.now);
+        if previous.is_some_and(|at| cx.now.since(at) >= FLOOD_GAP) {
+            self.repairs.reset();
+        }
         self.after_lower(cx.now, schedule);
         self.repair_caches(schedule.lower_prio_repeat, cx);
     }
@@ -119,12 +127,6 @@ impl Bursts {
     /// Records that another host has a VIP.
     pub(super) fn record_claim(&mut self, now: Instant) {
         self.claimed_until = self.claimed_until.max(Some(now + CLAIM_TIMEOUT));
-    }
-
-    /// Lets the next lower-priority advert be answered without a backoff, as in keepalived, because another host has
-    /// drawn the clients to itself.
-    pub(super) fn record_foreign_announcement(&mut self) {
-        self.repairs.reset();
     }
 
     /// Announces the VIPs because another master has released them. After a preemption, the regular bursts suffice.

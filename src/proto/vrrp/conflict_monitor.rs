@@ -122,9 +122,6 @@ impl ConflictMonitor {
                 );
             }
         }
-        if seen.evidence == Evidence::Announcement {
-            bursts.record_foreign_announcement();
-        }
 
         if self.conflicts.suspects(cx.now, Conflict::explains_claims) {
             // The other master's adverts may stop: keepalived postpones its own for each one that it rejects. Unlike an

@@ -212,11 +212,10 @@ fn in_a_split_brain_a_release_is_answered_at_once_and_a_probe_is_not() {
 }
 
 #[test]
-fn the_lower_priority_advert_after_a_foreign_announcement_is_answered_without_a_backoff() {
+fn each_regular_lower_priority_advert_is_answered_without_a_backoff() {
     let mut pair = Pair::settled();
     pair.run(30, [Received, Lost]);
     for _ in 0..3 {
-        assert!(!announces(&pair.arp(0, Evidence::Announcement)));
         assert_eq!(pair.run(1, [Received, Lost]), [0]);
     }
 }
