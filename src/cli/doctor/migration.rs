@@ -15,18 +15,11 @@ use vrrpd_model::units::IfName;
 use vrrpd_proto::doctor::{self, Difference, FileFinding};
 use vrrpd_proto::health::Code;
 
-/// The keywords of the scripts that a later state change waits for.
-const QUEUED_SCRIPTS: [&str; 9] = [
-    "notify",
-    "notify_master",
-    "notify_backup",
-    "notify_fault",
-    "notify_master_rx_lower_pri",
-    "notify_up",
-    "notify_down",
-    "quorum_up",
-    "quorum_down",
-];
+/// The scripts of instances and sync groups, to which `notify_wait` applies.
+const STATE_SCRIPTS: [&str; 5] =
+    ["notify", "notify_master", "notify_backup", "notify_fault", "notify_master_rx_lower_pri"];
+/// The scripts of real and virtual servers, which always wait for each other.
+const SERVER_SCRIPTS: [&str; 4] = ["notify_up", "notify_down", "quorum_up", "quorum_down"];
 
 /// The differences that concern this node.
 #[derive(Default)]
@@ -253,8 +246,8 @@ impl Search<'_> {
         let Model { statics, virtual_servers, .. } = self.model;
         let restores_routes = statics.routes.iter().any(|route| !route.no_track)
             || statics.rules.iter().any(|rule| !rule.no_track);
-        let is_queued =
-            QUEUED_SCRIPTS.contains(&setting.keyword()) && !self.model.global.notify_wait.is_zero();
+        let may_cause_repetition =
+            STATE_SCRIPTS.contains(&setting.keyword()) && !self.model.global.notify_wait.is_zero();
         for found in self.host.scripts().map(|scripts| scripts.occurrences(&command.argv)).unwrap_or_default()
         {
             let (difference, text) = match found.operation {
@@ -265,9 +258,13 @@ impl Search<'_> {
                 Operation::KillsProcess => {
                     (Difference::ProcessReplaced, "kills a process that is replaced without a failover")
                 }
-                Operation::RunsLong if is_queued => (
+                Operation::RunsLong if may_cause_repetition => (
                     Difference::NotifyWaits,
                     "may run long, so the next notify script may wait for it and run twice",
+                ),
+                Operation::RunsLong if SERVER_SCRIPTS.contains(&setting.keyword()) => (
+                    Difference::NotifyWaits,
+                    "may run long, and the server's next script waits up to 10 s for it, even with `notify_wait 0`",
                 ),
                 Operation::RemovesRoutes if restores_routes => (
                     Difference::ChangeReverted,
@@ -337,6 +334,6 @@ fn is_script(block: &Setting, setting: &Setting) -> bool {
         ("vrrp_script", "script") => block.child("probe").is_none(),
         ("global_defs", keyword) => keyword.ends_with("_script"),
         (_, "misc_path" | "notify_stop" | "notify_deleted") => true,
-        (_, keyword) => QUEUED_SCRIPTS.contains(&keyword),
+        (_, keyword) => STATE_SCRIPTS.contains(&keyword),
     }
 }
