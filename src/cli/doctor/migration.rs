@@ -334,6 +334,6 @@ fn is_script(block: &Setting, setting: &Setting) -> bool {
         ("vrrp_script", "script") => block.child("probe").is_none(),
         ("global_defs", keyword) => keyword.ends_with("_script"),
         (_, "misc_path" | "notify_stop" | "notify_deleted") => true,
-        (_, keyword) => STATE_SCRIPTS.contains(&keyword),
+        (_, keyword) => STATE_SCRIPTS.contains(&keyword) || SERVER_SCRIPTS.contains(&keyword),
     }
 }
