@@ -12,7 +12,7 @@ use crate::harness::pair::wait_for_vip;
 use crate::harness::protocol::{HIGH, Protocol};
 use crate::harness::wire::Wire;
 
-const LIMIT: Duration = Duration::from_secs(8);
+const LIMIT: Duration = Duration::from_secs(5);
 /// Configuration line that disables the delayed second burst of gratuitous ARP. A test could mistake that burst for the
 /// master's response to an address conflict.
 const ONE_BURST: &str = "garp_master_delay 0";
