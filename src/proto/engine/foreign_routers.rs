@@ -228,8 +228,10 @@ mod tests {
             let mut actions = Vec::new();
             engine.handle(now, Event::Due, &mut actions);
             for action in actions {
-                if let Action::Vrrp(_, vrrp::Action::Announce { addresses, .. }) = action {
-                    announced.extend(addresses.iter().map(|vip| vip.address));
+                if let Action::Vrrp(_, vrrp::Action::Announce { addresses, repeat, .. }) = action {
+                    for _ in 0..repeat {
+                        announced.extend(addresses.iter().map(|vip| vip.address));
+                    }
                 }
             }
         }

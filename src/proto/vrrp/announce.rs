@@ -18,7 +18,7 @@ use super::vips::{Vips, push_announcements};
 
 /// The time that a preempted master is given to remove its VIPs.
 const YIELD_TIME: Duration = Duration::from_millis(50);
-/// Lower-priority adverts that follow each other more closely are a flood, whose answers back off.
+/// Lower-priority adverts are a flood if they are less than this and less than half an advert interval apart.
 const FLOOD_GAP: Duration = Duration::from_millis(150);
 /// The time without claims after which another host no longer has the VIP. The reply to one probe may be lost.
 const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
@@ -117,8 +117,9 @@ impl Bursts {
         let schedule = &cx.settings().announce;
         // As in keepalived, each regular advert is answered at once. A delayed answer would make clients alternate.
         let previous = self.last_lower_advert.replace(cx.now);
-        if previous.is_some_and(|at| cx.now.since(at) >= FLOOD_GAP) {
-            self.repairs.reset();
+        let flood_gap = FLOOD_GAP.min(cx.settings().advert_interval.duration() / 2);
+        if previous.is_some_and(|at| cx.now.since(at) >= flood_gap) {
+            self.repairs = AnnounceLimit::default();
         }
         self.after_lower(cx.now, schedule);
         self.repair_caches(schedule.lower_prio_repeat, cx);

@@ -56,14 +56,6 @@ impl AnnounceLimit {
         self.back_off(now, rounds)
     }
 
-    /// Drops the postponed announcements, and admits the next request as soon as the initial gap allows.
-    pub(super) fn reset(&mut self) {
-        if let Some(free_at) = self.free_at {
-            let last_sent = free_at - self.gap;
-            *self = Self { free_at: Some(last_sent + MIN_GAP), gap: MIN_GAP, waiting: 0 };
-        }
-    }
-
     fn back_off(&mut self, now: Instant, rounds: u32) -> u32 {
         self.gap = (self.gap * 2).clamp(MIN_GAP, MAX_GAP);
         self.free_at = Some(now + self.gap);

@@ -92,7 +92,7 @@ pub struct Path {
     pub routing: Arc<[Routing]>,
     /// The announcements for the VIPs on interfaces that have ARP, in the order of `addresses`.
     pub announcements: Arc<[Announcement]>,
-    /// The announcements to send when another host announces a VIP. VIPs with `no_track` are left out.
+    /// The VIPs that are watched for conflicts, and announced after one. VIPs with `no_track` are left out.
     pub monitored: Arc<[Announcement]>,
     /// The announcements for `garp_extra_if`, one address for each interface.
     pub extra_announcements: Arc<[Announcement]>,

@@ -74,7 +74,11 @@ impl ConflictMonitor {
     pub(super) fn due(&mut self, cx: &mut Context<'_>) {
         let now = cx.now;
         self.end(|_, expires_at| now >= expires_at, cx);
-        cx.out.extend(self.conflicts.take_due_probe(now).map(Action::Probe));
+        let Some(probe) = self.conflicts.take_due_probe(now) else { return };
+        // Once adverts show the other master, a reply would only move the clients to it.
+        if !(has_vmac(cx.settings()) && self.conflicts.suspects(now, Conflict::explains_claims)) {
+            cx.out.push(Action::Probe(probe));
+        }
     }
 
     /// Handles an ARP or neighbor discovery message about a VIP. If it shows that another host has the VIP, the master
@@ -93,6 +97,7 @@ impl ConflictMonitor {
         let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
         let claimant = match seen.evidence {
             Evidence::Probe => {
+                self.conflicts.leave_probing_to(mac, cx.now);
                 // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
                 if bursts.is_second_pending()
                     && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_)))
@@ -159,9 +164,10 @@ impl ConflictMonitor {
         mac: Option<MacAddr>,
         settings: &VrrpInstance,
     ) {
-        // A reply from a virtual MAC address would make the switches move that address.
-        let has_vmac = settings.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)));
-        let Some(probe) = probe.filter(|_| !has_vmac) else { return };
+        if has_vmac(settings) {
+            return;
+        }
+        let Some(probe) = probe else { return };
         // The first reply replaces a MAC address that is not the sender's.
         let what = Conflict::Claimed(probe.target, mac.unwrap_or(probe.mac), Claimant::Announcer);
         let timing = Timing::of_claims(settings.advert_interval.duration());
@@ -309,6 +315,11 @@ impl ConflictMonitor {
             cx.out.push(notice(cx.election, NoticeKind::Conflict { what, state, is_over: true }));
         }
     }
+}
+
+/// Whether the instance has a virtual MAC address, which switches move to the port of any master that answers a probe.
+fn has_vmac(settings: &VrrpInstance) -> bool {
+    settings.own_interfaces().any(|own| matches!(own.kind, OwnKind::Vmac(_)))
 }
 
 /// Whether an advert lists one of the instance's VIPs, or lists none like the instance's own adverts.

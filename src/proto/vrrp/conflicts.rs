@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, MacAddr};
 
-use super::conflict::Conflict;
+use super::conflict::{Claimant, Conflict};
 use super::sighting::AddressProbe;
 
 /// Minimum time that conflicting adverts must last to be reported, however short the advert interval.
@@ -185,6 +185,23 @@ impl Conflicts {
     /// Keeps a conflict of the kind of `what` suspected or open, without confirming it.
     pub(super) fn prolong(&mut self, now: Instant, what: Conflict, timing: Timing) {
         self.entry(now, what, timing).last = now;
+    }
+
+    /// Handles a probe from `sender` during a confirmed conflict with another master of the same virtual MAC address.
+    ///
+    /// If both masters probed, their replies would move that address back and forth between two switch ports. The one
+    /// whose interface has the lower MAC address therefore stops, and the other's probes keep its conflict open.
+    pub(super) fn leave_probing_to(&mut self, sender: MacAddr, now: Instant) {
+        for entry in &mut self.entries {
+            if entry.is_confirmed
+                && matches!(entry.what, Conflict::Claimed(.., Claimant::VirtualRouter))
+                && let Some((next, probe)) = &mut entry.probe
+                && probe.mac < sender
+            {
+                *next = now + PROBE_INTERVAL + PROBE_DELAY;
+                entry.last = now;
+            }
+        }
     }
 
     /// Returns the duplicate address probe that is due, and schedules the next one.

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{InitialState, IpvlanMode, NameWish, OwnInterface, OwnKind};
-use vrrpd_model::units::{Family, IfIndex, MacAddr, Priority};
+use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr, Priority};
 
 use super::tests::{healthy, settings};
 use super::*;
@@ -24,8 +24,9 @@ use Delivery::{Dropped, Lost, Received};
 struct Pair {
     nodes: [Option<Instance>; 2],
     now: Instant,
-    /// The sender of each announcement.
+    /// The sender of each announcement, and of each reply that makes the switch move the virtual MAC address.
     announcers: Vec<usize>,
+    has_vmac: bool,
 }
 
 fn node(priority: u8, now: Instant, base: VrrpInstance) -> Instance {
@@ -60,9 +61,17 @@ fn announces(actions: &[Action]) -> bool {
 
 impl Pair {
     fn settled() -> Self {
+        Self::settled_with(&settings())
+    }
+
+    fn settled_with_vmac() -> Self {
+        Self::settled_with(&VrrpInstance { own_interface: Some(own_interface(VMAC)), ..settings() })
+    }
+
+    fn settled_with(base: &VrrpInstance) -> Self {
         let now = Instant::ZERO + Duration::from_secs(1_000);
-        let nodes = [150, 100].map(|priority| Some(node(priority, now, settings())));
-        let mut pair = Self { nodes, now, announcers: Vec::new() };
+        let nodes = [150, 100].map(|priority| Some(node(priority, now, base.clone())));
+        let mut pair = Self { nodes, now, announcers: Vec::new(), has_vmac: base.own_interface.is_some() };
         assert_eq!(pair.run(20, [Received; 2]), [0]);
         pair
     }
@@ -94,12 +103,21 @@ impl Pair {
                     Action::Send(sent) => {
                         queue.push_back((to, self.advert(to, &sent.advert, deliveries[to])))
                     }
+                    Action::Announce { .. } if self.has_vmac => {
+                        self.announcers.push(from);
+                        queue.push_back((to, self.arp(to, Evidence::VirtualMacMessage)));
+                    }
                     Action::Announce { repeat, .. } => {
                         self.announcers.push(from);
                         queue.extend((0..repeat).map(|_| (to, self.arp(to, Evidence::Announcement))));
                     }
                     Action::Probe(_) if self.nodes[to].as_ref().is_some_and(Instance::is_master) => {
-                        queue.push_back((from, self.arp(from, Evidence::Use)));
+                        let mut reply = Evidence::Use;
+                        if self.has_vmac {
+                            reply = Evidence::VirtualMacReply;
+                            self.announcers.push(to);
+                        }
+                        queue.push_back((from, self.arp(from, reply)));
                         queue.push_back((to, self.arp(to, Evidence::Probe)));
                     }
                     _ => {}
@@ -124,10 +142,11 @@ impl Pair {
     }
 
     fn arp(&mut self, to: usize, evidence: Evidence) -> Vec<Action> {
-        let (address, mac) = (IpAddr::from([10, 0, 0, 100]), MacAddr([2, 0, 0, 0, 0, 9]));
+        let address = IpAddr::from([10, 0, 0, 100]);
+        let [mac, senders_mac] = [to, 1 - to].map(|number| MacAddr([2, 0, 0, 0, 0, number as u8]));
         let (interface, source) = (IfIndex::new(2).unwrap(), IpAddr::from([0, 0, 0, 0]));
         let probe = Some(AddressProbe { interface, mac, source, target: address, is_release: false });
-        let seen = Sighting { claim: Claim { address, mac }, evidence, probe };
+        let seen = Sighting { claim: Claim { address, mac: senders_mac }, evidence, probe };
         let mut out = Vec::new();
         if let Some(node) = &mut self.nodes[to] {
             node.handle_claim(self.now, &IfName::new("eth0").unwrap(), &seen, &mut out);
@@ -213,10 +232,41 @@ fn in_a_split_brain_a_release_is_answered_at_once_and_a_probe_is_not() {
 
 #[test]
 fn each_regular_lower_priority_advert_is_answered_without_a_backoff() {
-    let mut pair = Pair::settled();
-    pair.run(30, [Received, Lost]);
-    for _ in 0..3 {
-        assert_eq!(pair.run(1, [Received, Lost]), [0]);
+    for centiseconds in [100, 10, 5] {
+        let advert_interval = AdvertInterval::V3(Centiseconds::new(centiseconds).unwrap());
+        let mut pair = Pair::settled_with(&VrrpInstance { advert_interval, ..settings() });
+        pair.run(30, [Received, Lost]);
+        assert_eq!(pair.run(3, [Received, Lost]), [0]);
+        assert_eq!(pair.announcers.len(), usize::from(300 / centiseconds), "{advert_interval:?}");
+    }
+}
+
+#[test]
+fn a_master_with_a_vmac_does_not_probe_while_adverts_show_the_second_master() {
+    let mut pair = Pair::settled_with_vmac();
+    pair.run(3, [Received, Lost]);
+    // The second master's gratuitous ARP may be read before its first advert.
+    pair.arp(0, Evidence::VirtualMacMessage);
+    pair.run(1, [Received, Dropped]);
+    assert!(pair.nodes[1].as_ref().unwrap().is_master());
+    assert_eq!(pair.run(3, [Received, Dropped]), [0]);
+}
+
+#[test]
+fn the_virtual_mac_address_settles_on_one_master_when_adverts_are_lost() {
+    for survivor in [0, 1] {
+        let mut pair = Pair::settled_with_vmac();
+        pair.run(5, [Lost; 2]);
+        // The kernel of the first master replies to the gratuitous ARP of the second.
+        pair.arp(1, Evidence::VirtualMacMessage);
+        pair.run(5, [Lost; 2]);
+        assert_eq!(pair.run(60, [Lost; 2]).len(), 1);
+        assert_eq!(pair.split_brain_reports(), 2);
+
+        pair.nodes[1 - survivor] = None;
+        assert_eq!(pair.run(3, [Lost; 2]), [survivor]);
+        pair.run(3, [Lost; 2]);
+        assert_eq!(pair.split_brain_reports(), 0);
     }
 }
 
