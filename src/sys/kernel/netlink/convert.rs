@@ -15,6 +15,11 @@ pub(crate) fn request_link(index: IfIndex) -> RouteNetlinkMessage {
     RouteNetlinkMessage::GetLink(LinkUnspec::new_with_index(index.get()).build())
 }
 
+/// The netlink request that queries the interface with this name.
+pub(crate) fn request_link_by_name(name: &IfName) -> RouteNetlinkMessage {
+    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name.as_str()).build())
+}
+
 /// Converts a link message. Returns `None` for messages of another family, such as those about bridge ports.
 pub(crate) fn link_of(message: &LinkMessage) -> Option<Link> {
     if message.header.interface_family != AddressFamily::Unspec {

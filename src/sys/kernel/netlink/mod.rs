@@ -10,9 +10,9 @@ mod subscription;
 
 pub(crate) use attributes::{Attributes, attribute, message_type, sender_port};
 pub(super) use buffer::set_receive_buffer;
-pub(super) use convert::{address_of, link_of, request_link};
+pub(super) use convert::{address_of, link_of, request_link, request_link_by_name};
 pub use requests::NetlinkError;
 pub(crate) use requests::{Requests, ack_result, send_error};
 pub(super) use resync::Resync;
 pub(super) use subscription::{Notification, Subscription};
-pub(super) use vrrpd_host::netlink::{HEADER, messages, parse, raw_messages, request_links};
+pub(super) use vrrpd_host::netlink::{HEADER, messages, parse, raw_messages};

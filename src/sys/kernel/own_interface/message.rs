@@ -10,10 +10,6 @@ use vrrpd_model::config::{IpvlanMode, OwnInterface, OwnKind};
 use vrrpd_model::units::{IfIndex, IfName, MacAddr};
 use vrrpd_proto::engine::InterfaceRequest;
 
-pub(super) fn get_by_name(name: &IfName) -> RouteNetlinkMessage {
-    RouteNetlinkMessage::GetLink(LinkUnspec::new_with_name(name.as_str()).build())
-}
-
 /// Builds the netlink request that creates a VMAC or ipvlan interface in the down state.
 pub(super) fn create(make: &InterfaceRequest, group: u32) -> RouteNetlinkMessage {
     let own = &make.interface;

@@ -23,7 +23,7 @@ use vrrpd_proto::track::{Link, Stacking, StackingKind};
 use vrrpd_proto::vrrp::InterfaceAddress;
 
 use super::address::{AddressError, Addresses};
-use super::netlink::{NetlinkError, Requests, link_of, request_link};
+use super::netlink::{NetlinkError, Requests, link_of, request_link, request_link_by_name};
 use super::promote_secondaries;
 use super::sysctl::{ChangedSetting, RpFilterWatch, Settings, UnmetSetting};
 
@@ -257,7 +257,7 @@ impl OwnInterfaces {
     }
 
     fn named(&mut self, own: &OwnInterface) -> io::Result<Option<Link>> {
-        Ok(self.get(message::get_by_name(&own.name))?.and_then(|found| link_of(&found)))
+        Ok(self.get(request_link_by_name(&own.name))?.and_then(|found| link_of(&found)))
     }
 
     fn get(&mut self, query: impl Into<Option<RouteNetlinkMessage>>) -> io::Result<Option<LinkMessage>> {

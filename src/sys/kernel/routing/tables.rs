@@ -13,7 +13,7 @@ use netlink_packet_route::link::{InfoData, InfoVrf, LinkInfo, LinkMessage};
 use netlink_packet_route::route::RouteMessage;
 use nix::errno::Errno;
 use tracing::{debug, info, trace, warn};
-use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos, name_of};
+use vrrpd_host::netlink::{RouteNetlinkMessage, link_infos};
 use vrrpd_model::config::{NetlinkBuffers, Placing, RouteTable, Rule};
 use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
@@ -23,7 +23,7 @@ use super::lookup;
 use super::rejections::{RejectedRouting, Rejections};
 use super::restoration::{AddressChange, Missing, Restoration};
 use super::watch::{RemovedRouting, Watch};
-use crate::kernel::netlink::{NetlinkError, Requests, request_links};
+use crate::kernel::netlink::{NetlinkError, Requests, request_link_by_name};
 use crate::kernel::owners::OwnerId;
 use crate::kernel::retry_queue::RetryQueue;
 use crate::kernel::{route, rule};
@@ -329,11 +329,10 @@ impl RoutingTables {
         match &placed.route.table {
             RouteTable::Number(number) => Ok(*number),
             RouteTable::Vrf(name) => {
-                let links = self.requests.dump(&request_links()).unwrap_or_default();
-                let table = links.iter().find_map(|entry| match entry {
-                    RouteNetlinkMessage::NewLink(link) => vrf_table(link, name),
-                    _ => None,
-                });
+                let table = match self.requests.get(request_link_by_name(name)) {
+                    Ok(RouteNetlinkMessage::NewLink(link)) => vrf_table(&link),
+                    Ok(_) | Err(_) => None,
+                };
                 table.ok_or_else(|| RoutingError::NoVrf(name.clone()))
             }
         }
@@ -489,11 +488,8 @@ fn may_replace(new: &Routing, old: &Routing) -> bool {
     }
 }
 
-/// The routing table of `link`, if it is the VRF called `name`.
-fn vrf_table(link: &LinkMessage, name: &IfName) -> Option<u32> {
-    if name_of(link) != Some(name.as_str()) {
-        return None;
-    }
+/// The routing table of `link`, if it is a VRF.
+fn vrf_table(link: &LinkMessage) -> Option<u32> {
     let mut options = link_infos(link).iter().flat_map(|info| match info {
         LinkInfo::Data(InfoData::Vrf(options)) => options.as_slice(),
         _ => &[],

@@ -7,11 +7,10 @@ use vrrpd_proto::engine::{Listen, ListenTo};
 use super::options::VRRP;
 use super::unwanted::{Wanted, verifies_checksums};
 use crate::kernel::bpf::{
-    COPY_FROM_X, COPY_TO_X, DROP, IF_EQUAL, JUMP, LOAD_BYTE, LOAD_BYTE_AFTER_X, LOAD_X,
+    COPY_FROM_X, COPY_TO_X, DROP, IF_EQUAL, JUMP, LOAD_BYTE, LOAD_BYTE_AFTER_X, LOAD_HALF_WORD, LOAD_X,
     LOAD_X_IPV4_HEADER_LENGTH, PASS, SHIFT_RIGHT, operation, step,
 };
 
-const LOAD_HALF: u32 = libc::BPF_LD | libc::BPF_H | libc::BPF_ABS;
 const LOAD_LENGTH: u32 = libc::BPF_LD | libc::BPF_W | libc::BPF_LEN;
 const ADD: u32 = libc::BPF_ALU | libc::BPF_ADD | libc::BPF_K;
 const MULTIPLY: u32 = libc::BPF_ALU | libc::BPF_MUL | libc::BPF_K;
@@ -65,7 +64,9 @@ fn drop_wrong_checksum() -> Vec<SockFilter> {
     /// Modulus of the Internet checksum (RFC 1071): the 16-bit words of a valid packet add up to a multiple of it.
     const ONES: u32 = 0xffff;
     let add_word = |at| {
-        [at, at + 2].into_iter().flat_map(move |at| [step(LOAD_HALF, at), step(ADD_X, 0), step(COPY_TO_X, 0)])
+        [at, at + 2]
+            .into_iter()
+            .flat_map(move |at| [step(LOAD_HALF_WORD, at), step(ADD_X, 0), step(COPY_TO_X, 0)])
     };
     let over = |steps: &[SockFilter]| u8::try_from(steps.len()).expect("`LONGEST` is short enough");
     let is_right = |skipped| [step(MODULO, ONES), operation(IF_EQUAL, skipped, 0, 0)];
