@@ -416,13 +416,12 @@ impl StateWriter {
         offset
     }
 
-    /// Returns the recorded notify scripts, each with its instance or sync group. They may have exited.
-    pub(crate) fn scripts(&self) -> Vec<(InstanceId, SavedScript)> {
-        let saved = self.records().scripts;
+    /// Returns the notify scripts in `records`, each with its instance or sync group. They may have exited.
+    pub(crate) fn scripts(&self, records: &Records) -> Vec<(InstanceId, SavedScript)> {
         let mut scripts = Vec::new();
         for (id, offset) in &self.scripts {
             let key = self.words[*offset].load(Ordering::Acquire);
-            for script in saved.get(&key).into_iter().flatten() {
+            for script in records.scripts.get(&key).into_iter().flatten() {
                 scripts.push((*id, *script));
             }
         }

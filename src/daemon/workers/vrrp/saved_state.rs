@@ -18,7 +18,7 @@ use super::orphans;
 use super::takeover_file::TakeoverFile;
 use crate::daemon::ipc::probes::key_of;
 use crate::daemon::ipc::state_file::{Layout, StateWriter};
-use crate::daemon::ipc::state_records::{SavedScript, name_hash};
+use crate::daemon::ipc::state_records::{MAX_SCRIPTS, SavedScript, name_hash};
 use crate::daemon::process::procfs::Stat;
 use crate::daemon::process::run_files::RunFile;
 
@@ -63,7 +63,7 @@ impl SavedState {
             let record = records.groups.get(&name_hash(name))?;
             (record.state != State::Init && !record.notify_pending).then(|| (name.clone(), record.state))
         });
-        orphans::adopt_scripts(self.states.scripts(), executor.notify_scripts());
+        orphans::adopt_scripts(self.states.scripts(&records), executor.notify_scripts());
         let file = &mut self.takeover_file;
         executor.etcd().cache().restore(file.etcd_addresses().clone(), file.etcd_clusters().clone());
         Resume {
@@ -160,8 +160,10 @@ impl SavedState {
     /// Saves the running notify scripts, so that a replacement VRRP process keeps them in order.
     pub(super) fn save_scripts(&self, runner: &mut NotifyRunner) {
         for id in runner.take_changed() {
+            let mut running: Vec<_> = runner.running(id).collect();
+            let latest = running.split_off(running.len().saturating_sub(MAX_SCRIPTS));
             let mut scripts = Vec::new();
-            for RunningScript { pid, is_overtaken } in runner.running(id) {
+            for RunningScript { pid, is_overtaken } in latest {
                 if let Some(stat) = Stat::running(pid) {
                     scripts.push(SavedScript { process: stat.id, is_overtaken });
                 }
