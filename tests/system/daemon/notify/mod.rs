@@ -4,5 +4,6 @@ mod failures;
 pub(crate) mod fifos;
 mod order;
 mod scripts;
+mod site;
 mod slow_scripts;
 pub(crate) mod smtp;
