@@ -210,6 +210,28 @@ fn without_keepalived_a_difference_is_only_a_note() {
 }
 
 #[test]
+fn notify_wait_0_removes_the_note_for_an_instances_script_but_not_for_a_servers() {
+    for (wait, expected) in [(1, &["master", "quorum"][..]), (0, &["quorum"])] {
+        let mut site = Site::new();
+        site.write("master", "#!/bin/sh\nsleep 15");
+        site.write("quorum", "#!/bin/sh\nsleep 15");
+        let global = format!("global_defs {{\nenable_script_security\nnotify_wait {wait}\n}}\n");
+        let instance = Protocol::V3.configuration(1, HIGH, &["notify_master DIR/master"]);
+        let server = "virtual_server 10.0.0.100 80 {\nlb_algo rr\nlb_kind DR\nprotocol TCP\nquorum_up DIR/quorum\n\
+                      real_server 10.0.0.2 80 {\n}\n}";
+        site.write("daemon.conf", &format!("{global}{instance}{server}"));
+
+        let report = site.assert_findings(site.directory.path());
+        let mut noted = Vec::new();
+        for note in report["migration_notes"].as_array().unwrap() {
+            assert_eq!(note["code"], "notify-waits");
+            noted.extend(note["file"].as_str().unwrap().rsplit('/').next());
+        }
+        assert_eq!(noted, expected, "{report}");
+    }
+}
+
+#[test]
 fn a_missing_interface_is_a_warning_if_it_prevents_the_start() {
     for (global, entry) in [("", "eth9 => configuration-error"), ("dynamic_interfaces", "eth9")] {
         let mut site = Site::new();
