@@ -6,7 +6,7 @@ use std::io;
 use vrrpd_test_support::command::print_line;
 
 use crate::judge::{Judgement, Verdict};
-use crate::options::{Mode, Options};
+use crate::options::Options;
 use crate::plan::Plan;
 use crate::run::{ClusterKind, Run};
 use crate::tally::Tally;
@@ -16,7 +16,7 @@ type History = BTreeMap<usize, Vec<Judgement>>;
 
 /// Returns the verdicts of each tested cluster.
 pub(crate) fn compare(plan: &Plan, options: &Options) -> io::Result<BTreeMap<ClusterKind, Tally>> {
-    let is_noise = *options.mode() == Mode::Noise;
+    let is_noise = options.measures_noise();
     let mut kinds =
         if is_noise { vec![ClusterKind::Noise] } else { vec![ClusterKind::Vrrpd, ClusterKind::Mixed] };
     let mut histories: BTreeMap<ClusterKind, History> = BTreeMap::new();

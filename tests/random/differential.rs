@@ -24,8 +24,9 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::mpsc;
 use std::thread;
 
+use clap::Parser as _;
 use nix::unistd::geteuid;
-use options::{Mode, Options};
+use options::Options;
 use run::ClusterKind;
 use tally::{Status, Tally};
 use vrrpd_test_support::command::print_line;
@@ -38,8 +39,7 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let result = match arguments[..] {
         [launcher::CLUSTER_ARGUMENT, request] => launcher::cluster_main(request).map(|()| Status::Passed),
-        ["-h" | "--help"] => print_line(options::USAGE).map(|()| Status::Passed),
-        _ => Options::parse(&arguments).and_then(|options| execute(&options)),
+        _ => execute(&Options::parse()),
     };
     let status = result.unwrap_or_else(|error| {
         let _closed = writeln!(io::stderr(), "random-differential: {error}");
@@ -49,7 +49,7 @@ fn main() -> ExitCode {
 }
 
 fn execute(options: &Options) -> io::Result<Status> {
-    if *options.mode() == Mode::Plan {
+    if options.prints_plans() {
         for plan in options.plans() {
             print_line(&plan.to_string())?;
         }
@@ -67,12 +67,13 @@ fn execute(options: &Options) -> io::Result<Status> {
 }
 
 fn compare_seeds(options: &Options) -> Vec<(u64, SeedResult)> {
+    let plans = options.plans();
     let next = AtomicUsize::new(0);
     let (sender, results) = mpsc::channel();
     thread::scope(|scope| {
         for _ in 0..options.jobs() {
             scope.spawn(|| {
-                while let Some(plan) = options.plans().get(next.fetch_add(1, Ordering::Relaxed)) {
+                while let Some(plan) = plans.get(next.fetch_add(1, Ordering::Relaxed)) {
                     let result = comparison::compare(plan, options);
                     sender.send((plan.seed(), result)).expect("the receiver outlives the jobs");
                 }

@@ -3,7 +3,7 @@
 use std::ffi::OsStr;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
-use std::process::{Command, ExitCode};
+use std::process::{Command, ExitCode, Stdio};
 
 /// Runs a program and returns its standard output. Panics if the program fails.
 pub fn run(program: &str, arguments: &[&str]) -> String {
@@ -17,6 +17,13 @@ pub fn run(program: &str, arguments: &[&str]) -> String {
 /// Runs `ip` in the network namespace of the calling thread and returns its output. Panics if `ip` fails.
 pub fn ip(arguments: &str) -> String {
     run("ip", &arguments.split_whitespace().collect::<Vec<_>>())
+}
+
+/// Runs one `ip` command per line in a single process, in the network namespace of the calling thread.
+pub fn ip_batch(lines: &str) -> io::Result<()> {
+    let mut ip = Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn()?;
+    let written = writeln!(ip.stdin.take().expect("the input is a pipe"), "{lines}");
+    if ip.wait()?.success() { written } else { Err(io::Error::other(format!("ip failed in: {lines}"))) }
 }
 
 /// Resolves `program`, which is a path or a name in `PATH`.

@@ -1,17 +1,14 @@
 //! Runs several `ip` commands in one process, which saves CPU time and makes them take effect together.
 
-use std::io::{self, Write as _};
-use std::process::{Command, Stdio};
+use std::io;
 
+use vrrpd_test_support::command;
 use vrrpd_test_support::namespace::Namespace;
 
 use crate::topology::{Family, Lan};
 
 pub(super) fn ip_batch(namespace: &Namespace, commands: &[String]) -> io::Result<()> {
-    let mut ip =
-        namespace.inside(|| Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn())?;
-    writeln!(ip.stdin.take().expect("the input is a pipe"), "{}", commands.join("\n"))?;
-    if ip.wait()?.success() { Ok(()) } else { Err(io::Error::other(format!("ip failed in {commands:?}"))) }
+    namespace.inside(|| command::ip_batch(&commands.join("\n")))
 }
 
 /// Returns the commands that add the addresses of the host with this number, unless it has them.

@@ -1,7 +1,5 @@
 //! Routes and rules, with changes by other programs and rejections by the kernel.
 
-use std::io::Write as _;
-use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use vrrpd::config::model::{Placing, Prefix, Route, Rule, RuleAction};
@@ -9,6 +7,7 @@ use vrrpd::units::{Family, IfName, Instant};
 use vrrpd_proto::engine::InstanceId;
 use vrrpd_proto::vrrp::{InterfaceRoute, Routing};
 use vrrpd_sys::kernel::{AddressChange, RoutingError, RoutingTables};
+use vrrpd_test_support::command::ip_batch;
 
 use super::fixtures::{block_on, index, ip, with_link};
 
@@ -26,16 +25,6 @@ fn rule(priority: u32) -> Routing {
 
 fn add(tables: &mut RoutingTables, routing: &[Routing]) {
     assert_eq!(tables.add(Instant::ZERO, None, routing), []);
-}
-
-/// Runs many `ip` commands in one batch.
-fn batch(lines: impl Iterator<Item = String>) {
-    let mut child = Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn().unwrap();
-    let mut input = child.stdin.take().unwrap();
-    let text: String = lines.map(|line| line + "\n").collect();
-    input.write_all(text.as_bytes()).unwrap();
-    drop(input);
-    assert!(child.wait().unwrap().success());
 }
 
 #[test]
@@ -90,8 +79,8 @@ fn removals_are_detected_despite_lost_notifications() {
                         + &format!(" metric {n} proto 18")
                 })
             };
-            batch(flood("add"));
-            batch(flood("del"));
+            ip_batch(&flood("add").collect::<Vec<_>>().join("\n")).unwrap();
+            ip_batch(&flood("del").collect::<Vec<_>>().join("\n")).unwrap();
             ip("route del 10.1.0.0/16");
             ip("rule del preference 6");
             let mut reported =

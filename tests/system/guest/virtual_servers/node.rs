@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 use std::fs::{self, OpenOptions};
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, Stdio};
@@ -16,6 +16,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
 use vrrpd_sys::kernel::Ipvs;
+use vrrpd_test_support::command::ip_batch;
 use vrrpd_test_support::namespace::{Namespace, write_sysctl};
 
 use super::case::{Action, Case};
@@ -113,7 +114,7 @@ impl Node {
         fs::create_dir_all(&directory).unwrap();
         let network = Namespace::new().unwrap();
         let ipvs = network.inside(|| {
-            ip(NETWORK);
+            ip_batch(NETWORK).unwrap();
             write_sysctl("net/ipv6/ip_nonlocal_bind", "1");
             Ipvs::open().unwrap()
         });
@@ -197,7 +198,7 @@ impl Node {
                 Action::Write(file, text) => {
                     fs::write(self.directory.join(file), format!("{text}\n")).unwrap()
                 }
-                Action::Ip(arguments) => self.network.inside(|| ip(arguments)),
+                Action::Ip(arguments) => self.network.inside(|| ip_batch(arguments)).unwrap(),
                 Action::Reload => {
                     fs::write(self.directory.join("keepalived.conf"), &self.files[1]).unwrap();
                     self.signal(Signal::SIGHUP);
@@ -304,11 +305,4 @@ impl Drop for Node {
             let _ = daemon.wait();
         }
     }
-}
-
-/// Runs `ip -batch` with one command per line.
-fn ip(lines: &str) {
-    let mut ip = Command::new("/usr/bin/ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn().unwrap();
-    ip.stdin.take().unwrap().write_all(lines.as_bytes()).unwrap();
-    assert!(ip.wait().unwrap().success(), "ip {lines}");
 }
