@@ -722,7 +722,8 @@ impl Election {
             info!(instance = %self.name, "Resuming MASTER STATE of the previous VRRP process");
         }
         self.enter_master_phase(last_advert);
-        if self.detect_stall(now) {
+        // A new process has no queued adverts that would show another master.
+        if self.listen_if_stalled(now, self.settings.advert_interval.duration()) {
             out.apply(self, Effect::BlockVips);
         } else {
             self.advertise(now, out);
@@ -738,11 +739,12 @@ impl Election {
     /// Accounts for a system suspend of length `time`, which the monotonic clock left out. The next advert is
     /// due that much earlier, unless a peer may have taken over.
     pub fn handle_suspend(&mut self, now: Instant, time: Duration, out: &mut dyn Effects) {
+        let listening_time = self.listening_time();
         let Phase::Master(master) = &mut self.phase else { return };
         master.asleep += time;
         master.next_advert = if master.listening {
             // No adverts were received during the suspend, so the listening period starts again.
-            now + self.settings.advert_interval.duration()
+            now + listening_time
         } else {
             master.next_advert - time
         };
@@ -790,19 +792,33 @@ impl Election {
         true
     }
 
+    /// Returns how long a stalled master waits for the adverts of a peer that may have replaced it. One that would
+    /// preempt that peer reads only the queued adverts, because a wait could itself make the peer take over.
+    fn listening_time(&self) -> Duration {
+        if self.settings.preemption == Preemption::Never || self.lease != LeaseStatus::Unneeded {
+            self.settings.advert_interval.duration()
+        } else {
+            Duration::ZERO
+        }
+    }
+
     /// Detects a stall: the master has not advertised within its peers' timeout, and may have been replaced.
     /// It then keeps the VIPs but listens for another master before it advertises again. Returns whether it
     /// is listening.
     fn detect_stall(&mut self, now: Instant) -> bool {
+        self.listen_if_stalled(now, self.listening_time())
+    }
+
+    fn listen_if_stalled(&mut self, now: Instant, time: Duration) -> bool {
         let Phase::Master(master) = &mut self.phase else { return false };
         if !master.listening && master.since_last_advert(now) > stall_threshold(&self.settings) {
             warn!(
                 instance = %self.name,
                 silent_ms = master.since_last_advert(now).as_millis(),
-                "this node was stalled; listening for another master before advertising again"
+                "this node was stalled, so another node may have become MASTER"
             );
             master.listening = true;
-            master.next_advert = now + self.settings.advert_interval.duration();
+            master.next_advert = now + time;
         }
         master.listening
     }
@@ -815,7 +831,7 @@ impl Election {
     }
 
     /// Handles an advert while a stalled master listens for a peer that may have replaced it. The advert is
-    /// not answered.
+    /// answered only if the listening time is over.
     fn receive_in_stall(
         &mut self,
         now: Instant,
@@ -826,7 +842,12 @@ impl Election {
         let WirePriority::Is(priority) = advert.priority else { return };
         self.lease.set_doubted(true);
         let loses = self.settings.preemption == Preemption::Never || self.peer_wins(priority, from);
-        if loses && !self.stays_by_lease(now, (from, priority), advert.interval, out) {
+        if !loses {
+            self.advertise_if_due(now, out);
+            if self.is_advertising() {
+                self.answer_lower_priority(now, (from, priority), advert.interval, out);
+            }
+        } else if !self.stays_by_lease(now, (from, priority), advert.interval, out) {
             info!(instance = %self.name, %from, %priority, "another master took over while this node was stalled");
             self.yield_to(now, (from, priority), advert.interval, out);
         }

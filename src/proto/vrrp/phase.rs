@@ -81,7 +81,7 @@ pub(super) struct Master {
     pub(super) asleep: Duration,
     /// When to send the next advert or, after a stall, when to stop listening for another master.
     pub(super) next_advert: Instant,
-    /// Whether the master was stalled, and now listens for one advert interval in case a peer has taken over.
+    /// Whether the master was stalled, and now listens in case a peer has taken over.
     /// It sends no adverts meanwhile.
     pub(super) listening: bool,
     /// When the master last responded to a lower-priority or priority 0 advert. A time in the future means

@@ -1,5 +1,5 @@
 //! Daemons that were paused or suspended. A backup that wakes late first processes its queued adverts. A
-//! master that wakes late may have been replaced, and listens before it advertises.
+//! master that wakes late may have been replaced, and with `nopreempt` listens before it advertises.
 
 use std::time::Duration;
 
@@ -58,30 +58,31 @@ fn a_backup_takes_over_if_its_master_died_during_its_pause() {
 
 #[test]
 fn a_briefly_paused_master_resumes_immediately() {
-    let mut lan = settled([prio(200), prio(100)]);
-    let last = lan.sent.last().unwrap().at;
-    lan.run_until(last);
-    lan.pause(0);
-    lan.run_until(last + secs(3));
-    let woke = lan.now();
-    lan.wake(0);
-    lan.run_for(secs(5));
-    assert_eq!(lan.claims, []);
-    assert_eq!(lan.sent_since(0, woke)[..3], [(secs(0), 200), (secs(1), 200), (secs(2), 200)]);
+    // The backup's master down interval is 3,609 ms.
+    for pause in [secs(3), ms(3_100), ms(3_500)] {
+        let mut lan = settled([prio(200), prio(100)]);
+        let last = lan.sent.last().unwrap().at;
+        lan.run_until(last);
+        lan.pause(0);
+        lan.run_until(last + pause);
+        lan.wake(0);
+        let woke = lan.now();
+        lan.run_for(secs(5));
+        assert_eq!(lan.claims, [], "{pause:?}");
+        assert_eq!(lan.sent_since(0, woke)[..3], [(secs(0), 200), (secs(1), 200), (secs(2), 200)]);
+    }
 }
 
 #[test]
-fn a_stalled_master_with_the_highest_priority_listens_one_interval_and_resumes() {
+fn a_stalled_master_with_the_highest_priority_resumes_at_once() {
     for conf in [prio(200), prio(200).v2(1), prio(200).unicast(), prio(200).preempt_delay(secs(10))] {
         let mut lan = settled([conf.clone(), conf.priority(100)]);
         lan.network().jitter = Duration::ZERO;
         paused(&mut lan, 0, secs(60));
         let woke = lan.now();
         assert_eq!(lan.masters(), [0, 1], "it keeps its addresses");
-        lan.run_for(ms(999));
-        assert_eq!(lan.sent_since(0, woke), [], "and is silent");
-        lan.run_for(ms(2));
-        assert_eq!(lan.sent_since(0, woke), [(secs(1), 200)]);
+        lan.run_for(ms(1));
+        assert_eq!(lan.sent_since(0, woke)[0], (secs(0), 200));
         assert_eq!(lan.masters(), [0], "the other yields at once");
         lan.run_for(secs(60));
         assert_eq!(nodes(&lan.claims), [1], "only the peer became MASTER");
@@ -112,8 +113,8 @@ fn a_stalled_master_yields_to_a_peer_that_it_may_not_preempt() {
 }
 
 #[test]
-fn a_stalled_master_without_peers_resumes_after_one_interval() {
-    let mut lan = settled([prio(200)]);
+fn a_stalled_master_with_nopreempt_resumes_after_one_interval() {
+    let mut lan = settled([prio(200).nopreempt()]);
     paused(&mut lan, 0, secs(100));
     let woke = lan.now();
     lan.run_for(secs(4));
@@ -123,20 +124,21 @@ fn a_stalled_master_without_peers_resumes_after_one_interval() {
 
 #[test]
 fn a_link_event_does_not_make_a_stalled_master_advertise() {
-    let mut lan = settled([prio(200), prio(100)]);
+    let mut lan = settled([prio(200).nopreempt()]);
     lan.pause(0);
     lan.run_for(secs(30));
     // The MAC address changed during the pause, and the daemon reads that event first.
     lan.change_mac(0);
     lan.wake(0);
+    let woke = lan.now();
     lan.run_for(ms(500));
-    assert_eq!(lan.masters(), [0, 1], "listening");
+    assert_eq!(lan.sent_since(0, woke), [], "listening");
     lan.run_for(secs(30));
     assert_eq!(lan.masters(), [0]);
 }
 
 #[test]
-fn a_suspended_master_listens_before_it_advertises() {
+fn a_suspended_master_announces_its_vips_again() {
     // (own priority, priority of the peer, length of the suspend, final master, nodes that became MASTER
     // meanwhile)
     let cases = [
@@ -161,15 +163,15 @@ fn a_suspended_master_listens_before_it_advertises() {
         if claimed.is_empty() {
             assert!(sent[0].0 < ms(1), "the advert that it owes comes at once: {sent:?}");
         } else if serves == 0 {
-            assert_eq!(sent[0], (secs(1), own), "it listens first");
-            assert!(lan.announced.iter().any(|(at, node, _)| *node == 0 && *at >= woke + secs(1)));
+            assert_eq!(sent[0], (secs(0), own));
+            assert!(lan.announced.iter().any(|(at, node, _)| *node == 0 && *at == woke));
         }
     }
 }
 
 #[test]
 fn a_suspend_restarts_the_listening_period_of_a_stalled_master() {
-    let mut lan = settled([prio(200), prio(100)]);
+    let mut lan = settled([prio(200).nopreempt()]);
     paused(&mut lan, 0, secs(60));
     lan.run_for(ms(900));
     suspended(&mut lan, 0, secs(10));
@@ -196,7 +198,7 @@ fn a_stop_right_after_a_pause_is_orderly() {
     lan.stop(0);
     lan.run_for(secs(30));
     assert_eq!(lan.states(), [Some(State::Init), Some(State::Master)]);
-    assert_eq!(nodes(&lan.claims), [1]);
+    assert_eq!(nodes(&lan.claims), [1, 1], "the peer takes over during the pause, and again after the stop");
 }
 
 #[test]

@@ -62,9 +62,8 @@ pub(crate) struct Record {
     answered: Instant,
     /// Until when an advert with other VIPs justifies the probes of a master.
     may_probe_until: Instant,
-    /// The advert interval that applied before the event being checked. `stall_limit` also dates from before that
-    /// event.
-    interval: Duration,
+    /// How long the node listens after a stall. Like `stall_limit`, it dates from before the event being checked.
+    listening_time: Duration,
     stall_limit: Duration,
 }
 
@@ -112,7 +111,7 @@ impl Record {
             changed: Instant::ZERO,
             answered: Instant::ZERO,
             may_probe_until: Instant::ZERO,
-            interval: Duration::ZERO,
+            listening_time: Duration::ZERO,
             stall_limit: Duration::ZERO,
         }
     }
@@ -146,7 +145,8 @@ impl Record {
         if matches!(step.cause, Cause::Reload | Cause::ScriptPassed | Cause::ScriptFailed) {
             self.changed = step.now;
         }
-        self.interval = step.conf.interval.duration();
+        let listens = step.conf.preemption == Preemption::Never;
+        self.listening_time = if listens { step.conf.interval.duration() } else { Duration::ZERO };
         self.stall_limit = step.conf.stall_limit();
         Ok(())
     }
@@ -201,21 +201,13 @@ impl Record {
         if step.cause == Cause::Due && step.now < self.may_probe_until {
             actions.retain(|action| *action != ActionKind::Probe);
         }
+        let has_listened = self.listening_until.is_some_and(|until| step.now >= until);
+        let advert = ActionKind::Send(step.priority);
+        let resumption = [advert, ActionKind::Add(0), ActionKind::AddRouting(0), ActionKind::Announce(0)];
         match step.cause {
-            Cause::Due if was_stalled && self.listening_until.is_some_and(|until| step.now >= until) => {
+            Cause::Due if has_listened => {
                 self.listening_until = None;
-                rule(
-                    is_like(
-                        &actions,
-                        &[
-                            ActionKind::Send(step.priority),
-                            ActionKind::Add(0),
-                            ActionKind::AddRouting(0),
-                            ActionKind::Announce(0),
-                        ],
-                    ),
-                    "after listening everything is sent again, nothing else",
-                )
+                rule(is_like(&actions, &resumption), "after listening everything is sent again, nothing else")
             }
             Cause::Due if was_stalled => rule(actions.is_empty(), "advertised although it was stalled"),
             Cause::Due => self.check_pace(step, &actions),
@@ -223,7 +215,16 @@ impl Record {
                 let yields = received.priority > 0
                     && (step.conf.preemption == Preemption::Never || wins(received, step));
                 rule(!yields, "was stalled, received a winning advert, and stayed")?;
-                rule(actions.is_empty(), "advertised although it was stalled")
+                if !has_listened || received.priority == 0 {
+                    return rule(actions.is_empty(), "advertised although it was stalled");
+                }
+                self.listening_until = None;
+                self.answered = step.now;
+                // `garp_interval` can postpone the announcements.
+                actions.retain(|action| !matches!(action, ActionKind::Announce(_)));
+                let notice = ActionKind::Notify(NoticeKind::LowerPriorityAdvert);
+                let wanted = [advert, ActionKind::Add(0), ActionKind::AddRouting(0), advert, notice];
+                rule(is_like(&actions, &wanted), "did not resume and answer a lower priority after a stall")
             }
             Cause::Received(received) => {
                 rule(
@@ -292,7 +293,9 @@ impl Record {
 
     fn check_pace(&self, step: &Step<'_>, actions: &[ActionKind]) -> CheckResult {
         let only_runs = !step.actions.is_empty() && actions.is_empty();
-        rule(only_runs || !actions.is_empty(), "woke for nothing")?;
+        // A postponed answer may only add its announcements to the queue of `garp_interval`.
+        let only_queues = !step.conf.gap.is_zero() && step.now < self.answered + ANNOUNCE_BACKOFF;
+        rule(only_runs || only_queues || !actions.is_empty(), "woke for nothing")?;
         let expected = |action: &ActionKind| {
             *action == ActionKind::Send(step.priority) || matches!(action, ActionKind::Announce(_))
         };
@@ -430,13 +433,13 @@ impl Record {
     fn was_stalled(&mut self, step: &Step<'_>) -> bool {
         // Other events reveal a stall only if they change something for the instance, which then sets this
         // deadline.
-        let starts_listening = step.deadline == Some(step.now + self.interval);
+        let starts_listening = step.deadline == Some(step.now + self.listening_time);
         let notices = matches!(step.cause, Cause::Due | Cause::Received(_) | Cause::Reload | Cause::Slept)
             || starts_listening;
         // A suspend restarts the listening period.
         let may_begin = self.listening_until.is_none() || step.cause == Cause::Slept;
         if notices && may_begin && step.now.since(self.last_sent) > self.stall_limit {
-            self.listening_until = Some(step.now + self.interval);
+            self.listening_until = Some(step.now + self.listening_time);
         }
         self.listening_until.is_some()
     }
@@ -450,7 +453,8 @@ impl Record {
             let keeps_pace = step.cause == Cause::Due && before == State::Master && planned > step.now;
             self.next_advert = if keeps_pace { planned } else { step.now + interval };
         }
-        if step.actions.iter().any(|action| matches!(action, ActionKind::Add(_))) {
+        let has_answered = step.actions.contains(&ActionKind::Notify(NoticeKind::LowerPriorityAdvert));
+        if !has_answered && step.actions.iter().any(|action| matches!(action, ActionKind::Add(_))) {
             // Rate limiting restarts when the node becomes MASTER, or resumes after listening.
             self.answered = Instant::ZERO;
         }
