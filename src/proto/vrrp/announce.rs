@@ -26,6 +26,8 @@ const CLAIM_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// The scheduled gratuitous ARP and neighbour advertisements of a master. They apply only while it advertises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Bursts {
+    /// When the first burst was sent.
+    first: Option<Instant>,
     second: Option<Instant>,
     refresh: Option<Instant>,
     after_lower: Option<Instant>,
@@ -49,6 +51,7 @@ impl Bursts {
     pub(super) fn after_first(now: Instant, schedule: &AnnounceSchedule) -> Self {
         let refreshes = !schedule.refresh.is_zero() && schedule.refresh_repeat > 0;
         Self {
+            first: Some(now),
             second: (!schedule.delay.is_zero()).then(|| now + schedule.delay),
             refresh: refreshes.then(|| now + schedule.delay + schedule.refresh),
             extra: schedule.extra.map(|extra| now + schedule.delay + extra.every),
@@ -130,10 +133,16 @@ impl Bursts {
         self.claimed_until = self.claimed_until.max(Some(now + CLAIM_TIMEOUT));
     }
 
-    /// Announces the VIPs because another master has released them. After a preemption, the regular bursts suffice.
+    /// Announces the VIPs because another master has released them.
+    ///
+    /// A burst that accompanied the advert to which that master has yielded suffices. An earlier one may have been lost
+    /// in a partition.
     pub(super) fn answer_release(&mut self, cx: &mut Context<'_>) {
         let was_claimed = self.claimed_until.take().is_some();
-        if was_claimed || !self.is_burst_pending() {
+        let half_interval = cx.settings().advert_interval.duration() / 2;
+        let last_burst = self.first.max(self.last_lower_advert);
+        let has_just_announced = last_burst.is_some_and(|at| cx.now.since(at) < half_interval);
+        if was_claimed || !has_just_announced || !self.is_burst_pending() {
             let rounds = self.releases.request(cx.now, 1);
             self.announce_unless_claimed(rounds, cx);
         }
