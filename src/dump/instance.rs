@@ -93,7 +93,7 @@ fn write_state(page: &mut Page, instance: &InstanceSnapshot) {
     let is_initializing = |tracked: &&TrackScript| {
         let mut checks = snapshot.checks.iter();
         let check = checks.find(|check| check.settings().name == tracked.name);
-        check.is_some_and(|check| check.state() == ScriptState::Unknown)
+        check.is_some_and(|check| check.state_with(tracked.weight) == ScriptState::Unknown)
     };
     page.field("Number of track scripts init", settings.track_scripts.iter().filter(is_initializing).count());
     page.field("Last transition", date_time(snapshot, instance.since));

@@ -153,7 +153,7 @@ impl Search<'_> {
             }
             ("vrrp_script", "init_fail") => (
                 Difference::InitFail,
-                "makes the check count as failed until it succeeds; keepalived ignores it",
+                "makes a check with a weight count as failed until it succeeds; keepalived ignores it",
             ),
             ("PING_CHECK", "bindto" | "bind_if" | "fwmark") => {
                 (Difference::StricterServerCheck, "applies to the PING_CHECK; keepalived ignores it")

@@ -158,7 +158,7 @@ impl Difference {
             Self::InitFail => Definition {
                 name: "init-fail",
                 title: "init_fail takes effect",
-                explanation: "keepalived ignores `init_fail`. In vrrpd, the health check counts as failed until it \
+                explanation: "keepalived ignores `init_fail`. In vrrpd, a check with a weight counts as failed until it \
                               first succeeds, so `notify_fault` can run at every start.",
                 remedy: "Remove `init_fail` if you do not want that.",
             },

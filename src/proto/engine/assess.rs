@@ -210,7 +210,7 @@ impl Assessment {
             );
         }
         for script in &host.tracks.scripts {
-            let state = host.tracking.script_state(script.key);
+            let state = host.tracking.script_state(script.key, script.weight);
             self.waiting |= state == ScriptState::Unknown && script.weight.is_fault();
             let effect = match state {
                 ScriptState::Up => self.effect(true, script.weight, script.reverse),

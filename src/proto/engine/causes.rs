@@ -189,7 +189,7 @@ fn weighted_failures(settings: &VrrpInstance, host: &HostView<'_>) -> Vec<(Fault
         add(is_up, tracked.weight, tracked.reverse, &|| Fault::InterfaceDown(tracked.name.clone()));
     }
     for script in &host.tracks.scripts {
-        let state = host.tracking.script_state(script.key);
+        let state = host.tracking.script_state(script.key, script.weight);
         if matches!(state, ScriptState::Up | ScriptState::Down) {
             add(state == ScriptState::Up, script.weight, script.reverse, &|| {
                 host.tracking.check_fault(script.key)

@@ -169,8 +169,8 @@ impl Tracking {
         if check.has_probes() { Fault::Probes(name) } else { Fault::Script(name) }
     }
 
-    pub(super) fn script_state(&self, check: usize) -> ScriptState {
-        self.check(check).state()
+    pub(super) fn script_state(&self, check: usize, weight: Weight) -> ScriptState {
+        self.check(check).state_with(weight)
     }
 
     pub(super) fn quorums(&self) -> &[Quorum] {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tracing::{info, warn};
 use vrrpd_model::config::VrrpScript;
-use vrrpd_model::units::Instant;
+use vrrpd_model::units::{Instant, Weight};
 
 use super::{Outcome, RunEnd, RunResult};
 
@@ -136,6 +136,14 @@ impl ScriptMonitor {
     /// Returns the script's state. With `init_fail` it is down before the first result.
     pub fn state(&self) -> ScriptState {
         self.state
+    }
+
+    /// Returns the script's state for an instance that tracks it with `weight`. Without a weight, `init_fail` has no
+    /// effect: the instance waits for the first result anyway, and `notify_fault` might stop the checked service.
+    pub fn state_with(&self, weight: Weight) -> ScriptState {
+        let is_initial_failure =
+            self.settings.init_fail && self.state == ScriptState::Down && !self.has_result();
+        if is_initial_failure && weight.is_fault() { ScriptState::Unknown } else { self.state }
     }
 
     /// Returns the number of consecutive runs whose result contradicts the track script's current state.
@@ -426,7 +434,6 @@ mod tests {
     use std::num::NonZeroU32;
 
     use vrrpd_model::config::Test;
-    use vrrpd_model::units::Weight;
 
     use super::*;
 

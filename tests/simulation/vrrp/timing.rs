@@ -382,10 +382,10 @@ fn nothing_is_decided_before_the_first_result_of_a_script() {
 }
 
 #[test]
-fn init_fail_is_a_fault_until_the_first_success() {
+fn init_fail_without_a_weight_causes_no_fault_before_the_first_result() {
     let mut lan = Lan::off(1, [prio(150).script(0).init_fail()]);
     lan.start(0);
-    assert_eq!(lan.states(), [Some(State::Fault)]);
+    assert_eq!(lan.states(), [Some(State::Init)]);
     let start = lan.now();
     lan.run_for(secs(10));
     assert_eq!(lan.claims, [Claim { at: start + ms(10) + ns(3_414_062_500), node: 0 }]);

@@ -72,7 +72,7 @@ impl TrackedView<'_> {
     fn needs_time_to_start(&self, source: &Source) -> bool {
         match source {
             Source::Tracked(Tracked::Bfd(_)) => true,
-            // A script with `init_fail` counts as failed until its first result.
+            // A weighted script with `init_fail` counts as failed until its first result.
             Source::Tracked(Tracked::Script(name)) => self.check(name).is_some_and(|one| !one.has_result()),
             Source::Tracked(Tracked::Interface(name)) => self.is_own_interface(name),
             // A link-local address is unusable during duplicate address detection.
