@@ -153,7 +153,7 @@ fn weights_are_lost_in_a_sync_group_and_at_priority_255() {
     let blocks = "vrrp_script s {\nscript /bin/true\n}\ntrack_file f {\nfile /run/number\n}\n\
                   vrrp_track_process p {\nprocess x\n}\n";
     let group = "vrrp_sync_group G {\ngroup {\nVI_1\n}\n}\n";
-    let inner = "track_script {\ns weight 5\n}\ntrack_file {\nf\n}\ntrack_process {\np weight 5\n}\n\
+    let inner = "track_script {\ns weight 5\n}\ntrack_file {\nf weight 5\n}\ntrack_process {\np weight 5\n}\n\
                  track_interface {\neth7 weight 5\n}";
     let counts = |before: &str, more: &str| {
         let text = blocks.to_owned() + before + &VALID.replace("@@", &(inner.to_owned() + more));
@@ -169,4 +169,25 @@ fn weights_are_lost_in_a_sync_group_and_at_priority_255() {
     assert_eq!(counts("", ""), [1, 1, 1, 1]);
     assert_eq!(counts(group, ""), [0, 0, 1, 1]);
     assert_eq!(counts("", "\npriority 255"), [0, 0, 1, 0]);
+}
+
+#[test]
+fn a_file_with_the_default_weight_causes_fault_in_a_sync_group_and_at_priority_255() {
+    for (group, priority) in [("vrrp_sync_group G {\ngroup {\nVI_1\n}\n}\n", 100), ("", 255)] {
+        let instance = VALID.replace("@@", &format!("priority {priority}\ntrack_file {{\nf\n}}"));
+        let (reading, problems) =
+            reading_offline(&format!("track_file f {{\nfile /run/f\n}}\n{group}{instance}"));
+        assert!(problems.contains("weight 0 is used"), "{problems}");
+        assert!(reading.model.unwrap().instances[0].track_files[0].weight.is_fault());
+    }
+}
+
+#[test]
+fn a_scripts_interval_and_timeout_with_the_unit_s_are_reported_but_apply() {
+    let script = "vrrp_script s {\nscript /bin/true\ninterval 5s\ntimeout 3s\n}\n";
+    let (reading, problems) =
+        reading_offline(&(script.to_owned() + &VALID.replace("@@", "track_script {\ns\n}")));
+    assert!(problems.contains("found `5s`") && problems.contains("found `3s`"), "{problems}");
+    let script = &reading.model.unwrap().scripts[0];
+    assert_eq!([script.interval.as_secs(), script.timeout.unwrap().as_secs()], [5, 3]);
 }

@@ -170,6 +170,10 @@ fn script(draft: &mut ScriptDraft, line: &mut Line<'_, '_>) -> LineResult {
 
 fn period(line: &mut Line<'_, '_>) -> Result<Duration, Rejected> {
     const FALLBACK: Duration = Duration::from_secs(1);
+    // keepalived 2.2 applies `5s` and `5;`. With the default of 1 s instead, a slow check would fail on every node.
+    if line.first()?.strip_suffix(['s', ';']).and_then(integer).is_some() {
+        return line.number(1, MAX_MICROS / 1_000_000).map(Duration::from_secs);
+    }
     let period = line.seconds(3, 0, MAX_MICROS)?;
     if period.is_zero() {
         line.adjusted(line.first()?.position, "must be greater than 0; 1 second is used");

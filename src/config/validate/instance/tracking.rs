@@ -12,6 +12,8 @@ use crate::text::Position;
 const OWNER: &str = "cannot have a weight at priority 255";
 const MEMBER: &str = "cannot have a weight in a sync group without `sync_group_tracking_weight`";
 
+const DEFAULT_FILE_WEIGHT: i16 = 1;
+
 /// Reports and removes tracking entries whose weights are not allowed.
 pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, context: &mut Context<'_>) {
     let why = match (priority.is_owner(), draft.grouped) {
@@ -33,6 +35,14 @@ pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, conte
         let tracker = Tracker::Instance(draft.name.value.clone());
         context.defined.omitted_scripts.add_entry(&tracked.value.name, tracker, reason);
         found.push((tracked.position, "track_script"));
+    }
+    // As in keepalived, a file with the default weight still causes a failover.
+    for tracked in &mut tracks.files {
+        if tracked.value.weight.get() == DEFAULT_FILE_WEIGHT {
+            tracked.value.weight = Weight::FAULT;
+            let what = format!("{why}; weight 0 is used, so the file can cause FAULT");
+            context.adjusted(tracked.position, "track_file", what);
+        }
     }
     let files = tracks.files.extract_if(.., |tracked| weighs(tracked.value.weight));
     found.extend(files.map(|tracked| (tracked.position, "track_file")));
