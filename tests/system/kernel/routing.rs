@@ -263,7 +263,7 @@ fn an_entry_with_two_owners_stays_until_both_remove_it() {
 fn only_a_related_address_removal_restores_a_route() {
     with_link(|| {
         let mut tables = RoutingTables::new().unwrap();
-        add(&mut tables, &[route("10.1.0.0/16", |route| route.no_track = true)]);
+        add(&mut tables, &[route("10.1.0.0/16", |_| {})]);
         ip("route del 10.1.0.0/16");
         for (interface, is_restored) in [("peer0", false), ("hv0", true)] {
             tables.record_own_address_change(AddressChange::Removed(index(interface), [192, 0, 2, 1].into()));

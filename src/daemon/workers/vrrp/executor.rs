@@ -145,13 +145,14 @@ impl Executor {
         self.routing.set_receive_buffer(buffers);
     }
 
-    /// Subscribes to route and rule events if `model` tracks any route or rule.
+    /// Subscribes to route and rule events if `model` has a route or tracks a rule. The deletion of a `no_track` route must
+    /// be noticed too, or it would be restored like one that the kernel has dropped.
     fn watch_routing(&mut self, model: &Model) {
         let statics = &model.statics;
         let mut routes = model.instances.iter().flat_map(|instance| &instance.routes).chain(&statics.routes);
         let mut rules = model.instances.iter().flat_map(|instance| &instance.rules).chain(&statics.rules);
-        let is_tracked = routes.any(|route| !route.no_track) || rules.any(|rule| !rule.no_track);
-        if let Err(error) = self.routing.watch(is_tracked) {
+        let is_needed = routes.next().is_some() || rules.any(|rule| !rule.no_track);
+        if let Err(error) = self.routing.watch(is_needed) {
             error!(
                 "cannot monitor routes and rules, so their removal by another process will not be detected: \
                  {error}"

@@ -27,6 +27,12 @@ pub(super) fn is_selected(requests: &mut Requests, placed: &InterfaceRoute, tabl
         .is_some_and(|found| route::describes(&found, placed) && route::source(&found) == placed.route.source)
 }
 
+/// Whether the kernel forwards by another program's route with the same key, as after `ip route replace`.
+pub(super) fn is_replaced(requests: &mut Requests, placed: &InterfaceRoute, table: u32) -> bool {
+    selected(requests, placed, table)
+        .is_some_and(|found| u8::from(found.header.protocol) != placed.route.protocol)
+}
+
 /// Whether the kernel has this route, and not just another one to the same destination.
 pub(super) fn exists(requests: &mut Requests, placed: &InterfaceRoute, table: u32) -> bool {
     match placed.route.family() {

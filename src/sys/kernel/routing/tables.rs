@@ -303,9 +303,13 @@ impl RoutingTables {
         self.table(placed).is_ok_and(|table| lookup::exists(&mut self.requests, placed, table))
     }
 
-    fn is_selected(&mut self, routing: &Routing) -> bool {
+    /// Whether an installed route must not be added again. The kernel keeps some routes that it would not accept again,
+    /// such as one with a next hop that is down, and an operator may have replaced a route to bypass a dead gateway.
+    fn is_selected_or_replaced(&mut self, routing: &Routing) -> bool {
         let Routing::Route(placed) = routing else { return false };
-        self.table(placed).is_ok_and(|table| lookup::is_selected(&mut self.requests, placed, table))
+        let Ok(table) = self.table(placed) else { return false };
+        lookup::is_selected(&mut self.requests, placed, table)
+            || lookup::is_replaced(&mut self.requests, placed, table)
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<Request, RoutingError> {
@@ -420,8 +424,7 @@ impl RoutingTables {
             self.restoration.enqueue(self.installed.routes_affected_by(&removed), true);
         }
         let mut batch = self.restoration.next_batch(is_wanted);
-        // The kernel keeps some routes that it would not accept again, such as one with a next hop that is down.
-        batch.retain(|missing| !(missing.was_installed && self.is_selected(&missing.routing)));
+        batch.retain(|missing| !(missing.was_installed && self.is_selected_or_replaced(&missing.routing)));
 
         let wanted: Vec<Routing> = batch.iter().map(|missing| missing.routing.clone()).collect();
         let Additions { adopted, failed } = self.try_add(now, &wanted, |index| batch[index].owner);

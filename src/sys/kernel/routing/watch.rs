@@ -38,7 +38,7 @@ pub struct RemovedRouting {
     pub by_manager: bool,
 }
 
-/// A subscription to route and rule notifications, open only while something is tracked.
+/// A subscription to route and rule notifications, open only while the configuration needs it.
 pub(super) struct Watch {
     subscription: Option<Subscription>,
     /// The netlink port of our own requests, whose removals are ignored.

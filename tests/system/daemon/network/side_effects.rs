@@ -94,6 +94,23 @@ fn routes_are_restored_when_the_host_replaces_the_address_of_a_link() {
     });
 }
 
+#[test]
+fn an_address_removal_does_not_restore_a_route_that_was_replaced_or_deleted_by_hand() {
+    for (option, change) in
+        [("", "route replace 10.8.0.0/16 via 10.1.0.8"), ("no_track", "route del 10.8.0.0/16")]
+    {
+        let lab = Lab::new(1).with_second_link();
+        let host = lab.host(1);
+        let statics = format!("static_routes {{\n10.8.0.0/16 via 10.1.0.9 dev eth1 {option}\n}}\n");
+        let _node = start_master(&lab, &(statics + &PROTOCOL.configuration(1, HIGH, &[])));
+        assert!(has_route(&host, "10.8.0.0/16"));
+        host.ip(change);
+        host.ip("address add 192.0.2.1/24 dev eth1");
+        host.ip("address del 192.0.2.1/24 dev eth1");
+        lab.assert_holds(Duration::from_millis(500), change, || !has_route(&host, "10.8.0.0/16"));
+    }
+}
+
 /// Tests that a VIP is restored after the kernel has removed it along with the primary address of its subnet.
 #[test]
 fn a_vip_removed_with_its_primary_address_is_restored_without_a_failover() {
