@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
-use vrrpd_config::{Reading, digest, public_message};
+use vrrpd_config::{Consequence, Reading, digest, public_message};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::health::{Code, ObjectKind, Problem};
 
@@ -21,14 +21,28 @@ pub(crate) struct ConfigErrors {
     text_digest: u64,
 }
 
-/// What another version needs to find the errors that an edit has added. It is derived from secrets, and must not reach
+/// What another process or version needs to find the errors that an edit has added. It is derived from secrets, and must not reach
 /// unprivileged users.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct ErrorBaseline {
     /// Hash of the text of all configuration files.
     text: u64,
     /// Two hashes of each error: that of its message, and that of its code and source line, which survives a rewording.
     errors: Vec<u64>,
+}
+
+impl ErrorBaseline {
+    /// Keeps the errors that the running configuration has too, such as a missing last brace, from preventing a reload.
+    /// Unlike new ones, they are no sign of a partly written file.
+    pub(crate) fn allow_reload<M>(&self, reading: &mut Reading<M>) {
+        for problem in &mut reading.problems {
+            if let Consequence::EndsReload(class) = problem.consequence
+                && self.errors.contains(&Entry::of(problem, Instant::ZERO).message_digest())
+            {
+                problem.consequence = Consequence::Reported(class);
+            }
+        }
+    }
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -280,7 +280,8 @@ fn prepare(
         return Err(Refusal::NotADaemon);
     }
     let request =
-        ReadRequest::for_reload(&invocation.options, None, handover.reloads + 1, handover.known_interfaces());
+        ReadRequest::for_reload(&invocation.options, None, handover.reloads + 1, handover.known_interfaces())
+            .with_known_errors(handover.error_baseline.clone());
     request.wait_for_writers();
     let result = request.read(|| {});
     let warnings = result.lines();

@@ -23,7 +23,7 @@ use vrrpd_sys::{kernel, os};
 use super::command_line::CommandLine;
 use super::result::{Message, ReadResult, Refusal, Rejection};
 use crate::cli::{MessageFormat, Options, allowed_lints, render_problems};
-use crate::daemon::ipc::config_errors::ConfigErrors;
+use crate::daemon::ipc::config_errors::{ConfigErrors, ErrorBaseline};
 use crate::daemon::ipc::vrrp::StoredConfig;
 use crate::daemon::process::privileges::Privileges;
 use crate::exit::Exit;
@@ -52,6 +52,8 @@ pub(crate) struct ReadRequest {
     report: Option<OsString>,
     /// Hashes of the running virtual servers' configuration text, in file order. A reload skips the unchanged blocks.
     fingerprints: Vec<Option<Fingerprint>>,
+    /// The errors of the running configuration.
+    known_errors: Option<ErrorBaseline>,
     /// Interfaces that the configuration may name even if they have been deleted.
     interfaces: Vec<IfName>,
     /// What the reader process keeps. It asks for more if the configuration turns out to need them.
@@ -70,6 +72,7 @@ impl ReadRequest {
             reload: None,
             report: None,
             fingerprints: Vec::new(),
+            known_errors: None,
             interfaces: Vec::new(),
             privileges: needs(&CommandLine::global_defs(options), Access::default()),
             is_preview: false,
@@ -94,7 +97,13 @@ impl ReadRequest {
         let privileges = current.map_or(start.privileges, |current| {
             needs(&current.global, Access { agents: !current.longest_stop.is_zero(), namespaces: false })
         });
-        Self { reload: Some(number), report, fingerprints, interfaces, privileges, ..start }
+        let known_errors = current.map(|current| current.errors.baseline());
+        Self { reload: Some(number), report, fingerprints, known_errors, interfaces, privileges, ..start }
+    }
+
+    /// Sets the errors of a running configuration that another version has read.
+    pub(crate) fn with_known_errors(self, known_errors: Option<ErrorBaseline>) -> Self {
+        Self { known_errors, ..self }
     }
 
     /// Creates the request for a preview of a reload, which writes no file.
@@ -160,6 +169,9 @@ impl ReadRequest {
         });
         if self.command_line.is_named_keepalived() {
             reading.assume_keepalived_name();
+        }
+        if let Some(known) = &self.known_errors {
+            known.allow_reload(&mut reading);
         }
         (reading, shortage)
     }

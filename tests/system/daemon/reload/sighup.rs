@@ -8,11 +8,28 @@ use crate::harness::cli::run_command;
 use crate::harness::known_differences::fails_in_keepalived;
 use crate::harness::lab::Lab;
 use crate::harness::node::Node;
-use crate::harness::pair::{Pair, SubjectIs};
+use crate::harness::pair::{Pair, SubjectIs, wait_for_vip};
 use crate::harness::protocol::{HIGH, Protocol};
 
 /// How long a test watches the nodes for the effects of a reload, including the adverts that follow it.
 const SPAN: Duration = Duration::from_millis(1500);
+
+#[test]
+fn a_brace_error_of_the_running_configuration_prevents_no_reload() {
+    let good = Protocol::V3.configuration(1, HIGH, &[]);
+    for text in [format!("{}\n", good.trim_end().strip_suffix('}').unwrap()), format!("{good}}}\n")] {
+        let lab = Lab::new(1);
+        let node = lab.host(1).start_copy(&text, &[]);
+        wait_for_vip(&lab, &node, Protocol::V3);
+        node.write_configuration(&text.replace("10.0.0.100/24", "10.0.0.100/24\n10.0.0.102/24"));
+        node.signal(Signal::SIGHUP);
+        lab.wait(SPAN, "the added VIP", || node.has_address("10.0.0.102/24"));
+        for command in ["reload", "upgrade"] {
+            let (status, output) = run_command(&node, &[command]);
+            assert_eq!(status, Some(0), "{command}: {output}");
+        }
+    }
+}
 
 #[test]
 fn a_backup_that_reloads_an_unchanged_file_stays_backup() {
