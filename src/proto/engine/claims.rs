@@ -9,6 +9,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::{Family, IfIndex};
 
 use super::index::Index;
+use crate::packet::neighbour::ProbeMark;
 use crate::packet::{ClaimKind, NeighborMessage};
 use crate::track::{Interfaces, StackingKind};
 use crate::vrrp::{AddressProbe, Announcement, Evidence, Instance, Sighting};
@@ -49,7 +50,9 @@ pub(super) fn probes_after_yielding(
 ) -> impl Iterator<Item = AddressProbe> {
     let mut probed = HashSet::new();
     let vips = instance.vips().announceable().iter().filter(move |vip| probed.insert(vip.interface));
-    vips.filter_map(|vip| Some(AddressProbe { is_release: true, ..probe(vip, interfaces, index)? }))
+    vips.filter_map(|vip| {
+        Some(AddressProbe { mark: Some(ProbeMark::Released), ..probe(vip, interfaces, index)? })
+    })
 }
 
 fn evidence(
@@ -58,7 +61,7 @@ fn evidence(
     message: &NeighborMessage,
     interfaces: &Interfaces,
 ) -> Option<Evidence> {
-    let NeighborMessage { received, is_release } = *message;
+    let NeighborMessage { received, mark } = *message;
     let parent = vmac_parent(vip, interfaces);
     let is_on_parent = parent == Some(interface);
     let has_virtual_mac = parent.is_some() && received.claim.mac == vip.mac;
@@ -68,8 +71,11 @@ fn evidence(
         _ if interface != vip.interface && !is_on_parent => None,
         ClaimKind::Probe if is_local => Some(Evidence::ReflectedProbe),
         ClaimKind::Probe if is_on_parent => None,
-        ClaimKind::Probe if is_release => Some(Evidence::Release),
-        ClaimKind::Probe => Some(Evidence::Probe),
+        ClaimKind::Probe => match mark {
+            Some(ProbeMark::Released) => Some(Evidence::Release),
+            Some(ProbeMark::Held) if parent.is_some() => Some(Evidence::VirtualMacProbe(vip.mac)),
+            Some(ProbeMark::Held) | None => Some(Evidence::Probe),
+        },
         // The VMAC receives its own copy of an announcement.
         ClaimKind::Announcement | ClaimKind::Ready if is_on_parent => None,
         _ if has_virtual_mac && is_on_parent => Some(Evidence::VirtualMacReply),
@@ -93,7 +99,7 @@ pub(super) fn probe(vip: &Announcement, interfaces: &Interfaces, index: &Index) 
         mac: interfaces.by_index(interface)?.mac?,
         source,
         target: vip.address,
-        is_release: false,
+        mark: None,
     })
 }
 

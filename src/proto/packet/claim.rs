@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use pnet::packet::icmpv6::ndp::NeighborAdvertFlags;
 use vrrpd_model::units::MacAddr;
 
-use super::neighbour::{NONCE_OPTION, RELEASE_MARK};
+use super::neighbour::{NONCE_OPTION, ProbeMark};
 
 /// The ICMPv6 types of neighbor discovery, and the types of its link-layer address options (RFC 4861 §4).
 const SOLICITATION: u8 = 135;
@@ -83,13 +83,13 @@ impl ReceivedClaim {
 pub struct NeighborMessage {
     /// The address and the kind of the message.
     pub received: ReceivedClaim,
-    /// Whether the message is the probe of a vrrpd that has just removed the address.
-    pub is_release: bool,
+    /// The mark of a probe from another vrrpd.
+    pub mark: Option<ProbeMark>,
 }
 
 impl From<ReceivedClaim> for NeighborMessage {
     fn from(received: ReceivedClaim) -> Self {
-        Self { received, is_release: false }
+        Self { received, mark: None }
     }
 }
 
@@ -97,15 +97,18 @@ impl NeighborMessage {
     /// Parses the messages that [`ReceivedClaim::from_arp`] accepts.
     pub fn from_arp(message: &[u8]) -> Option<Self> {
         let received = ReceivedClaim::from_arp(message)?;
-        let has_mark = message.get(18..24) == Some(&RELEASE_MARK.0);
-        Some(Self { received, is_release: has_mark && received.kind == ClaimKind::Probe })
+        let mark = match received.kind {
+            ClaimKind::Probe => message.get(18..24).and_then(ProbeMark::from_bytes),
+            _ => None,
+        };
+        Some(Self { received, mark })
     }
 
     /// Parses the messages that [`ReceivedClaim::from_na`] accepts.
     pub fn from_icmpv6(message: &[u8]) -> Option<Self> {
         let received = ReceivedClaim::from_na(message)?;
         let nonce = neighbor_message(message, SOLICITATION, NONCE_OPTION).map(|option| option.mac);
-        Some(Self { received, is_release: nonce == Some(RELEASE_MARK) })
+        Some(Self { received, mark: nonce.and_then(|nonce| ProbeMark::from_bytes(&nonce.0)) })
     }
 }
 
@@ -158,7 +161,7 @@ mod tests {
 
     use super::*;
     use crate::packet::neighbour::{
-        arp_probe, gratuitous_arp, readiness_arp, readiness_na, release_arp_probe, release_solicitation,
+        arp_probe, gratuitous_arp, marked_arp_probe, marked_solicitation, readiness_arp, readiness_na,
         solicitation, unsolicited_na,
     };
 
@@ -200,17 +203,19 @@ mod tests {
     }
 
     #[test]
-    fn a_release_is_a_probe_with_a_mark() {
+    fn a_marked_probe_differs_only_in_its_mark() {
         let (v4, v6) = (Ipv4Addr::new(10, 0, 0, 100), "2001:db8::100".parse().unwrap());
         let source = "fe80::1".parse().unwrap();
         let arp = |frame: &[u8]| NeighborMessage::from_arp(&frame[14..]).unwrap();
         let icmpv6 = |frame: &[u8]| NeighborMessage::from_icmpv6(&frame[54..]).unwrap();
-        for (probe, release) in [
-            (arp(&arp_probe(MAC, v4)), arp(&release_arp_probe(MAC, v4))),
-            (icmpv6(&solicitation(MAC, source, v6)), icmpv6(&release_solicitation(MAC, source, v6))),
-        ] {
-            assert!(!probe.is_release);
-            assert_eq!(release, NeighborMessage { is_release: true, ..probe });
+        for mark in [ProbeMark::Released, ProbeMark::Held] {
+            for (probe, marked) in [
+                (arp(&arp_probe(MAC, v4)), arp(&marked_arp_probe(MAC, v4, mark))),
+                (icmpv6(&solicitation(MAC, source, v6)), icmpv6(&marked_solicitation(MAC, source, v6, mark))),
+            ] {
+                assert_eq!(probe.mark, None);
+                assert_eq!(marked, NeighborMessage { mark: Some(mark), ..probe });
+            }
         }
     }
 

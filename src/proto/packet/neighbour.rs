@@ -22,9 +22,6 @@ pub const NA_FRAME: usize = ETHERNET + IPV6 + ADVERTISEMENT + OPTION;
 /// The IPv6 flow label of a [`solicitation`], by which a socket filter tells it from ordinary address resolution.
 pub const PROBE_FLOW_LABEL: u32 = 112;
 
-/// Marks the probe of a master that has just removed the address: the virtual MAC address of the invalid VRID 0. It is
-/// sent in a field that other hosts ignore.
-pub(super) const RELEASE_MARK: MacAddr = MacAddr([0, 0, 0x5e, 0, 1, 0]);
 /// The type of the Nonce option of neighbor discovery (RFC 3971 §5.3.2).
 pub(super) const NONCE_OPTION: u8 = 14;
 
@@ -57,11 +54,35 @@ pub fn arp_probe(mac: MacAddr, target: Ipv4Addr) -> [u8; ARP_FRAME] {
     frame
 }
 
-/// Builds an [`arp_probe`] whose target hardware address shows that the sender has just removed `target`.
-pub fn release_arp_probe(mac: MacAddr, target: Ipv4Addr) -> [u8; ARP_FRAME] {
+/// What a probe shows other vrrpd nodes about its sender. The mark is in a field that other hosts ignore.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ProbeMark {
+    /// The sender has just removed the address.
+    Released,
+    /// The sender is a master that has the address.
+    Held,
+}
+
+impl ProbeMark {
+    /// Returns the encoding of the mark, which is a virtual MAC address of the invalid VRID 0.
+    const fn bytes(self) -> [u8; 6] {
+        match self {
+            Self::Released => [0, 0, 0x5e, 0, 1, 0],
+            Self::Held => [0, 0, 0x5e, 0, 2, 0],
+        }
+    }
+
+    pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
+        [Self::Released, Self::Held].into_iter().find(|mark| mark.bytes() == bytes)
+    }
+}
+
+/// Builds an [`arp_probe`] with `mark` as its target hardware address.
+pub fn marked_arp_probe(mac: MacAddr, target: Ipv4Addr, mark: ProbeMark) -> [u8; ARP_FRAME] {
     let mut frame = arp_probe(mac, target);
     let mut arp = MutableArpPacket::new(&mut frame[ETHERNET..]).expect("28 bytes are left for ARP");
-    arp.set_target_hw_addr(RELEASE_MARK.0.into());
+    arp.set_target_hw_addr(mark.bytes().into());
     frame
 }
 
@@ -125,11 +146,11 @@ pub fn solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr) -> [u8; NA
     frame
 }
 
-/// Builds a [`solicitation`] with a Nonce option that shows that the sender has just removed `target`.
-pub fn release_solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr) -> Vec<u8> {
+/// Builds a [`solicitation`] with `mark` in a Nonce option.
+pub fn marked_solicitation(mac: MacAddr, source: Ipv6Addr, target: Ipv6Addr, mark: ProbeMark) -> Vec<u8> {
     let mut frame = solicitation(mac, source, target).to_vec();
     frame.extend([NONCE_OPTION, 1]);
-    frame.extend(RELEASE_MARK.0);
+    frame.extend(mark.bytes());
 
     let (header, message) = frame[ETHERNET..].split_at_mut(IPV6);
     let mut ipv6 = MutableIpv6Packet::new(header).expect("40 bytes are given for IPv6");

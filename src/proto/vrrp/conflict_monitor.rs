@@ -18,6 +18,7 @@ use super::notifier::notice;
 use super::reason::Reason;
 use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::state::{Peer, State};
+use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{peek, stated_interval};
 use crate::packet::{Claim, Datagram, DecodeError, Freshness, HeaderError};
 
@@ -75,9 +76,12 @@ impl ConflictMonitor {
         let now = cx.now;
         self.end(|_, expires_at| now >= expires_at, cx);
         let Some(probe) = self.conflicts.take_due_probe(now) else { return };
+        if !has_vmac(cx.settings()) {
+            return cx.out.push(Action::Probe(probe));
+        }
         // Once adverts show the other master, a reply would only move the clients to it.
-        if !(has_vmac(cx.settings()) && self.conflicts.suspects(now, Conflict::explains_claims)) {
-            cx.out.push(Action::Probe(probe));
+        if !self.conflicts.suspects(now, Conflict::explains_claims) {
+            cx.out.push(Action::Probe(AddressProbe { mark: Some(ProbeMark::Held), ..probe }));
         }
     }
 
@@ -97,7 +101,6 @@ impl ConflictMonitor {
         let has_virtual_mac = |what| matches!(what, Conflict::Claimed(.., Claimant::VirtualRouter));
         let claimant = match seen.evidence {
             Evidence::Probe => {
-                self.conflicts.leave_probing_to(mac, cx.now);
                 // The master that has just fallen silent may be behind a firewall, and then sends nothing but probes.
                 if bursts.is_second_pending()
                     && matches!(cx.election.reason(), Reason::MasterDown(_, Some(_)))
@@ -105,6 +108,12 @@ impl ConflictMonitor {
                     self.probe_other_master(cx.now, seen.probe, Some(mac), cx.settings());
                 }
                 return bursts.answer_probe(&self.conflicts, cx);
+            }
+            Evidence::VirtualMacProbe(virtual_mac) => {
+                // If both masters probed, the replies would move the clients back and forth. The mark is proof enough.
+                self.conflicts.leave_probing_to(mac, cx.now);
+                let seen = Sighting { claim: Claim { address, mac: virtual_mac }, probe: None, ..*seen };
+                return self.record_claim(interface, &seen, Claimant::VirtualRouter, bursts, cx);
             }
             Evidence::Release => {
                 self.sporadic_claims = SporadicClaims::default();
@@ -116,6 +125,19 @@ impl ConflictMonitor {
             Evidence::Announcement => Claimant::Announcer,
             Evidence::Use => Claimant::Host,
         };
+        self.record_claim(interface, seen, claimant, bursts, cx);
+    }
+
+    /// Records that `claimant` seems to have a VIP, and starts the probes that verify it.
+    fn record_claim(
+        &mut self,
+        interface: &IfName,
+        seen: &Sighting,
+        claimant: Claimant,
+        bursts: &mut Bursts,
+        cx: &mut Context<'_>,
+    ) {
+        let Claim { address, mac } = seen.claim;
         // An announcement after a message that may be this node's own would cause the next such message.
         let is_verified = seen.evidence != Evidence::VirtualMacMessage;
         if is_verified {

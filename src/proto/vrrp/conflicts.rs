@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use vrrpd_model::units::{Instant, MacAddr};
 
-use super::conflict::{Claimant, Conflict};
+use super::conflict::Conflict;
 use super::sighting::AddressProbe;
 
 /// Minimum time that conflicting adverts must last to be reported, however short the advert interval.
@@ -187,19 +187,13 @@ impl Conflicts {
         self.entry(now, what, timing).last = now;
     }
 
-    /// Handles a probe from `sender` during a confirmed conflict with another master of the same virtual MAC address.
-    ///
-    /// If both masters probed, their replies would move that address back and forth between two switch ports. The one
-    /// whose interface has the lower MAC address therefore stops, and the other's probes keep its conflict open.
+    /// Postpones this node's probes if `sender`, which probes too, has the higher MAC address.
     pub(super) fn leave_probing_to(&mut self, sender: MacAddr, now: Instant) {
         for entry in &mut self.entries {
-            if entry.is_confirmed
-                && matches!(entry.what, Conflict::Claimed(.., Claimant::VirtualRouter))
-                && let Some((next, probe)) = &mut entry.probe
+            if let Some((next, probe)) = &mut entry.probe
                 && probe.mac < sender
             {
                 *next = now + PROBE_INTERVAL + PROBE_DELAY;
-                entry.last = now;
             }
         }
     }

@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use vrrpd_model::units::{IfIndex, MacAddr};
 
 use crate::packet::Claim;
+use crate::packet::neighbour::ProbeMark;
 
 /// An ARP or neighbor discovery message about a VIP that a master holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,6 +27,8 @@ pub enum Evidence {
     VirtualMacMessage,
     /// A probe was answered with this node's virtual MAC address.
     VirtualMacReply,
+    /// Another master probes for a VIP that has the given virtual MAC address.
+    VirtualMacProbe(MacAddr),
     /// This node has received its own probe, so the link reflects frames and the reply will be this node's too.
     ReflectedProbe,
     /// Another host probes for the VIP, and may have it too.
@@ -43,6 +46,6 @@ pub struct AddressProbe {
     /// The interface's link-local address for IPv6, and 0.0.0.0 for IPv4.
     pub source: IpAddr,
     pub target: IpAddr,
-    /// Whether the probe also shows other vrrpd nodes that this one has removed the VIP.
-    pub is_release: bool,
+    /// What the probe shows other vrrpd nodes about this one.
+    pub mark: Option<ProbeMark>,
 }

@@ -8,6 +8,7 @@ use vrrpd_model::units::{AdvertInterval, Centiseconds, Family, IfIndex, MacAddr,
 
 use super::tests::{healthy, settings};
 use super::*;
+use crate::packet::neighbour::ProbeMark;
 use crate::packet::{Advert, Authentication, ChecksumForm, Claim};
 use crate::vrrp::{AddressProbe, Evidence};
 
@@ -40,7 +41,8 @@ fn node(priority: u8, now: Instant, base: VrrpInstance) -> Instance {
     instance
 }
 
-const VMAC: OwnKind = OwnKind::Vmac(MacAddr([0, 0, 0x5e, 0, 1, 51]));
+const VIRTUAL_MAC: MacAddr = MacAddr([0, 0, 0x5e, 0, 1, 51]);
+const VMAC: OwnKind = OwnKind::Vmac(VIRTUAL_MAC);
 
 fn own_interface(kind: OwnKind) -> Box<OwnInterface> {
     Box::new(OwnInterface {
@@ -111,13 +113,14 @@ impl Pair {
                         self.announcers.push(from);
                         queue.extend((0..repeat).map(|_| (to, self.arp(to, Evidence::Announcement))));
                     }
-                    Action::Probe(_) if self.nodes[to].as_ref().is_some_and(Instance::is_master) => {
-                        let mut reply = Evidence::Use;
-                        if self.has_vmac {
-                            reply = Evidence::VirtualMacReply;
-                            self.announcers.push(to);
-                        }
-                        queue.push_back((from, self.arp(from, reply)));
+                    Action::Probe(_) if !self.nodes[to].as_ref().is_some_and(Instance::is_master) => {}
+                    Action::Probe(AddressProbe { mark: Some(ProbeMark::Held), .. }) => {
+                        self.announcers.push(to);
+                        queue.push_back((from, self.arp(from, Evidence::VirtualMacReply)));
+                        queue.push_back((to, self.arp(to, Evidence::VirtualMacProbe(VIRTUAL_MAC))));
+                    }
+                    Action::Probe(_) => {
+                        queue.push_back((from, self.arp(from, Evidence::Use)));
                         queue.push_back((to, self.arp(to, Evidence::Probe)));
                     }
                     _ => {}
@@ -145,7 +148,7 @@ impl Pair {
         let address = IpAddr::from([10, 0, 0, 100]);
         let [mac, senders_mac] = [to, 1 - to].map(|number| MacAddr([2, 0, 0, 0, 0, number as u8]));
         let (interface, source) = (IfIndex::new(2).unwrap(), IpAddr::from([0, 0, 0, 0]));
-        let probe = Some(AddressProbe { interface, mac, source, target: address, is_release: false });
+        let probe = Some(AddressProbe { interface, mac, source, target: address, mark: None });
         let seen = Sighting { claim: Claim { address, mac: senders_mac }, evidence, probe };
         let mut out = Vec::new();
         if let Some(node) = &mut self.nodes[to] {
@@ -268,7 +271,7 @@ fn the_virtual_mac_address_settles_on_one_master_when_adverts_are_lost() {
     for survivor in [0, 1] {
         let mut pair = Pair::settled_with_vmac();
         pair.run(5, [Lost; 2]);
-        // The kernel of the first master replies to the gratuitous ARP of the second.
+        // Both masters probe once each has received gratuitous ARP from the other.
         pair.arp(1, Evidence::VirtualMacMessage);
         pair.run(5, [Lost; 2]);
         assert_eq!(pair.run(60, [Lost; 2]).len(), 1);

@@ -155,7 +155,7 @@ fn probes(plan: &Plan, interfaces: &Interfaces, skips: &mut Skips) -> Vec<Addres
         if source.is_none() {
             skips.add(Check::AddressProbe, Some(interface), "the interface has no IPv6 link-local address");
         }
-        Some(AddressProbe { interface, mac, source: source?, target, is_release: false })
+        Some(AddressProbe { interface, mac, source: source?, target, mark: None })
     };
     plan.vips.iter().filter_map(probe).collect()
 }

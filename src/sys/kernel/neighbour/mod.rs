@@ -14,7 +14,7 @@ use socket2::{Domain, Socket, Type};
 use tracing::debug;
 use vrrpd_model::units::{IfIndex, Instant, MacAddr};
 use vrrpd_proto::packet::neighbour::{
-    arp_probe, gratuitous_arp, readiness_arp, readiness_na, release_arp_probe, release_solicitation,
+    arp_probe, gratuitous_arp, marked_arp_probe, marked_solicitation, readiness_arp, readiness_na,
     solicitation, unsolicited_na,
 };
 use vrrpd_proto::vrrp::{AddressProbe, Announcement};
@@ -77,17 +77,21 @@ impl Announcer {
 
     /// Sends a duplicate address probe, and returns the kernel's error.
     pub(crate) fn try_probe(&self, probe: &AddressProbe) -> io::Result<()> {
-        let AddressProbe { interface, mac, source, target, is_release } = *probe;
+        let AddressProbe { interface, mac, source, target, mark } = *probe;
         match (source, target) {
-            (_, IpAddr::V4(target)) if is_release => {
-                self.send(&release_arp_probe(mac, target), interface, libc::ETH_P_ARP)
+            (_, IpAddr::V4(target)) => {
+                let frame = match mark {
+                    Some(mark) => marked_arp_probe(mac, target, mark),
+                    None => arp_probe(mac, target),
+                };
+                self.send(&frame, interface, libc::ETH_P_ARP)
             }
-            (IpAddr::V6(source), IpAddr::V6(target)) if is_release => {
-                self.send(&release_solicitation(mac, source, target), interface, libc::ETH_P_IPV6)
-            }
-            (_, IpAddr::V4(target)) => self.send(&arp_probe(mac, target), interface, libc::ETH_P_ARP),
             (IpAddr::V6(source), IpAddr::V6(target)) => {
-                self.send(&solicitation(mac, source, target), interface, libc::ETH_P_IPV6)
+                let frame = match mark {
+                    Some(mark) => marked_solicitation(mac, source, target, mark),
+                    None => solicitation(mac, source, target).to_vec(),
+                };
+                self.send(&frame, interface, libc::ETH_P_IPV6)
             }
             (IpAddr::V4(_), IpAddr::V6(_)) => Err(io::ErrorKind::InvalidInput.into()),
         }

@@ -215,6 +215,31 @@ fn ipv6_adverts_lost_on_the_way_with_a_vmac() {
 }
 
 #[test]
+fn both_nodes_report_lost_adverts_while_the_virtual_mac_address_stays_on_one_port() {
+    for protocol in [Protocol::V3, Protocol::V3Ipv6] {
+        let lab = Lab::new(2);
+        drop_adverts(&lab, 1, Hook::Wire);
+        let lines = ["use_vmac", "vmac_xmit_base", "garp_master_delay 0"];
+        // Node 2 starts later, and therefore receives no gratuitous ARP from node 1.
+        let nodes = [(1, HIGH), (2, LOW)].map(|(number, priority)| {
+            let node =
+                lab.host(number).start(Program::Vrrpd, &protocol.configuration(number, priority, &lines));
+            wait_for_vip(&lab, &node, protocol);
+            node
+        });
+        for node in &nodes {
+            wait_for_problem(&lab, node, "split_brain");
+        }
+        // Router solicitations and MLD reports can also move an IPv6 VMAC.
+        if protocol == Protocol::V3 {
+            lab.assert_holds(Duration::from_secs(3), "the switch forwards to node 2", || {
+                lab.bridge.output("bridge fdb show br br0").contains("00:00:5e:00:01:33 dev port2")
+            });
+        }
+    }
+}
+
+#[test]
 fn unicast_adverts_without_an_interface_dropped_by_rp_filter() {
     if Program::is_keepalived_under_test() {
         return;
