@@ -295,7 +295,9 @@ impl Record {
         let only_runs = !step.actions.is_empty() && actions.is_empty();
         // A postponed answer may only add its announcements to the queue of `garp_interval`.
         let only_queues = !step.conf.gap.is_zero() && step.now < self.answered + ANNOUNCE_BACKOFF;
-        rule(only_runs || only_queues || !actions.is_empty(), "woke for nothing")?;
+        // A probe that was due during a pause is dropped if its reason has expired.
+        let drops_probe = self.woke && self.deadline.is_some_and(|at| at < self.may_probe_until);
+        rule(only_runs || only_queues || drops_probe || !actions.is_empty(), "woke for nothing")?;
         let expected = |action: &ActionKind| {
             *action == ActionKind::Send(step.priority) || matches!(action, ActionKind::Announce(_))
         };
