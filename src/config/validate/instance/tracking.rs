@@ -40,7 +40,9 @@ pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, conte
     for tracked in &mut tracks.files {
         if tracked.value.weight.get() == DEFAULT_FILE_WEIGHT {
             tracked.value.weight = Weight::FAULT;
-            let what = format!("{why}; weight 0 is used, so the file can cause FAULT");
+            let what = format!(
+                "{why}; weight 0 is used instead of the default of 1, so the file can cause FAULT; add `weight 0`"
+            );
             context.adjusted(tracked.position, "track_file", what);
         }
     }
