@@ -210,6 +210,8 @@ test_rpm() {
     local unit=/usr/lib/systemd/system/keepalived.service
     check "the unit for RPM is installed" cmp packaging/rpm/keepalived.service "$work/root$unit"
     check "systemd has no complaint about it" is "$(inside systemd-analyze verify --man=no $unit 2>&1)" ""
+    # systemd-analyze creates this directory, which must not count as a leftover of the packages.
+    rm -r "$work/root/run/systemd"
     check "the whole manual is installed" has_whole_manual
     check "the binary is stripped and has separate symbols" has_separate_symbols
     check "an upgrade of vrrpd alone starts keepalived.service again" \
