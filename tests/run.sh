@@ -138,7 +138,7 @@ ci_includes_default_tier() {
 demonstration() { cargo run "${options[@]}" --profile test --example failover; }
 
 # Seed 12 has a virtual server with NAT, 9 has unicast and a partition, and 134 has slow notify scripts.
-# Later events reach known differences: a stalled master, and a recreated interface under keepalived 2.2.7.
+# Event 8 of seed 12 recreates an interface, where keepalived 2.2.7 differs from 2.4.3 and vrrpd.
 random_differential() {
     cargo run "${options[@]}" --profile test --example random-differential -- \
         --vrrpd "$target/debug/vrrpd" --seeds 12,134,9 --events 1-7 --jobs 2 --keep "$target/random-differential"
