@@ -75,8 +75,8 @@ impl Bench {
         self.send(release);
 
         let holds_vip = || node.has_address(self.protocol.vip());
-        // keepalived can miss an advert that directly follows its log line.
-        if Program::is_keepalived_under_test() && self.lab.notifier.wait(START, holds_vip).is_none() {
+        // On a busy machine, an advert that directly follows the creation of the VMAC interface can be lost.
+        if self.lab.notifier.wait(START, holds_vip).is_none() {
             self.send(release);
         }
         self.lab.wait(START, "the node holds the VIP", holds_vip);
