@@ -151,9 +151,9 @@ impl Search<'_> {
             ("global_defs", keyword) if keyword.starts_with("enable_snmp_") => {
                 (Difference::SnmpReadOnly, "gives read-only SNMP access")
             }
-            ("vrrp_script", "init_fail") => (
+            ("vrrp_script", "init_fail") if self.has_weight(block.argument()) => (
                 Difference::InitFail,
-                "makes a check with a weight count as failed until it succeeds; keepalived ignores it",
+                "makes the check count as failed until it succeeds; keepalived ignores it",
             ),
             ("PING_CHECK", "bindto" | "bind_if" | "fwmark") => {
                 (Difference::StricterServerCheck, "applies to the PING_CHECK; keepalived ignores it")
@@ -174,6 +174,12 @@ impl Search<'_> {
             ),
             _ => return None,
         })
+    }
+
+    /// Whether any instance tracks the `vrrp_script` with a weight.
+    fn has_weight(&self, name: &str) -> bool {
+        let mut tracked = self.model.instances.iter().flat_map(|instance| &instance.track_scripts);
+        tracked.any(|script| script.name == name && !script.weight.is_fault())
     }
 
     fn may_lack_address(&self, text: &str) -> bool {

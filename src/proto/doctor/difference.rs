@@ -159,7 +159,7 @@ impl Difference {
                 name: "init-fail",
                 title: "init_fail takes effect",
                 explanation: "keepalived ignores `init_fail`. In vrrpd, a check with a weight counts as failed until it \
-                              first succeeds, so `notify_fault` can run at every start.",
+                              first succeeds, so another node can become MASTER meanwhile.",
                 remedy: "Remove `init_fail` if you do not want that.",
             },
             Self::SnmpReadOnly => Definition {

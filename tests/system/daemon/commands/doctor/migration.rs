@@ -36,10 +36,12 @@ vrrp_script stops {
     script "DIR/check >/dev/null"
     interval 5s => configuration-error
     init_fail => init-fail
+    weight -10
 }
 vrrp_script bare {
     script "test Tr0ub4dor" => script-starts-to-run
     user daemon
+    init_fail
 }
 vrrp_script crlf {
     script DIR/crlf => script-cannot-run
@@ -205,7 +207,7 @@ fn each_difference_is_reported_at_its_line_and_no_script_runs() {
 fn without_keepalived_a_difference_is_only_a_note() {
     let mut site = Site::new();
     site.write("check", "#!/bin/sh");
-    site.write_tracking("init_fail");
+    site.write_tracking("init_fail\nweight -10");
     assert_eq!(site.assert_findings(site.directory.path())["migration_notes"][0]["code"], "init-fail");
 }
 
@@ -260,7 +262,7 @@ fn a_script_that_stops_keepalived_is_reported_unless_the_daemon_has_that_name() 
     let mut site = Site::new();
     site.write("check", "#!/bin/sh\ntrue Tr0ub4dor || killall keepalived => script-names-keepalived");
     // `init_fail` is no longer reported once the node runs vrrpd.
-    let text = site.write_tracking("init_fail");
+    let text = site.write_tracking("init_fail\nweight -10");
     let (path, warning) = (|name| site.directory.path().join(name), "/check:2 stops or queries `keepalived`");
     let node = site.lab.host(1).start(Program::Vrrpd, &text);
     site.lab.wait(LIMIT, "vrrpd is MASTER", || node.has_address(Protocol::V3.vip()));
