@@ -38,6 +38,7 @@ mod vrrp_service;
 pub(super) use self::root::{apply, block_of_keyword, shapes};
 pub(super) use self::script::command;
 pub use self::table::{Listed, Status};
+pub(super) use self::track_file::DEFAULT_FILE_WEIGHT;
 
 /// Lists all keywords of all blocks, for documentation and tests.
 pub fn keywords() -> Vec<Listed> {

@@ -23,13 +23,13 @@ pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
     "track_file",
     &[
         Row::unique("file", "<path>", file),
-        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_WEIGHT, l))
+        Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_FILE_WEIGHT, l))
             .bare_is_error(),
         Row::words("init_file", "[<number>] [overwrite]", init_file).bare_is_allowed(),
     ],
 );
 
-const DEFAULT_WEIGHT: i16 = 1;
+pub(crate) const DEFAULT_FILE_WEIGHT: i16 = 1;
 
 /// A `track_file` block that is being parsed.
 #[derive(Debug, Default)]
@@ -81,7 +81,7 @@ impl FileDraft {
         let whole = std::path::absolute(path_of(&path)).ok().filter(|_| context.host.is_real());
         let whole = whole.map(|path| text_of(path.into_os_string().into_vec()));
         let path = whole.unwrap_or_else(|| path.clone());
-        let known = weight.finish(DEFAULT_WEIGHT);
+        let known = weight.finish(DEFAULT_FILE_WEIGHT);
         let TrackDefaults { weight, reverse } = known;
         let file = TrackFile { name: name.to_owned(), weight, reverse, path, initial };
         Ok((file, known))

@@ -4,6 +4,7 @@ use vrrpd_model::units::{Priority, Weight};
 
 use crate::context::Context;
 use crate::draft::InstanceDraft;
+use crate::keyword::DEFAULT_FILE_WEIGHT;
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
 use crate::text::Position;
@@ -11,8 +12,6 @@ use crate::text::Position;
 /// The reasons why a weight is not allowed.
 const OWNER: &str = "cannot have a weight at priority 255";
 const MEMBER: &str = "cannot have a weight in a sync group without `sync_group_tracking_weight`";
-
-const DEFAULT_FILE_WEIGHT: i16 = 1;
 
 /// Reports and removes tracking entries whose weights are not allowed.
 pub(super) fn check_weights(draft: &mut InstanceDraft, priority: Priority, context: &mut Context<'_>) {
