@@ -308,8 +308,7 @@ impl RoutingTables {
     fn is_selected_or_replaced(&mut self, routing: &Routing) -> bool {
         let Routing::Route(placed) = routing else { return false };
         let Ok(table) = self.table(placed) else { return false };
-        lookup::is_selected(&mut self.requests, placed, table)
-            || lookup::is_replaced(&mut self.requests, placed, table)
+        lookup::is_selected_or_replaced(&mut self.requests, placed, table)
     }
 
     fn addition(&mut self, routing: &Routing) -> Result<Request, RoutingError> {
