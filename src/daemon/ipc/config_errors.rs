@@ -32,16 +32,21 @@ pub(crate) struct ErrorBaseline {
 }
 
 impl ErrorBaseline {
-    /// Keeps the errors that the running configuration has too, such as a missing last brace, from preventing a reload.
-    /// Unlike new ones, they are no sign of a partly written file.
+    /// Keeps the errors that the running configuration has too, such as a missing last brace, from preventing a
+    /// reload. Unlike new ones, they are no sign of a partly written file.
     pub(crate) fn allow_reload<M>(&self, reading: &mut Reading<M>) {
+        let known = self.digests();
         for problem in &mut reading.problems {
             if let Consequence::EndsReload(class) = problem.consequence
-                && self.errors.contains(&Entry::of(problem, Instant::ZERO).message_digest())
+                && Entry::of(problem, Instant::ZERO).is_among(&known)
             {
                 problem.consequence = Consequence::Reported(class);
             }
         }
+    }
+
+    fn digests(&self) -> HashSet<u64> {
+        self.errors.iter().copied().collect()
     }
 }
 
@@ -85,6 +90,10 @@ impl Entry {
         digest([of_block.unwrap_or(&self.text)])
     }
 
+    fn is_among(&self, digests: &HashSet<u64>) -> bool {
+        digests.contains(&self.source_digest) || digests.contains(&self.message_digest())
+    }
+
     /// Describes the error without any secret.
     fn describe(&self) -> String {
         let Self { file, line, public_text, .. } = self;
@@ -120,7 +129,7 @@ impl ConfigErrors {
     /// Like [`Self::added_to`], for a running configuration that another version has read. Unchanged text has no new
     /// errors, whatever this version finds in it.
     pub(crate) fn added_by_edit(&self, running: &ErrorBaseline) -> Option<String> {
-        self.unknown_to(&running.errors.iter().copied().collect()).filter(|_| self.is_edited_since(running))
+        self.unknown_to(&running.digests()).filter(|_| self.is_edited_since(running))
     }
 
     /// Whether the configuration's text differs from that which another version has read.
@@ -129,10 +138,7 @@ impl ConfigErrors {
     }
 
     fn unknown_to(&self, known: &HashSet<u64>) -> Option<String> {
-        let is_new = |entry: &&Entry| {
-            !known.contains(&entry.source_digest) && !known.contains(&entry.message_digest())
-        };
-        summarize(&self.entries.iter().filter(is_new).collect::<Vec<_>>())
+        summarize(&self.entries.iter().filter(|entry| !entry.is_among(known)).collect::<Vec<_>>())
     }
 
     /// Dates the errors that `running` has too back to their first occurrence.
