@@ -134,15 +134,9 @@ impl Bursts {
     }
 
     /// Announces the VIPs because another master has released them.
-    ///
-    /// A burst that accompanied the advert to which that master has yielded suffices. An earlier one may have been lost
-    /// in a partition.
     pub(super) fn answer_release(&mut self, cx: &mut Context<'_>) {
         let was_claimed = self.claimed_until.take().is_some();
-        let half_interval = cx.settings().advert_interval.duration() / 2;
-        let last_burst = self.first.max(self.last_lower_advert);
-        let has_just_announced = last_burst.is_some_and(|at| cx.now.since(at) < half_interval);
-        if was_claimed || !has_just_announced || !self.is_burst_pending() {
+        if was_claimed || !self.covers_release(cx) {
             let rounds = self.releases.request(cx.now, 1);
             self.announce_unless_claimed(rounds, cx);
         }
@@ -151,7 +145,7 @@ impl Bursts {
     /// Announces the VIPs after an ordinary probe, which vrrpd 0.9.0 sends when it has released them. A second master
     /// probes too, so during a conflict the announcement waits for its end.
     pub(super) fn answer_probe(&mut self, conflicts: &Conflicts, cx: &mut Context<'_>) {
-        if self.is_burst_pending() || self.claimed_until.is_some() {
+        if self.covers_release(cx) || self.claimed_until.is_some() {
             return;
         }
         self.claimed_until = conflicts.other_holder_expected_by().filter(|at| cx.now < *at);
@@ -159,8 +153,13 @@ impl Bursts {
         self.announce_unless_claimed(rounds, cx);
     }
 
-    fn is_burst_pending(&self) -> bool {
-        self.second.is_some() || self.after_lower.is_some()
+    /// Whether a burst has accompanied the advert to which another master has just yielded, and will be repeated. An
+    /// earlier burst may have been lost in a partition.
+    fn covers_release(&self, cx: &Context<'_>) -> bool {
+        let half_interval = cx.settings().advert_interval.duration() / 2;
+        let last_burst = self.first.max(self.last_lower_advert);
+        let is_repeated = self.second.is_some() || self.after_lower.is_some();
+        is_repeated && last_burst.is_some_and(|at| cx.now.since(at) < half_interval)
     }
 
     /// Whether the VIPs were added less than `garp_master_delay` ago.

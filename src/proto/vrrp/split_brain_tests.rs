@@ -235,13 +235,16 @@ fn in_a_split_brain_a_release_is_answered_at_once_and_a_probe_is_not() {
 
 #[test]
 fn a_new_master_answers_a_release_unless_it_has_just_announced() {
-    let mut pair = Pair::settled();
-    // The master down interval is 3.2 s.
-    pair.nodes = [Some(node(200, pair.now - Duration::from_millis(500), settings())), None];
-    assert_eq!(pair.run(3, [Lost; 2]), [0]);
-    assert!(!announces(&pair.arp(0, Evidence::Release)));
-    pair.run(1, [Lost; 2]);
-    assert!(announces(&pair.arp(0, Evidence::Release)));
+    // vrrpd 0.9.0 sends an ordinary probe when it has released the VIPs.
+    for evidence in [Evidence::Release, Evidence::Probe] {
+        let mut pair = Pair::settled();
+        // The master down interval is 3.2 s.
+        pair.nodes = [Some(node(200, pair.now - Duration::from_millis(500), settings())), None];
+        assert_eq!(pair.run(3, [Lost; 2]), [0]);
+        assert!(!announces(&pair.arp(0, evidence)));
+        pair.run(1, [Lost; 2]);
+        assert!(announces(&pair.arp(0, evidence)));
+    }
 }
 
 #[test]
