@@ -13,7 +13,7 @@ use crate::cli::{Outcome, duration};
 pub(in crate::cli) enum CommandArgs {
     /// Move the VIPs to another node, or back to this one
     ///
-    /// With preemption and no services, the VIPs move without interruption. They stay on the other node until it stops
+    /// With preemption or fast_handover, and no services, the VIPs move without interruption. They stay on the other node until it stops
     /// advertising, resigns or lowers its priority, the time given with --for has passed, or this host reboots.
     ///
     /// The switchover is undone and the exit status is 1 if no node takes over, if the new master's priority indicates failing
@@ -27,7 +27,8 @@ pub(in crate::cli) enum CommandArgs {
         /// Undo a switchover that was made on this node. With nopreempt, run switchover on the other node instead
         #[arg(long, conflicts_with_all = ["release", "force", "lasts"])]
         back: bool,
-        /// Release the VIPs immediately, which is faster but leaves a gap. Implied with nopreempt and for the address owner
+        /// Release the VIPs immediately, which is faster but leaves a gap. Without fast_handover, this is implied
+        /// with nopreempt and for the address owner
         #[arg(long)]
         release: bool,
         /// Continue even if the other node's health checks seem to be failing, or a service fails to stop

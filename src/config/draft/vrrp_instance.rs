@@ -101,6 +101,7 @@ pub(crate) struct InstanceDraft {
     pub(crate) hmac: Option<HmacDraft>,
     pub(crate) promote_secondaries: Option<Position>,
     pub(crate) reset_connections: bool,
+    pub(crate) fast_handover: Option<bool>,
     pub(crate) vmac_xmit_base: Option<Position>,
     /// `timer_expired_backup`: the highest priority among the other routers.
     pub(crate) timer_expired_backup: Option<Located<Priority>>,

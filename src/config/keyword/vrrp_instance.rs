@@ -123,8 +123,9 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         Row::entries("virtual_ipaddress_excluded", "{ <address>[/<prefix>] ... }", address::excluded),
         Row::flag_at("no_virtual_ipaddress", |d, at| d.no_virtual_ipaddress = Some(at)),
         Row::flag_at("promote_secondaries", |d, at| d.promote_secondaries = Some(at)),
-        // A vrrpd extension.
+        // vrrpd extensions.
         Row::boolean("reset_connections", |d, yes| d.reset_connections = yes),
+        Row::boolean("fast_handover", |d, yes| d.fast_handover = Some(yes)),
         Row::entries(
             "virtual_routes",
             "{ <prefix> [via <address>] [dev <interface>] ... }",

@@ -3,6 +3,7 @@
 
 mod conflict;
 mod etcd_access;
+mod fast_handover;
 mod fence;
 mod fifos;
 mod global_scripts;

@@ -8,8 +8,8 @@ use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance
 use super::global_scripts::ConfiguredBlocks;
 use super::shrinking_drain::ShrinkingDrain;
 use super::{
-    conflict, fifos, global_scripts, instance, links, scripts, statics, sync_daemon, sync_group, takeover,
-    tls_client, virtual_server,
+    conflict, fast_handover, fifos, global_scripts, instance, links, scripts, statics, sync_daemon,
+    sync_group, takeover, tls_client, virtual_server,
 };
 use crate::context::Context;
 use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft, values};
@@ -82,6 +82,8 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
     let statics = statics::complete(statics, &track_groups, &mut done);
     let sync_groups = sync_group::complete(sync_groups, &mut done, &names, &global, context);
     let takeovers = takeover::complete(services, takeovers, &done, &sync_groups, context);
+    fast_handover::resolve(&mut done, &sync_groups, &takeovers);
+    global.model.has_fast_handover = done.iter().any(|instance| instance.fast_handover);
     let link_delays = links::delays(link_delays, &done, context);
     let linkbeats = links::linkbeats(linkbeats, polled.into_iter());
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
@@ -97,6 +99,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         garp: _,
         lower_prio_no_advert: _,
         higher_prio_send_advert: _,
+        fast_handover: _,
         owner_ignore_adverts: _,
         check_unicast_src: _,
         skip_check_adv_addr: _,

@@ -250,7 +250,7 @@ impl<'a> Succession<'a> {
         if all_obstacles.is_some() && have_stopped && !self.release && self.must_release(routers) {
             return Forecast::Refused {
                 reason: format!(
-                    "{} no longer answers, and this node would have to release the VIP to see whether it takes over",
+                    "{} no longer answers, and this node would have to resign to see whether it takes over",
                     self.cluster.label(unknown)
                 ),
                 remedy: "Start vrrpd on that node, or add --release to try anyway",
@@ -316,7 +316,7 @@ impl<'a> Succession<'a> {
         highest
     }
 
-    /// Whether this node gives up the VIPs before a peer has taken over, even without `--release`.
+    /// Whether this node sends priority 0 before a peer has taken over, even without `--release`.
     fn must_release(&self, routers: &Routers<'_>) -> bool {
         let mut own = routers.iter().filter_map(|router| router.instances[self.local]);
         !self.preempts(routers, self.local)

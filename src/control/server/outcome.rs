@@ -133,6 +133,7 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::Cancelled
         | TargetOutcome::NotMaster(..)
         | TargetOutcome::NoPeerTookOver(..)
+        | TargetOutcome::NoSuccessor(_)
         | TargetOutcome::EtcdUnreachable
         | TargetOutcome::LeaseUnavailable(_)
         | TargetOutcome::Unmanaged(_)
@@ -269,6 +270,10 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         ),
         TargetOutcome::NoPeerTookOver(time, true) => format!(
             "{name}: no node took over, so this node took the VIP back after an interruption of {:.1} s. {CHECK_PEER}",
+            time.as_secs_f64()
+        ),
+        TargetOutcome::NoSuccessor(time) => format!(
+            "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}",
             time.as_secs_f64()
         ),
         TargetOutcome::SplitBrain(conflict) => {

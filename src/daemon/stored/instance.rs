@@ -56,6 +56,8 @@ struct Fields {
     promote_secondaries: bool,
     #[serde(default)]
     reset_connections: bool,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    fast_handover: bool,
     routes: Vec<Route>,
     rules: Vec<Rule>,
     dont_track_primary: bool,

@@ -844,8 +844,8 @@ impl<'a> Supervisor<'a> {
         self.previews.interrupt();
         self.fifos.stop();
         let has_takeovers = self.has_takeovers();
-        // Services can take minutes to stop, and routers must keep forwarding to the VIPs meanwhile.
-        if !has_takeovers {
+        // Routers must keep forwarding to the VIPs while services stop, or until a successor has the VIPs.
+        if !has_takeovers && !self.config.global.has_fast_handover {
             self.children.stop_bfd_first().await;
         }
         let is_clean =
@@ -909,8 +909,9 @@ impl<'a> Supervisor<'a> {
 
     /// Asks the VRRP process to stop, and returns whether it stopped cleanly. Without services it has a fixed timeout.
     async fn stop_vrrp(&mut self, has_services: bool) -> bool {
-        let scripts = NotifyRunner::longest_stop(self.config.global.child_wait_time);
-        if has_services && let Some(status) = self.stop_unless_hung(scripts + self.config.longest_stop).await
+        let global = &self.config.global;
+        let expected = global.longest_handover_at_stop() + NotifyRunner::longest_stop(global.child_wait_time);
+        if has_services && let Some(status) = self.stop_unless_hung(expected + self.config.longest_stop).await
         {
             return self.children.vrrp().check_exit(status);
         }
@@ -921,7 +922,7 @@ impl<'a> Supervisor<'a> {
             vrrp.kill(on_message).await;
             false
         } else {
-            vrrp.stop(scripts, on_message).await
+            vrrp.stop(expected, on_message).await
         }
     }
 

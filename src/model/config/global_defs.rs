@@ -79,6 +79,8 @@ pub struct GlobalDefs {
     /// `notify_wait`: how long a notify script of an instance or sync group may wait for earlier ones. Zero also
     /// disables the repetition of scripts. The default is 1 s.
     pub notify_wait: Duration,
+    /// Whether any instance has `fast_handover`, for the processes that do not decode the instances.
+    pub has_fast_handover: bool,
     /// `warn_on_notify_failure`: a failed notify script is a health problem. On by default.
     pub warn_on_notify_failure: bool,
     /// `seccomp`: restrict the system calls of the processes that parse network input. On by default.
@@ -110,6 +112,13 @@ impl GlobalDefs {
     pub const NOTIFY_WAIT: Duration = Duration::from_secs(1);
     /// Limit on the addresses in `nodes`.
     pub const MAX_NODES: usize = 16;
+    /// Limit on the time by which `fast_handover` delays a shutdown.
+    pub const MAX_HANDOVER_AT_STOP: Duration = Duration::from_secs(2);
+
+    /// Returns for how long a shutdown may keep the VIPs while it waits for successors.
+    pub fn longest_handover_at_stop(&self) -> Duration {
+        if self.has_fast_handover { Self::MAX_HANDOVER_AT_STOP } else { Duration::ZERO }
+    }
 
     /// Whether the process that serves status requests must run permanently, because D-Bus or SNMP is enabled
     /// and their clients expect unsolicited events, or because it polls the other nodes.
@@ -145,6 +154,7 @@ impl Default for GlobalDefs {
             control_group: None,
             publish_script_output: false,
             notify_wait: Self::NOTIFY_WAIT,
+            has_fast_handover: false,
             warn_on_notify_failure: true,
             seccomp: true,
             metrics: Metrics::default(),

@@ -68,6 +68,10 @@ pub struct VrrpInstance {
     /// `reset_connections`: reset the TCP connections on a VIP before it is removed.
     #[serde(default)]
     pub reset_connections: bool,
+    /// `fast_handover`: a master keeps its VIPs until the successor has them, and calls an election when its priority
+    /// falls. It is the same for all members of a sync group, and off with a `vrrp_takeover`.
+    #[serde(default)]
+    pub fast_handover: bool,
     /// `virtual_routes`, in file order. They are added after the VIPs.
     pub routes: Vec<Route>,
     /// `virtual_rules`, in file order. They are added after the routes.
@@ -145,6 +149,7 @@ impl VrrpInstance {
             excluded: Vec::new(),
             promote_secondaries: false,
             reset_connections: false,
+            fast_handover: false,
             routes: Vec::new(),
             rules: Vec::new(),
             dont_track_primary: false,

@@ -82,7 +82,7 @@ impl<'a> Assessor<'a> {
             return self.index.is_balanced(&self.model.instances[slot]);
         };
         let balanced = |slot: usize| self.index.balanced_vips(&self.model.instances[slot]);
-        let mut group = std::iter::once(slot).chain(self.groups.siblings(slot)).flat_map(balanced);
+        let mut group = self.groups.unit(slot).into_iter().flat_map(balanced);
         balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
     }
 

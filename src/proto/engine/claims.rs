@@ -45,14 +45,13 @@ pub(super) fn watched(
 /// would run `notify_master_rx_lower_pri` at every preemption.
 pub(super) fn probes_after_yielding(
     instance: &Instance,
+    mark: ProbeMark,
     interfaces: &Interfaces,
     index: &Index,
 ) -> impl Iterator<Item = AddressProbe> {
     let mut probed = HashSet::new();
     let vips = instance.vips().announceable().iter().filter(move |vip| probed.insert(vip.interface));
-    vips.filter_map(|vip| {
-        Some(AddressProbe { mark: Some(ProbeMark::Released), ..probe(vip, interfaces, index)? })
-    })
+    vips.filter_map(move |vip| Some(AddressProbe { mark: Some(mark), ..probe(vip, interfaces, index)? }))
 }
 
 fn evidence(
@@ -73,6 +72,7 @@ fn evidence(
         ClaimKind::Probe if is_on_parent => None,
         ClaimKind::Probe => match mark {
             Some(ProbeMark::Released) => Some(Evidence::Release),
+            Some(ProbeMark::HandedOver) => Some(Evidence::Handover),
             Some(ProbeMark::Held) if parent.is_some() => Some(Evidence::VirtualMacProbe(vip.mac)),
             Some(ProbeMark::Held) | None => Some(Evidence::Probe),
         },

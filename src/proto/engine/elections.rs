@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 use std::fmt::Display;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tracing::info;
 use vrrpd_model::config::{Model, VrrpInstance};
@@ -26,12 +27,13 @@ use super::problems::Impairments;
 use super::reload::ReloadStep;
 use super::taps;
 use super::tracking::Tracking;
+use crate::packet::neighbour::ProbeMark;
 use crate::packet::vrrp::{stated_interval, vrid};
 use crate::packet::{Datagram, NeighborMessage};
 use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
-    self, Conflict, Effects, Election, Instance, InstanceConditions, InstanceId, InterfaceAddress,
+    self, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId, InterfaceAddress,
     NoticeKind, ResumeState, State, StepDown, SwitchoverRole,
 };
 
@@ -115,6 +117,7 @@ impl Elections {
         let id = self.instances.id(slot);
         let instance = &mut self.instances[slot];
         let before = (instance.state(), instance.election().reported_state());
+        let was_handing_over = instance.election().is_handing_over();
         act(instance, &mut self.instance_actions);
         let after = (instance.state(), instance.election().reported_state());
         self.is_timer_only &= self.instance_actions.is_empty() && after == before;
@@ -125,11 +128,16 @@ impl Elections {
                 cx.operator.admin_mut().end_hold(id);
             }
             // After a priority 0 advert, there is no other master yet.
-            if (before.1, after.0) == (State::Master, State::Backup)
-                && !self.instance_actions.iter().any(is_release)
-            {
-                let probes =
-                    claims::probes_after_yielding(&self.instances[slot], cx.host.interfaces(), cx.index);
+            let has_yielded = (before.1, after.0) == (State::Master, State::Backup)
+                && !self.instance_actions.iter().any(is_release);
+            if has_yielded || was_handing_over {
+                let mark = if was_handing_over { ProbeMark::HandedOver } else { ProbeMark::Released };
+                let probes = claims::probes_after_yielding(
+                    &self.instances[slot],
+                    mark,
+                    cx.host.interfaces(),
+                    cx.index,
+                );
                 self.instance_actions.extend(probes.map(vrrp::Action::Probe));
             }
             self.instances[slot]
@@ -212,6 +220,7 @@ impl Elections {
     ) {
         let now = cx.now;
         let was_master = self.instances[slot].is_master();
+        let was_overlapping = self.is_overlapping(slot);
         let first = cx.out.len();
         self.run_instance(slot, cx, act);
         if !self.groups.is_member(slot) {
@@ -227,6 +236,10 @@ impl Elections {
                 }
             }
             self.notify_group(slot, cx.out);
+        } else if !was_overlapping && self.is_overlapping(slot) {
+            for sibling in self.groups.siblings(slot) {
+                self.run_election(sibling, cx, |election, now, _| election.join_overlap(now));
+            }
         } else if cx.out[first..].iter().any(is_lower_priority_notice) {
             for sibling in self.groups.siblings(slot) {
                 self.run_instance(sibling, cx, |instance, out| {
@@ -261,6 +274,9 @@ impl Elections {
         if election.is_due_to_claim(now) && !election.waits_for_lease() {
             self.handle_master_down(slot, cx);
         }
+        if self.instances[slot].election_mut().take_due_call(now) {
+            self.call_election(slot, cx);
+        }
         // A master that finds that it was stalled may step down, and its group with it.
         self.run_member(slot, StepDown::Silent, cx, |instance, out| instance.due(now, out));
     }
@@ -288,7 +304,7 @@ impl Elections {
         if self.pacing.deadline().is_some_and(|at| at <= now) {
             let instance = |id| self.instances.ids().zip(self.instances.iter()).find(|(own, _)| *own == id);
             let may_announce =
-                |id| instance(id).is_some_and(|(_, instance)| !instance.election().is_stalled(now));
+                |id| instance(id).is_some_and(|(_, instance)| !instance.election().is_silent(now));
             self.pacing.due(now, may_announce, out);
         }
     }
@@ -383,6 +399,7 @@ impl Elections {
             });
         if let Some((slot, seen)) = found {
             self.run_instance(slot, cx, |instance, out| instance.handle_claim(now, &name, &seen, out));
+            self.drain_if_announced(slot, now);
         }
     }
 
@@ -458,6 +475,18 @@ impl Elections {
                 self.apply_conditions(sibling, self.assessor(cx).assess(sibling), cx);
             }
             self.notify_group(slot, cx.out);
+        }
+    }
+
+    /// Like [`Self::reassess`], after a tracked object may have changed. A reload calls no election, because it can
+    /// withhold a weight until the first result of a new check.
+    pub(super) fn reassess_tracked(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let before = self.instances[slot].election().priority();
+        self.reassess(slot, cx);
+        if self.instances[slot].election().priority() != before {
+            self.run_election(slot, cx, |election, now, out| {
+                election.handle_tracked_priority(now, before, out)
+            });
         }
     }
 
@@ -557,6 +586,11 @@ impl Elections {
                 self.apply_admin_states(&slots, cx);
             }
             CommandEffect::HandOver(slots) => self.run_together(&slots, cx, Election::hand_over),
+            CommandEffect::Offer(slots, deadline) => {
+                for slot in slots {
+                    self.run_election(slot, cx, |election, now, out| election.offer_vips(now, deadline, out));
+                }
+            }
             CommandEffect::SetSwitchoverRole(slot, switchover_role) => {
                 self.instances[slot].set_switchover_role(switchover_role);
                 self.review_hold(slot, cx);
@@ -596,6 +630,42 @@ impl Elections {
                 self.run_instance(slot, cx, |one, out| one.notify_alert(alert, is_over, out))
             }
         }
+    }
+}
+
+/// `fast_handover` for a whole sync group.
+impl Elections {
+    fn is_overlapping(&self, slot: usize) -> bool {
+        self.instances[slot].election().handover().is_some_and(Handover::is_overlapping)
+    }
+
+    /// Calls an election for every member, because a backup group takes over only when all its timers have expired.
+    fn call_election(&mut self, slot: usize, cx: &mut Environment<'_>) {
+        let members = self.groups.unit(slot);
+        if members.iter().all(|member| self.instances[*member].election().may_call_election(cx.now)) {
+            self.run_together(&members, cx, Election::call_election);
+        }
+    }
+
+    /// Shortens the overlap once the successor has announced the VIPs of every member. The first overlap that ends
+    /// releases the whole group.
+    fn drain_if_announced(&mut self, slot: usize, now: Instant) {
+        let is_announced =
+            |slot: &usize| self.instances[*slot].election().handover().is_some_and(Handover::is_announced);
+        if is_announced(&slot)
+            && self.groups.with_siblings(slot).iter().all(is_announced)
+            && let Some(handover) = self.instances[slot].election_mut().handover_mut()
+        {
+            handover.drain(now);
+            self.instances.reschedule(slot);
+        }
+    }
+
+    /// Returns how long a shutdown waits for the successor of an instance and its sync group.
+    fn wait_at_stop(&self, slot: usize) -> Duration {
+        let members = self.groups.unit(slot).into_iter();
+        let longest = members.map(|member| self.instances[member].election().time_to_successor()).max();
+        longest.unwrap_or_default().min(Handover::MAX_WAIT_AT_STOP)
     }
 }
 
@@ -725,15 +795,44 @@ impl Elections {
         }
     }
 
-    pub(super) fn stop(&mut self, cx: &mut Environment<'_>) {
-        let now = cx.now;
-
-        let first = cx.out.len();
+    /// Stops the instances, except for the masters with `fast_handover`. Those offer their VIPs, and
+    /// [`Self::continue_stop`] stops them.
+    pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
+        let mut stopping = Vec::new();
         for slot in 0..self.instances.len() {
-            self.run_instance(slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
+            self.instances.cancel_socket_retry(slot);
+            if cx.model.global.process.keep_at_stop || !self.instances[slot].election().can_offer_vips(cx.now)
+            {
+                stopping.push(slot);
+                continue;
+            }
+            // Unlike a switchover in progress, a shutdown accepts any successor.
+            self.instances[slot].set_switchover_role(SwitchoverRole::Idle);
+            let deadline = cx.now + self.wait_at_stop(slot);
+            self.run_election(slot, cx, |election, now, out| election.offer_vips(now, deadline, out));
+        }
+        self.stop_instances(&stopping, cx);
+    }
+
+    /// Stops the masters whose handover has ended, each with its sync group, and runs the remaining timers.
+    pub(super) fn continue_stop(&mut self, cx: &mut Environment<'_>) {
+        let has_ended = |slot: &usize| {
+            self.instances[*slot].election().handover().is_some_and(|handover| handover.deadline() <= cx.now)
+        };
+        let mut stopping = self.masters();
+        stopping.retain(|slot| has_ended(slot) || self.groups.with_siblings(*slot).iter().any(has_ended));
+        self.stop_instances(&stopping, cx);
+        self.run_timers(cx);
+    }
+
+    fn stop_instances(&mut self, slots: &[usize], cx: &mut Environment<'_>) {
+        let now = cx.now;
+        let first = cx.out.len();
+        for slot in slots {
+            self.run_instance(*slot, cx, |instance, out| instance.end(now, NoticeKind::Stopped, out));
         }
         cx.out[first..].sort_by_key(shutdown_order);
-        self.groups.notify_stop(cx.out);
+        self.groups.notify_stop(&self.instances, cx.out);
     }
 }
 

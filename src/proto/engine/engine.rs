@@ -107,8 +107,13 @@ impl Engine {
     /// Returns when to call [`Self::handle`] with [`Event::Due`]; `None` means never.
     #[inline]
     pub fn deadline(&self) -> Option<Instant> {
-        Instant::earliest(&[self.elections.instances().deadline(), self.other_deadline])
-            .filter(|_| self.is_running())
+        match self.stage {
+            Stage::Running => {
+                Instant::earliest(&[self.elections.instances().deadline(), self.other_deadline])
+            }
+            Stage::HandingOver => self.elections.instances().deadline(),
+            Stage::Gathering | Stage::Stopped => None,
+        }
     }
 
     /// Returns a time before the next takeover at which the process should wake up, only to report a delay as
@@ -120,6 +125,12 @@ impl Engine {
     /// Whether the shutdown that [`Event::Stop`] began is complete.
     pub fn is_finished(&self) -> bool {
         self.stage == Stage::Stopped
+    }
+
+    /// Whether the shutdown has reached the instances. Reloads, commands and changes of the host are then ignored.
+    #[inline]
+    pub fn is_stopping(&self) -> bool {
+        matches!(self.stage, Stage::HandingOver | Stage::Stopped)
     }
 
     /// Whether a reload has steps left. They run on the following [`Event::Due`]s.
@@ -209,8 +220,8 @@ impl Engine {
     /// Handles one event that happened at `now`, and appends the resulting actions to `out`. Never blocks or fails.
     #[inline]
     pub fn handle(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
-        if self.stage == Stage::Stopped {
-            return;
+        if self.is_stopping() {
+            return self.continue_stop(now, event, out);
         }
         match &event {
             Event::Due if self.advertise_fast(now, out) => {}
@@ -400,7 +411,7 @@ impl Engine {
     fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = usize>, out: &mut Vec<Action>) {
         if self.is_running() {
             for slot in slots {
-                self.with_elections(now, out, |all, cx| all.reassess(slot, cx));
+                self.with_elections(now, out, |all, cx| all.reassess_tracked(slot, cx));
             }
         }
     }
@@ -528,8 +539,37 @@ impl Engine {
 
     fn stop(&mut self, now: Instant, out: &mut Vec<Action>) {
         self.finish_reload(now, out);
-        self.with_elections(now, out, Elections::stop);
+        self.with_elections(now, out, Elections::begin_stop);
         self.run_coordinator(now, out, |takeovers, cx| takeovers.stop(cx));
+        self.stage = Stage::HandingOver;
+        self.finish_stop(out);
+    }
+
+    /// Passes an event to the masters that are waiting for their successors.
+    fn continue_stop(&mut self, now: Instant, event: Event<'_>, out: &mut Vec<Action>) {
+        if self.is_finished() {
+            return;
+        }
+        match event {
+            Event::Packet(listen, datagram) => {
+                self.with_elections(now, out, |all, cx| all.receive(listen, &datagram, cx));
+            }
+            Event::Claimed(interface, message) => {
+                self.with_elections(now, out, |all, cx| all.handle_claim(interface, &message, cx));
+            }
+            Event::Due => {
+                self.with_elections(now, out, Elections::continue_stop);
+                self.finish_stop(out);
+            }
+            _ => {}
+        }
+    }
+
+    /// Completes the shutdown, unless a master still needs the static routes and the VMAC interfaces.
+    fn finish_stop(&mut self, out: &mut Vec<Action>) {
+        if self.instances().any(Instance::is_master) {
+            return;
+        }
         self.host.remove_statics(out);
         self.tracking.stop(out);
         out.extend(self.host.own_interfaces().all().map(Action::RemoveInterface));
@@ -707,7 +747,7 @@ impl Engine {
         for slot in affected {
             let (instance, state) = (&self.model.instances[slot].name, if up { "UP" } else { "DOWN" });
             info!("VRRP_Instance({instance}) Tracked BFD instance {name} is {state}");
-            self.with_elections(now, out, |all, cx| all.reassess(slot, cx));
+            self.with_elections(now, out, |all, cx| all.reassess_tracked(slot, cx));
         }
     }
 

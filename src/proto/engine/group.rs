@@ -33,6 +33,8 @@ struct Group {
     scripts: Arc<NotifyScripts>,
     /// The state that was last reported to the group's notify scripts.
     notified: Option<State>,
+    /// Whether the shutdown has been notified.
+    has_stopped: bool,
     /// The combined health of the sync group's members.
     health: Health,
 }
@@ -96,6 +98,7 @@ impl SyncGroups {
                 member_ids,
                 scripts: settings.notify.clone(),
                 notified: previous.and_then(|group| group.notified),
+                has_stopped: false,
                 health: Health::default(),
             });
         }
@@ -126,6 +129,11 @@ impl SyncGroups {
     /// Returns the other members of the instance's sync group, in the order in which the group lists them.
     pub(super) fn siblings(&self, slot: usize) -> Vec<usize> {
         self.with_siblings(slot).iter().copied().filter(|other| *other != slot).collect()
+    }
+
+    /// Returns the instance, followed by the other members of its sync group.
+    pub(super) fn unit(&self, slot: usize) -> Vec<usize> {
+        std::iter::once(slot).chain(self.siblings(slot)).collect()
     }
 
     /// Whether the instance is in a group of which any member is MASTER.
@@ -206,8 +214,14 @@ impl SyncGroups {
         self.notify_all(instances, out);
     }
 
-    pub(super) fn notify_stop(&self, out: &mut Vec<Action>) {
-        out.extend(self.groups.iter().map(|group| group.notification(NoticeKind::Stopped)));
+    /// Emits the last notification of each sync group whose members have all stopped.
+    pub(super) fn notify_stop(&mut self, instances: &Instances, out: &mut Vec<Action>) {
+        for group in self.groups.iter_mut().filter(|group| !group.has_stopped) {
+            if !group.members.iter().any(|slot| instances[*slot].is_master()) {
+                group.has_stopped = true;
+                out.push(group.notification(NoticeKind::Stopped));
+            }
+        }
     }
 
     #[inline]

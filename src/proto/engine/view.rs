@@ -35,6 +35,8 @@ pub(super) enum Stage {
     /// The engine collects interfaces, addresses and tracked values. No instance has started yet.
     Gathering,
     Running,
+    /// The shutdown has stopped everything except the masters with `fast_handover`, which wait for their successors.
+    HandingOver,
     Stopped,
 }
 

@@ -208,7 +208,7 @@ mod tests {
         let source = "fe80::1".parse().unwrap();
         let arp = |frame: &[u8]| NeighborMessage::from_arp(&frame[14..]).unwrap();
         let icmpv6 = |frame: &[u8]| NeighborMessage::from_icmpv6(&frame[54..]).unwrap();
-        for mark in [ProbeMark::Released, ProbeMark::Held] {
+        for mark in [ProbeMark::Released, ProbeMark::Held, ProbeMark::HandedOver] {
             for (probe, marked) in [
                 (arp(&arp_probe(MAC, v4)), arp(&marked_arp_probe(MAC, v4, mark))),
                 (icmpv6(&solicitation(MAC, source, v6)), icmpv6(&marked_solicitation(MAC, source, v6, mark))),

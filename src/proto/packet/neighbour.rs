@@ -62,19 +62,23 @@ pub enum ProbeMark {
     Released,
     /// The sender is a master that has the address.
     Held,
+    /// The sender has just removed the address, which it had kept beyond its successor's announcement.
+    HandedOver,
 }
 
 impl ProbeMark {
-    /// Returns the encoding of the mark, which is a virtual MAC address of the invalid VRID 0.
+    /// Returns the encoding of the mark, which is a virtual MAC address of the invalid VRID 0, or one that IANA
+    /// has reserved.
     const fn bytes(self) -> [u8; 6] {
         match self {
             Self::Released => [0, 0, 0x5e, 0, 1, 0],
             Self::Held => [0, 0, 0x5e, 0, 2, 0],
+            Self::HandedOver => [0, 0, 0x5e, 0, 0, 0],
         }
     }
 
     pub(super) fn from_bytes(bytes: &[u8]) -> Option<Self> {
-        [Self::Released, Self::Held].into_iter().find(|mark| mark.bytes() == bytes)
+        [Self::Released, Self::Held, Self::HandedOver].into_iter().find(|mark| mark.bytes() == bytes)
     }
 }
 

@@ -79,6 +79,7 @@ pub(super) fn instance(old: &VrrpInstance, new: &VrrpInstance) -> Vec<String> {
         announce: "garp_*", skip_check_adv_addr: "skip_check_adv_addr", lower_prio_no_advert: "lower_prio_no_advert",
         higher_prio_send_advert: "higher_prio_send_advert", owner_ignore_adverts: "owner_ignore_adverts",
         timer_expired_backup: "timer_expired_backup", strict: "strict_mode", accept: "accept",
+        fast_handover: "fast_handover",
         receive_buffer: "kernel_rx_buf_size", addresses: "virtual_ipaddress", excluded: "virtual_ipaddress_excluded"
     } except {
         name, vrid, family, interface, vrf, source, own_interface, vmac_for_addresses, address_interfaces, priority,
@@ -171,7 +172,7 @@ pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
         control_group: "control_group", publish_script_output: "publish_script_output", seccomp: "seccomp",
         metrics: "metrics", nodes: "nodes", snmp: "SNMP settings", message_bus: "D-Bus settings",
         notify_wait: "notify_wait", warn_on_notify_failure: "warn_on_notify_failure"
-    } except { place, startup_delay });
+    } except { place, startup_delay, has_fast_handover });
     join([], [global, top_level].concat())
 }
 

@@ -290,9 +290,9 @@ fn warn_of_other_addresses(from: IpAddr, advert: &ReceivedAdvert<'_>, cx: &Conte
     }
 }
 
-/// Whether `owner_ignore_adverts` is in effect.
+/// Whether `owner_ignore_adverts` is in effect. It is not while the owner waits for its successor's advert.
 pub(super) fn ignores_adverts(election: &Election) -> bool {
-    election.settings().owner_ignore_adverts && election.priority().is_owner()
+    election.settings().owner_ignore_adverts && election.priority().is_owner() && !election.is_handing_over()
 }
 
 /// Whether this instance has sent the packet itself, because `unicast_peer` lists one of this host's addresses.

@@ -133,13 +133,18 @@ impl Bursts {
         self.claimed_until = self.claimed_until.max(Some(now + CLAIM_TIMEOUT));
     }
 
-    /// Announces the VIPs because another master has released them.
+    /// Announces the VIPs because another master has released them, unless the last burst suffices.
     pub(super) fn answer_release(&mut self, cx: &mut Context<'_>) {
-        let was_claimed = self.claimed_until.take().is_some();
-        if was_claimed || !self.covers_release(cx) {
-            let rounds = self.releases.request(cx.now, 1);
-            self.announce_unless_claimed(rounds, cx);
+        if self.claimed_until.is_some() || !self.covers_release(cx) {
+            self.announce_after_release(cx);
         }
+    }
+
+    /// Ends the claim of a master that has released the VIPs, and announces them.
+    pub(super) fn announce_after_release(&mut self, cx: &mut Context<'_>) {
+        self.claimed_until = None;
+        let rounds = self.releases.request(cx.now, 1);
+        self.announce_unless_claimed(rounds, cx);
     }
 
     /// Announces the VIPs after an ordinary probe, which vrrpd 0.9.0 sends when it has released them. A second master

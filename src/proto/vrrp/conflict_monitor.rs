@@ -94,7 +94,7 @@ impl ConflictMonitor {
         bursts: &mut Bursts,
         cx: &mut Context<'_>,
     ) {
-        if cx.election.is_stalled(cx.now) || !cx.election.is_master() {
+        if cx.election.is_silent(cx.now) || !cx.election.is_master() {
             return;
         }
         let Claim { address, mac } = seen.claim;
@@ -118,6 +118,10 @@ impl ConflictMonitor {
             Evidence::Release => {
                 self.sporadic_claims = SporadicClaims::default();
                 return bursts.answer_release(cx);
+            }
+            Evidence::Handover => {
+                self.sporadic_claims = SporadicClaims::default();
+                return bursts.announce_after_release(cx);
             }
             Evidence::ReflectedProbe => return self.end(|what, _| has_virtual_mac(what), cx),
             Evidence::VirtualMacReply if !self.conflicts.suspects(cx.now, has_virtual_mac) => return,
@@ -206,7 +210,7 @@ impl ConflictMonitor {
         codec: &AdvertCodec,
         cx: &mut Context<'_>,
     ) {
-        if !cx.election.is_master() || cx.election.is_stalled(cx.now) || ignores_adverts(cx.election) {
+        if !cx.election.is_master() || cx.election.is_silent(cx.now) || ignores_adverts(cx.election) {
             return;
         }
         // A firewall may deliberately separate two clusters that use the same VRID.

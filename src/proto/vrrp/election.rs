@@ -12,6 +12,8 @@ use vrrpd_model::units::{AdvertInterval, Instant, Priority, Version, WirePriorit
 use super::advert_watch::{AdvertWatch, Adverts};
 use super::conditions::{InstanceConditions, Path, ReleasePath};
 use super::effect::Effect;
+use super::election_call::{ADVERTS_PER_CALL, ElectionCalls};
+use super::handover::{Handover, Successor};
 use super::log_limiter::PacketMessage;
 use super::phase::{Backup, LeaseStatus, Master, Phase, Wait};
 use super::reason::Reason;
@@ -26,6 +28,9 @@ const ANSWER_GAP: Duration = Duration::from_millis(10);
 /// Minimum time that this node waits after releasing its VIPs before it takes them back. With short advert intervals,
 /// the protocol's own delay is too short for a busy peer to take over.
 const MIN_HANDOVER_TIME: Duration = Duration::from_millis(250);
+
+/// How long after the end of its skew time a successor's first advert may arrive.
+const SUCCESSOR_DELAY: Duration = Duration::from_millis(50);
 
 /// Replaces [`MIN_HANDOVER_TIME`] under an etcd lease. After its skew time, a peer may need 2 s to skip a hung etcd
 /// member, or to take over without etcd (`on_store_loss vrrp`).
@@ -83,6 +88,7 @@ pub struct Election {
     /// Whether the instance needs an etcd lease to be MASTER and, if so, whether it holds one.
     lease: LeaseStatus,
     switchover_role: SwitchoverRole,
+    calls: ElectionCalls,
 }
 
 /// How a member of a sync group leaves MASTER after another member has left it.
@@ -112,6 +118,7 @@ impl Election {
             is_withheld: false,
             lease: LeaseStatus::default(),
             switchover_role: SwitchoverRole::Idle,
+            calls: ElectionCalls::default(),
             settings,
         }
     }
@@ -123,7 +130,8 @@ impl Election {
             Phase::Backup(_) if !self.conditions.may_be_master() && self.master.is_none() => None,
             Phase::Backup(backup) if self.waits_for_lease() => backup.lower_master_until,
             Phase::Backup(backup) => Some(backup.since + self.wait(backup.wait)),
-            Phase::Master(master) => Some(master.next_advert),
+            Phase::Master(master) => Instant::earliest(&[Some(master.next_advert), self.calls.deadline()]),
+            Phase::Leaving(handover) => Some(handover.deadline()),
         }
     }
 
@@ -137,6 +145,14 @@ impl Election {
             Phase::Master(_) => {
                 self.detect_stall(now);
                 self.advertise_if_due(now, out);
+            }
+            Phase::Leaving(handover) if now < handover.deadline() => {}
+            Phase::Leaving(handover) if handover.is_overlapping() => {
+                self.step_down(now, StepDown::Silent, out)
+            }
+            Phase::Leaving(_) => {
+                info!(instance = %self.name, "no other node took over; staying in MASTER STATE");
+                self.resume_advertising(now, out);
             }
         }
     }
@@ -157,16 +173,21 @@ impl Election {
             Phase::Backup(_) => return self.receive_in_backup(now, datagram, advert, out),
             Phase::Master(_) if is_listening => self.receive_in_stall(now, datagram.source, advert, out),
             Phase::Master(_) => self.receive_in_master(now, datagram.source, advert, out),
+            Phase::Leaving(handover) => self.receive_in_handover(now, handover, datagram.source, advert),
         }
         false
     }
 
-    /// The Shutdown event. A master sends priority 0 first (§6.4.3).
+    /// The Shutdown event. A master sends priority 0 first (§6.4.3), unless it has already begun a handover.
     pub(super) fn shut_down(&mut self, now: Instant, out: &mut dyn Effects) {
-        if self.is_master() {
+        if self.is_handing_over() {
+            self.send_last_advert(now, out);
+            out.apply(self, Effect::RemoveVips);
+        } else if self.is_master() {
             self.send(now, WirePriority::Release, out);
             out.apply(self, Effect::RemoveVips);
         }
+        self.master = None;
         self.has_run |= self.phase != Phase::Init;
         self.phase = Phase::Init;
         self.reason = Reason::Stop;
@@ -362,6 +383,7 @@ impl Election {
 impl Election {
     fn enter_master_phase(&mut self, last_advert: Instant) {
         self.master = None;
+        self.calls.cancel();
         if self.conditions.admin_state == AdminState::Hold {
             // `Hold` ends when the instance becomes MASTER.
             self.conditions.admin_state = AdminState::Ordinary;
@@ -379,14 +401,19 @@ impl Election {
                 instance = %self.name,
                 "no advert from a higher-priority master after the stall; staying in MASTER STATE"
             );
-            self.enter_master_phase(now);
-            out.apply(self, Effect::MasterChanged);
-            self.send(now, WirePriority::Is(self.conditions.priority), out);
-            out.apply(self, Effect::AddVips);
+            self.resume_advertising(now, out);
         } else {
             let next = next_period(master.next_advert, self.settings.advert_interval.duration(), now);
             self.advertise_until(now, next, out);
         }
+    }
+
+    /// Ends a master's silence. Another node may have attracted the clients meanwhile, so the VIPs are announced.
+    fn resume_advertising(&mut self, now: Instant, out: &mut dyn Effects) {
+        self.enter_master_phase(now);
+        out.apply(self, Effect::MasterChanged);
+        self.send(now, WirePriority::Is(self.conditions.priority), out);
+        out.apply(self, Effect::AddVips);
     }
 
     /// Restarts the advert timer for a periodic advert that is on time, and returns the next deadline. The caller sends
@@ -401,7 +428,7 @@ impl Election {
         let next = master.next_advert + if ahead == 0 { interval } else { interval - lead(ahead, interval) };
         // A master that is late by a whole interval may have been stalled.
         let is_ordinary = !master.listening && master.next_advert <= now && now < next;
-        if !is_ordinary || self.settings.timer_expired_backup.is_some() {
+        if !is_ordinary || self.settings.timer_expired_backup.is_some() || self.calls.deadline().is_some() {
             return None;
         }
         master.record_advert(now, next);
@@ -464,10 +491,7 @@ impl Election {
                 "CONFIGURATION ERROR: local instance and {from} are both configured as address owner, please resolve"
             );
         }
-        if let SwitchoverRole::Leaving { refuses, .. } = self.switchover_role
-            && self.conditions.admin_state == AdminState::Yielding
-            && refuses.contains(priority)
-        {
+        if self.conditions.admin_state == AdminState::Yielding && self.switchover_role.refuses(priority) {
             // The switchover restores the priority and calls `reclaim` in the same event.
             self.switchover_role = SwitchoverRole::Refused(from, priority);
             return;
@@ -486,10 +510,7 @@ impl Election {
                 format!("same priority {priority} but higher IP address than ours")
             };
             info!(instance = %self.name, "Master received advert from {from} with {why}");
-            if self.settings.higher_prio_send_advert {
-                self.advertise(now, out);
-            }
-            self.yield_to(now, (from, priority), advert.interval, out);
+            self.lose_to(now, (from, priority), advert.interval, out);
         } else {
             self.answer_lower_priority(now, (from, priority), advert.interval, out);
         }
@@ -502,12 +523,25 @@ impl Election {
         priority > ours || (priority == ours && higher_address())
     }
 
+    /// Handles a lost election. The winner adds the VIPs only after its advert, which `fast_handover` allows for.
+    fn lose_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
+        if self.settings.fast_handover {
+            self.phase = Phase::Leaving(Handover::preemption(now, Some(Successor { peer, interval })));
+            return;
+        }
+        if self.settings.higher_prio_send_advert {
+            self.advertise(now, out);
+        }
+        self.yield_to(now, peer, interval, out);
+    }
+
     /// Leaves MASTER for a higher-priority master. No priority 0 advert is needed, because the peer is MASTER
     /// already.
     fn yield_to(&mut self, now: Instant, peer: Peer, interval: AdvertInterval, out: &mut dyn Effects) {
         out.apply(self, Effect::RemoveVips);
         self.set_master(peer, interval);
-        let why = if self.conditions.admin_state == AdminState::Yielding {
+        let was_offered = self.handover().is_some_and(Handover::is_offer);
+        let why = if was_offered || self.conditions.admin_state == AdminState::Yielding {
             self.switchover_role.reason(Some(peer))
         } else {
             Reason::HigherPriority(peer.0, peer.1)
@@ -578,7 +612,7 @@ impl Election {
         let (faulty, waiting) = (!self.conditions.faults.is_empty(), self.conditions.waiting);
         match self.phase {
             Phase::Init | Phase::Backup(_) if faulty => self.enter_fault(now, out),
-            Phase::Master(_) if faulty => {
+            Phase::Master(_) | Phase::Leaving(_) if faulty => {
                 self.release_under(before, out);
                 self.enter_fault(now, out);
             }
@@ -587,11 +621,11 @@ impl Election {
             Phase::Fault(_) if !before.can_advertise() => {
                 self.phase = Phase::Fault(self.watch(None, now, self.master_interval))
             }
-            Phase::Master(_) if !self.conditions.may_be_master() => {
+            Phase::Master(_) | Phase::Leaving(_) if !self.conditions.may_be_master() => {
                 self.release_under(before, out);
                 self.enter_backup(now, Wait::MasterDown, Reason::Maintenance, out);
             }
-            Phase::Master(_) => {
+            Phase::Master(_) | Phase::Leaving(_) => {
                 if let Some(path) = &before.path {
                     out.apply(self, Effect::UpdateVips(path));
                 }
@@ -610,7 +644,10 @@ impl Election {
     /// 0 advert, if any interface can still carry it.
     fn release_under(&mut self, before: InstanceConditions, out: &mut dyn Effects) {
         let conditions = std::mem::replace(&mut self.conditions, before);
-        self.send_release(conditions.release_path, out);
+        // A second one would restart the skew time of the backups.
+        if !self.is_handing_over() {
+            self.send_release(conditions.release_path, out);
+        }
         out.apply(self, Effect::RemoveVips);
         self.conditions = conditions;
     }
@@ -671,7 +708,7 @@ impl Election {
         out: &mut dyn Effects,
     ) {
         // A stall is judged by the old interval, which the peers have been using.
-        let listening = self.detect_stall(now);
+        self.detect_stall(now);
         self.name = settings.name.as_str().into();
         // Only VRRPv3 learns the interval from a master.
         let stays_v3 = settings.version() == Version::V3 && self.settings.version() == Version::V3;
@@ -680,7 +717,7 @@ impl Election {
         }
         self.settings = settings;
         self.apply_conditions(now, conditions, out);
-        if !listening && self.is_master() {
+        if self.is_advertising() {
             self.advertise(now, out);
         }
     }
@@ -903,10 +940,13 @@ impl Election {
         }
     }
 
-    /// Leaves MASTER because another member of its sync group has left it.
+    /// Leaves MASTER because another member of its sync group has left it, or because an overlap has ended.
     pub fn step_down(&mut self, now: Instant, how: StepDown, out: &mut dyn Effects) {
         if how == StepDown::Resign {
             self.resign(now, Wait::Skew, Reason::Group, out);
+        } else if let Some(Successor { peer, interval }) = self.handover().and_then(Handover::successor) {
+            self.send_last_advert(now, out);
+            self.yield_to(now, peer, interval, out);
         } else if self.is_master() {
             out.apply(self, Effect::RemoveVips);
             self.enter_backup(now, Wait::MasterDown, Reason::Group, out);
@@ -936,6 +976,8 @@ impl Election {
         if self.is_advertising() {
             self.advertise(now, out);
             out.apply(self, Effect::AnnounceVips);
+        } else if self.is_handing_over() {
+            self.resume_advertising(now, out);
         } else if self.may_claim()
             && let Phase::Backup(backup) = &mut self.phase
         {
@@ -987,6 +1029,130 @@ impl Election {
             && now >= backup.since + self.wait(backup.wait)
         {
             self.master = None;
+        }
+    }
+}
+
+/// `fast_handover`.
+impl Election {
+    /// Whether the instance is a master that can keep its VIPs until a successor has them. One that was stalled may have
+    /// been replaced already.
+    pub fn can_offer_vips(&self, now: Instant) -> bool {
+        self.settings.fast_handover && self.is_master() && !self.is_stalled(now)
+    }
+
+    /// Returns how long after a priority 0 advert the first advert of any backup can take.
+    pub fn time_to_successor(&self) -> Duration {
+        skew(Priority::clamped(1), self.settings.advert_interval) + SUCCESSOR_DELAY
+    }
+
+    /// Makes a master send priority 0, and keep its VIPs while it waits until `deadline` for a successor.
+    pub fn offer_vips(&mut self, now: Instant, deadline: Instant, out: &mut dyn Effects) {
+        if let Some(handover) = self.handover_mut() {
+            handover.end_by(deadline);
+        } else if self.is_master() {
+            self.send(now, WirePriority::Release, out);
+            self.phase = Phase::Leaving(Handover::offer(deadline));
+            info!(instance = %self.name, "keeping the VIPs until another node takes over");
+        }
+    }
+
+    /// Records the first acceptable advert of a handover. No advert is answered.
+    fn receive_in_handover(
+        &mut self,
+        now: Instant,
+        mut handover: Handover,
+        from: IpAddr,
+        advert: &ReceivedAdvert<'_>,
+    ) {
+        let WirePriority::Is(priority) = advert.priority else { return };
+        if handover.successor().is_some() {
+            return;
+        }
+        if self.switchover_role.refuses(priority) {
+            self.switchover_role = SwitchoverRole::Refused(from, priority);
+        } else if handover.is_offer() || self.peer_wins(priority, from) {
+            info!(instance = %self.name, "{from} is taking over with priority {priority}");
+            handover.record_successor(now, Successor { peer: (from, priority), interval: advert.interval });
+            self.phase = Phase::Leaving(handover);
+        }
+    }
+
+    /// Begins a master's overlap, because another member of its sync group has a successor.
+    pub fn join_overlap(&mut self, now: Instant) {
+        if let Some(handover) = self.handover_mut() {
+            handover.begin_overlap(now);
+        } else if self.is_master() {
+            self.phase = Phase::Leaving(Handover::preemption(now, None));
+        }
+    }
+
+    /// Implements `higher_prio_send_advert` at the end of an overlap: an advert that loses to the successor makes it
+    /// announce the VIPs again.
+    fn send_last_advert(&self, now: Instant, out: &mut dyn Effects) {
+        let Some(successor) = self.handover().and_then(Handover::successor) else { return };
+        if !self.settings.higher_prio_send_advert {
+            return;
+        }
+        let (from, theirs) = successor.peer;
+        let lowest = Priority::clamped(1);
+        if self.peer_wins(theirs, from) {
+            self.send(now, WirePriority::Is(self.priority()), out);
+        } else if theirs > lowest {
+            self.send(now, WirePriority::Is(lowest), out);
+        }
+    }
+
+    pub fn handover(&self) -> Option<Handover> {
+        if let Phase::Leaving(handover) = self.phase { Some(handover) } else { None }
+    }
+
+    pub fn handover_mut(&mut self) -> Option<&mut Handover> {
+        if let Phase::Leaving(handover) = &mut self.phase { Some(handover) } else { None }
+    }
+
+    pub fn is_handing_over(&self) -> bool {
+        matches!(self.phase, Phase::Leaving(_))
+    }
+
+    /// Whether a master may neither announce nor defend its VIPs, because it was stalled or is handing them over.
+    pub fn is_silent(&self, now: Instant) -> bool {
+        self.is_stalled(now) || self.is_handing_over()
+    }
+
+    /// Handles a change of the priority by a tracked object. The election is called from a timer, so that all members
+    /// of a sync group have their new priorities by then.
+    pub fn handle_tracked_priority(&mut self, now: Instant, before: Priority, out: &mut dyn Effects) {
+        if !self.may_call_election(now) {
+            return;
+        }
+        if self.priority() < before {
+            self.calls.record_fall(now, before);
+        } else if self.calls.record_rise(now, self.priority()) {
+            self.advertise(now, out);
+        }
+    }
+
+    /// Returns whether it is time for [`Self::call_election`]. Must precede [`Self::due`].
+    pub(crate) fn take_due_call(&mut self, now: Instant) -> bool {
+        self.calls.take_due(now, self.priority())
+    }
+
+    /// Whether the instance is an advertising master with `fast_handover` that a backup could preempt.
+    pub fn may_call_election(&self, now: Instant) -> bool {
+        self.settings.fast_handover
+            && self.settings.preemption != Preemption::Never
+            && self.is_master()
+            && !self.is_silent(now)
+    }
+
+    /// Makes a backup that would preempt this master do so after its skew time.
+    pub fn call_election(&mut self, now: Instant, out: &mut dyn Effects) {
+        info!(instance = %self.name, "calling an election at priority {}", self.priority());
+        self.calls.record_call(now, self.priority(), self.settings.advert_interval.duration());
+        self.send(now, WirePriority::Release, out);
+        for _ in 0..ADVERTS_PER_CALL {
+            self.advertise(now, out);
         }
     }
 }
@@ -1146,7 +1312,7 @@ impl Election {
             Phase::Init => State::Init,
             Phase::Fault(_) => State::Fault,
             Phase::Backup(_) => State::Backup,
-            Phase::Master(_) => State::Master,
+            Phase::Master(_) | Phase::Leaving(_) => State::Master,
         }
     }
 
@@ -1161,10 +1327,10 @@ impl Election {
 
     /// Whether the instance is MASTER, even if its VIPs are withheld.
     pub fn is_master(&self) -> bool {
-        matches!(self.phase, Phase::Master(_))
+        matches!(self.phase, Phase::Master(_) | Phase::Leaving(_))
     }
 
-    /// Whether the instance is a master that is not listening for another one after a stall.
+    /// Whether the instance is a master that is neither listening after a stall nor handing its VIPs over.
     #[inline]
     pub(super) fn is_advertising(&self) -> bool {
         matches!(self.phase, Phase::Master(Master { listening: false, .. }))
@@ -1216,7 +1382,7 @@ impl Election {
         self.master_interval
     }
 
-    /// Returns when the instance last advertised; `None` if it is not MASTER.
+    /// Returns when the instance last advertised; `None` if it is not MASTER, or is handing its VIPs over.
     pub fn last_advert(&self) -> Option<Instant> {
         if let Phase::Master(master) = self.phase { Some(master.last_advert) } else { None }
     }
@@ -1233,7 +1399,7 @@ impl Election {
                 let since = backup.silent_since.unwrap_or(backup.since);
                 self.watch(self.active_master(), since, self.master_interval).at(now)
             }
-            Phase::Master(_) => Adverts::Absent,
+            Phase::Master(_) | Phase::Leaving(_) => Adverts::Absent,
         }
     }
 

@@ -25,7 +25,7 @@ use super::log_limiter::{PacketLogLimiter, PacketMessage};
 use super::notifier::{Notifier, notice};
 use super::reason::Reason;
 use super::resources::HeldResources;
-use super::sighting::{AddressProbe, Sighting};
+use super::sighting::{AddressProbe, Evidence, Sighting};
 use super::state::{AdminState, Peer, ResumeState, State};
 use super::switchover_role::SwitchoverRole;
 use super::timing::min_peer_timeout;
@@ -372,8 +372,19 @@ impl Instance {
 
     /// Handles an ARP or neighbor discovery message about a VIP.
     pub fn handle_claim(&mut self, now: Instant, interface: &IfName, seen: &Sighting, out: &mut Vec<Action>) {
+        if self.completes_announcement(seen)
+            && let Some(handover) = self.election.handover_mut()
+        {
+            return handover.record_announcement();
+        }
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.handle_claim(interface, seen, &mut self.bursts, cx);
+    }
+
+    /// Whether another master announces the last VIP. VIPs are announced in the configured order.
+    fn completes_announcement(&self, seen: &Sighting) -> bool {
+        matches!(seen.evidence, Evidence::Announcement | Evidence::VirtualMacMessage)
+            && self.vips().monitored().last().is_some_and(|vip| vip.address == seen.claim.address)
     }
 
     /// Records a conflicting advert from a router that advertises every `interval`.
@@ -391,7 +402,7 @@ impl Instance {
     /// Handles a clock jump of length `time`, which may have been a pause of the machine. If peers would have
     /// taken over meanwhile, a master announces its VIPs again to repair neighbour caches.
     pub fn handle_clock_jump(&mut self, now: Instant, time: Duration, out: &mut Vec<Action>) {
-        if self.is_master() && time > min_peer_timeout(self.settings()) && !self.election.is_stalled(now) {
+        if self.is_master() && time > min_peer_timeout(self.settings()) && !self.election.is_silent(now) {
             let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
             self.bursts.repair_caches(cx.settings().announce.repeat.get(), cx);
         }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::advert_watch::AdvertWatch;
+use super::handover::Handover;
 use super::state::Peer;
 
 /// The VRRP state of an instance, with the timers that exist only in that state. A timer of another state
@@ -15,6 +16,8 @@ pub(super) enum Phase {
     Fault(AdvertWatch),
     Backup(Backup),
     Master(Master),
+    /// With `fast_handover`: still MASTER, but silent until the successor has the VIPs.
+    Leaving(Handover),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

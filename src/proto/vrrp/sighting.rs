@@ -35,6 +35,8 @@ pub enum Evidence {
     Probe,
     /// Another master has yielded and removed the VIP.
     Release,
+    /// Another master has removed the VIP after `fast_handover`. It may have attracted clients until then.
+    Handover,
 }
 
 /// An ARP probe (RFC 5227 §2.1.1) or a neighbor solicitation for a VIP. Neither changes a neighbor's entry for the VIP.

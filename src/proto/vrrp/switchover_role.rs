@@ -25,6 +25,11 @@ pub enum SwitchoverRole {
 }
 
 impl SwitchoverRole {
+    /// Whether the VIPs are moving, and a peer with `priority` must not get them.
+    pub(super) fn refuses(self, priority: Priority) -> bool {
+        matches!(self, Self::Leaving { refuses, .. } if refuses.contains(priority))
+    }
+
     /// Returns the reason for leaving MASTER. `peer` is the new master, if it has advertised.
     pub(super) fn reason(self, peer: Option<(IpAddr, Priority)>) -> Reason {
         match self {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
+use std::time::Duration;
 
 use vrrpd_proto::engine::Action;
 use vrrpd_proto::notify::command_lines;
@@ -62,9 +63,9 @@ impl Record {
     }
 
     /// Splits the scenario, which ends at `end`, into periods in which the set of nodes with this VIP did not change.
-    pub(super) fn spans(&self, address: IpAddr, end: Time) -> Vec<Span> {
+    pub(super) fn spans(&self, address: IpAddr, end: Time, overlap: Duration) -> Vec<Span> {
         let periods = periods(self.owners.get(&address).map_or(&[], Vec::as_slice), end);
-        periods.map(|(from, to, owners)| Span { from, to, owners: self.names(owners) }).collect()
+        periods.map(|(from, to, owners)| Span { from, to, owners: self.names(owners), overlap }).collect()
     }
 
     fn record_change(&mut self, at: Time, number: usize, name: &str, state: &'static str, reason: String) {

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use serde::ser::SerializeStruct;
 use serde::{Serialize, Serializer};
@@ -74,6 +75,9 @@ pub(super) struct Span {
     pub(super) from: Time,
     pub(super) to: Time,
     pub(super) owners: Vec<String>,
+    /// For how long a master may keep the VIP on purpose after its successor has advertised (`fast_handover`).
+    #[serde(skip)]
+    pub(super) overlap: Duration,
 }
 
 /// A virtual server and the timeline of its traffic.
@@ -163,11 +167,11 @@ fn is_zero(number: &usize) -> bool {
 
 /// How long two nodes may hold a VIP at once without being in split brain. In a handover both hold it until the old
 /// master receives the new master's advert.
-const HANDOVER: Time = Time(std::time::Duration::from_millis(10));
+const HANDOVER: Duration = Duration::from_millis(10);
 
 impl Span {
     pub(super) fn is_split_brain(&self) -> bool {
-        self.owners.len() > 1 && self.length() > HANDOVER
+        self.owners.len() > 1 && self.length().0 > HANDOVER + self.overlap
     }
 
     pub(super) fn length(&self) -> Time {

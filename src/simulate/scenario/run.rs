@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
+use vrrpd_proto::vrrp::Handover;
 
 use super::balance::{balance, real_servers};
 use super::error::{ArgumentError, Error};
@@ -96,6 +97,8 @@ pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     for instance in models().flat_map(|model| &model.instances) {
         addresses.extend(instance.all_addresses().map(|vip| (vip.prefix.address(), instance.name.clone())));
     }
+    let has_fast_handover = models().any(|model| model.global.has_fast_handover);
+    let overlap = if has_fast_handover { Handover::MAX_OVERLAP } else { Duration::ZERO };
 
     let machines = wire(nodes.into_iter().map(|node| node.model))?;
     let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
@@ -114,7 +117,8 @@ pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     }
     lan.run_until(START_TIME + length.0);
     let record = lan.observer;
-    let address = |(address, instance)| Address { address, instance, spans: record.spans(address, length) };
+    let address =
+        |(address, instance)| Address { address, instance, spans: record.spans(address, length, overlap) };
     let mut report = Report {
         schema: 1,
         seconds: length,
@@ -164,7 +168,7 @@ fn apply(
         (Effect::Stop(node), false) => lan.stop(*node),
         (Effect::Freeze(node), false) => lan.suspend(*node),
         (Effect::Freeze(node), true) => lan.wake(*node),
-        (Effect::Kill(node) | Effect::Crash(node) | Effect::Stop(node), true) => lan.start(*node),
+        (Effect::Kill(node) | Effect::Crash(node) | Effect::Stop(node), true) => lan.start_after_stop(*node),
         (Effect::Script { node, name, passes }, is_over) => lan.set_check(*node, name, *passes != is_over),
         (Effect::Session { node, name, up }, is_over) => lan.set_session(*node, name, *up != is_over),
         // The `balance` module simulates real servers.

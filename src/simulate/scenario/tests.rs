@@ -79,6 +79,17 @@ fn the_text_reports_a_split_brain_but_not_the_overlap_of_a_handover() {
 }
 
 #[test]
+fn fast_handover_closes_the_gap_of_a_restart_and_is_no_split_brain() {
+    // The start is due while the daemon is still waiting for its successor.
+    let plan =
+        plan(&[(Kind::Stop, "a@10s+0.1s")], &["unserved<1ms", "one-owner", "master=b@12s", "master=a@20s"]);
+    for (keyword, expected) in [("", [false, true, true, true]), ("fast_handover", [true; 4])] {
+        let report = run_scenario(pair(keyword), &plan).unwrap();
+        assert_eq!(report.expectations.iter().map(|one| one.met).collect::<Vec<_>>(), expected, "{keyword}");
+    }
+}
+
+#[test]
 fn crash_stop_freeze_and_script_events_differ_from_a_power_loss() {
     // The kernel keeps the VIP of a killed daemon.
     assert_eq!(met(&[(Kind::Crash, "a@10s")], &["one-owner", "master=b@20s"]), [false, true]);

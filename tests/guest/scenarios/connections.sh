@@ -97,3 +97,16 @@ kill $(cat $director_2.p)
 eventually "it stops" "is_gone $name.d2" gone
 check "no sync daemon is left" "$(sync_daemons d2 | wc -l)" "^0$"
 check "the IPVS table has outlasted the VIPs" "$(cat /tmp/$name.table)" "0A01000B:0007"
+
+# With `fast_handover` and no peer, the VIPs stay for an advert interval. `killall` also signals the checker process.
+balancer d2 255 "$servers
+global_defs {
+    fast_handover
+}"
+eventually "it holds the VIP again" "ip -n d2 address" "10.0.0.100"
+eventually "and has its virtual server" "ip netns exec d2 ipvsadm -Sn" "10.1.0.11:7"
+kill $(cat $director_2.p $director_2.r $director_2.c)
+addresses=$(ip netns exec d2 timeout 30 sh -c 'while grep -q 0A01000B /proc/net/ip_vs; do :; done; ip address')
+check "the table is removed" "$addresses" "10.0.0.2/"
+check "but only after the handover" "$(echo "$addresses" | grep -c 10.0.0.100)" "^0$"
+eventually "it stops again" "is_gone $name.d2" gone

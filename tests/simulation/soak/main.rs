@@ -1,4 +1,4 @@
-//! The slow simulations: ten thousand hours of random faults, and a thousand LANs of sync groups.
+//! The slow simulations: ten thousand hours of random faults, sync groups, and `fast_handover`.
 //!
 //! They are a separate test target so that `tests/simulation/vrrp` stays fast.
 
@@ -7,5 +7,6 @@
 #[path = "../vrrp/harness/mod.rs"]
 mod harness;
 
+mod fast_handover;
 mod faults;
 mod groups;

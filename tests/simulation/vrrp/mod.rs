@@ -12,6 +12,7 @@ mod alerts;
 mod announce;
 mod commands;
 mod configurations;
+mod fast_handover;
 mod faults;
 mod fences;
 mod groups;

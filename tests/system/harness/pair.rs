@@ -117,7 +117,7 @@ impl Pair {
     }
 }
 
-fn assert_no_problem(node: &Node) {
+pub(crate) fn assert_no_problem(node: &Node) {
     let status: Value = serde_json::from_str(&get(&read_socket(node), "/v1/status").unwrap()).unwrap();
     assert_eq!(status["health"], json!({"verdict": "ok", "problems": []}), "a settled pair: {status}");
 }

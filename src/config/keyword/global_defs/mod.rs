@@ -324,6 +324,7 @@ pub(super) static GLOBAL_DEFS: Table<GlobalDraft> = Table::new(
         Row::seconds("notify_wait", |l| l.seconds(6, 0, 60_000_000), |g, wait| g.model.notify_wait = wait)
             .bare_is_error(),
         Row::boolean("warn_on_notify_failure", |g, yes| g.model.warn_on_notify_failure = yes),
+        Row::boolean("fast_handover", |g, yes| g.fast_handover = yes),
         Row::boolean("seccomp", |g, yes| g.model.seccomp = yes),
         Row::script("notify_alert", |g, script| {
             remember(g, "notify_alert", script.clone());

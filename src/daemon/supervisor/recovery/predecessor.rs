@@ -9,7 +9,7 @@ use std::time::Duration;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tracing::{error, info, warn};
-use vrrpd_model::config::{Model, VrrpInstance};
+use vrrpd_model::config::{GlobalDefs, Model, VrrpInstance};
 use vrrpd_model::units::Instant;
 use vrrpd_proto::takeover::services::Condition;
 use vrrpd_proto::vrrp::{ReplayState, ResumeState, State};
@@ -38,10 +38,11 @@ pub(crate) struct Predecessor {
 impl Predecessor {
     /// Waits for the exit of the previous daemon's VRRP process, then reads its runtime files.
     pub(crate) fn find(states: Option<&RunFile>, inventory: Option<&RunFile>) -> Self {
+        let inventory = Inventory::load(inventory);
         if let Some(states) = states {
-            wait_for_worker(states);
+            wait_for_worker(states, &inventory);
         }
-        Self { records: Records::read_leftover(states), inventory: Inventory::load(inventory) }
+        Self { records: Records::read_leftover(states), inventory }
     }
 
     /// Whether the VRRP process ended before it had stopped its instances and services. It stops them if only the
@@ -95,8 +96,12 @@ impl Predecessor {
 
 /// Waits for the exit of a VRRP process whose supervisor was killed. It sends adverts and runs resource
 /// agents until its services have stopped, so no other VRRP process may run meanwhile.
-fn wait_for_worker(states: &RunFile) {
-    let Some(file) = states.still_held_after(EXIT_TIMEOUT) else { return };
+fn wait_for_worker(states: &RunFile, inventory: &Inventory) {
+    let mut timeout = EXIT_TIMEOUT;
+    if inventory.models.iter().flat_map(|model| &model.instances).any(|instance| instance.fast_handover) {
+        timeout += GlobalDefs::MAX_HANDOVER_AT_STOP;
+    }
+    let Some(file) = states.still_held_after(timeout) else { return };
     if Records::read_leftover(Some(states)).has_takeovers() {
         info!("Waiting for the VRRP process of the previous daemon to stop its services");
         let mut heartbeat = Heartbeat::new(kernel::now());

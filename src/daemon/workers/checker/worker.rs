@@ -5,6 +5,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use rustc_hash::FxHashSet;
 use tracing::{error, info, warn};
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::Instant;
@@ -401,9 +402,23 @@ impl Worker {
     /// Stops the checker process after a termination signal or the exit of the supervisor.
     async fn terminate(&mut self) -> io::Result<()> {
         if !self.leaves_table {
-            tokio::time::sleep(VIP_RELEASE_DELAY).await;
+            tokio::join!(tokio::time::sleep(VIP_RELEASE_DELAY), self.wait_for_handovers());
         }
         self.handle_message(if self.leaves_table { ToChecker::Leave } else { ToChecker::Stop })
+    }
+
+    /// Waits until the masters with `fast_handover` have removed their VIPs.
+    async fn wait_for_handovers(&mut self) {
+        let global = self.config.unpack().model.into_without_servers().global;
+        let vips: FxHashSet<_> = global.balancing.instance_vips.iter().collect();
+        let removal = async {
+            while self.monitor.addresses().any(|held| vips.contains(&held.address)) {
+                if self.monitor.next().await.is_err() {
+                    return;
+                }
+            }
+        };
+        drop(tokio::time::timeout(global.longest_handover_at_stop(), removal).await);
     }
 
     /// Passes the results of completed health check probes to the balancer, and then lets it handle its expired timers.

@@ -257,7 +257,9 @@ impl Worker {
                 self.stop(signal);
             }
             let firewall = self.executor.firewall();
-            if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.is_applied(rules)) {
+            if let Some(unpacked) = self.reloader.take_ready(|rules| firewall.is_applied(rules))
+                && !self.driver.engine().is_stopping()
+            {
                 self.reload(unpacked);
             }
             self.turn();

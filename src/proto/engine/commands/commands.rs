@@ -165,7 +165,7 @@ impl Commands {
             if seen.contains(&slot) {
                 continue;
             }
-            let slots: Vec<usize> = std::iter::once(slot).chain(view.groups.siblings(slot)).collect();
+            let slots = view.groups.unit(slot);
             // The only member of a sync group is reported under its own name.
             let name =
                 view.groups.name(slot).filter(|_| slots.len() > 1).unwrap_or_else(|| instance_name(slot));
@@ -307,7 +307,7 @@ impl Commands {
         let (&slot, instance) = unit.slots().iter().zip(unit.instances()).next()?;
         let id = unit.id(slot);
         self.announced.retain(|(_, at)| now.since(*at) < ANNOUNCE_GAP);
-        Some(if !instance.is_master() || instance.election().is_stalled(now) {
+        Some(if !instance.is_master() || instance.election().is_silent(now) {
             TargetOutcome::NotMaster(instance.state(), instance.adverts(now))
         } else if self.announced.iter().any(|(other, _)| *other == id) {
             TargetOutcome::TooSoon

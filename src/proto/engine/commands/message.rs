@@ -243,6 +243,8 @@ pub enum TargetOutcome {
     },
     /// The adverts of the new master list other VIPs. This warning precedes the switchover's final outcome.
     OtherVips,
+    /// No peer reacted to priority 0 within the given time. This node has kept the VIPs (`fast_handover`).
+    NoSuccessor(Duration),
 }
 
 /// A peer whose priority suggests that its weighted checks are failing.

@@ -63,6 +63,8 @@ enum Stage {
     Stopping,
     /// This node is MASTER with the lowest priority until a backup preempts it.
     Yielding,
+    /// This node has sent priority 0, and keeps the VIPs until a peer has them (`fast_handover`).
+    Offered,
     /// This node has released the VIPs, and takes them back if no peer does.
     Released,
     /// This node waits to become MASTER again after `vrrpd switchover --back`.
@@ -132,13 +134,16 @@ impl Switchover {
         } else if !takeovers.is_empty() {
             self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping
-        } else if release || !unit.preempts() || unit.has_owner() {
-            // Peers with `nopreempt` ignore a lowered priority, and an address owner cannot lower its priority.
-            out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
-            Stage::Released
-        } else {
+        } else if !release && unit.preempts() && !unit.has_owner() {
+            // Peers with `nopreempt` would ignore a lowered priority, and an address owner cannot lower its priority.
             out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
             Stage::Yielding
+        } else if !release && unit.can_offer_vips(self.since) {
+            out.extend(unit.offer(self.since, self.final_state.with(AdminState::Hold)));
+            Stage::Offered
+        } else {
+            out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
+            Stage::Released
         };
         Ok(self)
     }
@@ -170,7 +175,9 @@ impl Switchover {
         match &self.stage {
             Stage::Services(services) => services.deadline(),
             Stage::Reclaiming(reclaim) => reclaim.deadline(),
-            Stage::Stopping | Stage::Yielding | Stage::Released | Stage::Returning => self.until,
+            Stage::Stopping | Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning => {
+                self.until
+            }
         }
     }
 
@@ -201,7 +208,7 @@ impl Switchover {
             Stage::Stopping => true,
             Stage::Services(services) => services.is_stopping(),
             Stage::Reclaiming(reclaim) => reclaim.keeps_services_stopped(),
-            Stage::Yielding | Stage::Released | Stage::Returning => false,
+            Stage::Yielding | Stage::Offered | Stage::Released | Stage::Returning => false,
         }
     }
 
@@ -266,6 +273,11 @@ impl Switchover {
                 self.until = now + wait.unwrap_or_default() + unit.election_timeout();
                 out.extend(unit.hand_over(self.final_state.with(AdminState::Hold)));
             }
+            // The VIPs were removed without a successor for each of them, so there is an outage to report.
+            Stage::Offered if !unit.is_master() && !unit.follows_a_master() => {
+                self.stage = Stage::Released;
+                self.since = now;
+            }
             Stage::Returning if unit.is_master() && unit.takeovers().has_services() => {
                 self.stage = Stage::Services(ServiceMove::starting(now, unit));
             }
@@ -313,6 +325,10 @@ impl Switchover {
             }
             return Some(outcome);
         }
+        if let Some(deadline) = unit.handover_deadline() {
+            self.until = self.until.max(deadline);
+            return None;
+        }
         let outcome = self.outcome(now, unit)?;
         match outcome {
             TargetOutcome::HandedOver(..) => {
@@ -321,13 +337,17 @@ impl Switchover {
                     self.outcomes.push((self.name.clone(), TargetOutcome::OtherVips));
                 }
             }
-            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
+            TargetOutcome::NoPeerTookOver(..)
+            | TargetOutcome::NoSuccessor(_)
+            | TargetOutcome::NotMaster(..)
+                if self.is_final =>
+            {
                 out.push(unit.set_state(self.final_state.clone()));
                 return Some(TargetOutcome::ForcedOut(Abort::NoPeer));
             }
-            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
-                out.push(unit.set_state(AdminOverride::default()))
-            }
+            TargetOutcome::NoPeerTookOver(..)
+            | TargetOutcome::NoSuccessor(_)
+            | TargetOutcome::NotMaster(..) => out.push(unit.set_state(AdminOverride::default())),
             _ => {}
         }
         Some(outcome)
@@ -346,6 +366,8 @@ impl Switchover {
             Stage::Stopping | Stage::Yielding if is_master => {
                 is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, false))
             }
+            Stage::Offered if is_master => Some(TargetOutcome::NoSuccessor(elapsed)),
+            Stage::Offered => Some(handed_over(Duration::ZERO)),
             Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, true)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
@@ -383,7 +405,9 @@ impl Switchover {
     pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
         let outcome = match (outcome, self.split_brain) {
             (
-                TargetOutcome::NoPeerTookOver(..) | TargetOutcome::RolledBack(Abort::NoPeer, true),
+                TargetOutcome::NoPeerTookOver(..)
+                | TargetOutcome::NoSuccessor(_)
+                | TargetOutcome::RolledBack(Abort::NoPeer, true),
                 Some(conflict),
             ) => TargetOutcome::SplitBrain(conflict),
             (TargetOutcome::ForcedOut(Abort::NoPeer), Some(_)) => {

@@ -24,6 +24,8 @@ pub(in crate::engine) enum CommandEffect {
     SetState(Vec<usize>, AdminOverride),
     /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
     HandOver(Vec<usize>),
+    /// Like `HandOver`, but keep the VIPs until a peer has them. The wait for that peer ends at the given time.
+    Offer(Vec<usize>, Instant),
     /// Set the part that the instance plays in a switchover.
     SetSwitchoverRole(usize, SwitchoverRole),
     /// Take the VIPs of the instances back from a peer. Must follow the `SetState` that restores their priority.
@@ -87,6 +89,27 @@ impl<'a> Unit<'a> {
     /// Returns the engine requests for a handover: set the instances' administrative state, then release their VIPs.
     pub(super) fn hand_over(self, state: AdminOverride) -> [CommandEffect; 2] {
         [self.set_state(state), CommandEffect::HandOver(self.slots.to_vec())]
+    }
+
+    /// Like [`Self::hand_over`], for instances that keep their VIPs until a peer has them (`fast_handover`).
+    pub(super) fn offer(self, now: Instant, state: AdminOverride) -> [CommandEffect; 2] {
+        let elections = self.instances().map(Instance::election);
+        let wait = elections.map(|election| election.time_to_successor().max(election.handover_time())).max();
+        [self.set_state(state), CommandEffect::Offer(self.slots.to_vec(), now + wait.unwrap_or_default())]
+    }
+
+    pub(super) fn can_offer_vips(self, now: Instant) -> bool {
+        self.instances().all(|member| member.election().can_offer_vips(now))
+    }
+
+    /// Returns when the current step of a `fast_handover` ends, if one is in progress.
+    pub(super) fn handover_deadline(self) -> Option<Instant> {
+        self.instances().filter_map(|member| Some(member.election().handover()?.deadline())).max()
+    }
+
+    /// Whether every instance is a backup that accepts a current master.
+    pub(super) fn follows_a_master(self) -> bool {
+        self.instances().all(|member| member.election().follows_a_master())
     }
 
     /// Returns the engine requests that give each instance the part that `of` derives for it.

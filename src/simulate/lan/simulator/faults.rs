@@ -37,10 +37,20 @@ impl<W: Observer> Lan<W> {
         Ok(())
     }
 
+    /// Like [`Self::start`], but waits for a shutdown in progress, as a service manager does.
+    pub fn start_after_stop(&mut self, host: usize) -> Done {
+        let node = self.host_mut(host)?;
+        if node.is_stopping && node.state == HostState::Running {
+            node.restart_pending = true;
+            return Ok(());
+        }
+        self.start(host)
+    }
+
     /// Stops the daemon in an orderly way, as SIGTERM does.
     pub fn stop(&mut self, host: usize) -> Done {
         self.begin_operation(host, &[HostState::Running])?;
-        // The daemon exits as soon as its services have stopped.
+        // The daemon exits as soon as its services have stopped and its VIPs are released.
         self.hosts[host].is_stopping = true;
         self.dispatch(host, Cause::Stop, Event::Stop);
         Ok(())

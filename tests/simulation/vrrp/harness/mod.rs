@@ -7,6 +7,7 @@ pub(crate) mod conf;
 mod down_timer;
 pub(crate) mod faults;
 pub(crate) mod groups;
+pub(crate) mod handover;
 mod invariants;
 pub(crate) mod lan;
 pub(crate) mod models;

@@ -143,3 +143,23 @@ fn a_stopping_master_ends_its_session_before_it_resigns() {
     assert!(outage < Protocol::V2.interval() * 3, "the backup waited for {outage:?}");
     assert_eq!(master.count_log("Entering FAULT STATE"), faults);
 }
+
+#[test]
+fn with_fast_handover_the_session_ends_after_the_takeover() {
+    let lab = Lab::new(2);
+    let start = |number: u8, program, priority| {
+        let lines = ["@vrrpd fast_handover", "track_bfd {", "peer weight -3", "}"];
+        let instance = Protocol::V2.configuration(number.into(), priority, &lines);
+        lab.host(number.into()).start(program, &(session("peer", 3 - number) + &instance))
+    };
+    let master = start(1, Program::Vrrpd, HIGH);
+    let backup = start(2, Program::Peer, LOW);
+    backup.wait_for_log("Tracked BFD instance peer is UP");
+    lab.wait(LIMIT, "node 1 alone holds the VIP", || master.has_address(VIP) && !backup.has_address(VIP));
+
+    let down = "Tracked BFD instance peer is DOWN";
+    let before = backup.count_log(down);
+    master.signal(Signal::SIGTERM);
+    lab.wait(LIMIT, "the session ends", || backup.count_log(down) > before);
+    assert!(!master.has_address(VIP));
+}

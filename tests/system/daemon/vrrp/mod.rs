@@ -3,6 +3,7 @@
 mod authentication;
 mod conflicts;
 mod failover;
+mod fast_handover;
 mod floods;
 mod packets;
 mod preemption;

@@ -1,0 +1,242 @@
+//! `fast_handover`: planned moves without a gap, and the election that a master calls when its priority falls.
+
+use std::time::Duration;
+
+use vrrpd_proto::engine::{OperatorAction, TargetOutcome};
+
+use super::harness::conf::{ms, secs};
+use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
+use super::harness::handover::random;
+use super::harness::models::{SERVICES, instance, model};
+
+const FAST: &str = "fast_handover";
+const FAST_NOPREEMPT: &str = "fast_handover\n nopreempt";
+/// The skew time at priority 100, followed by the longest overlap.
+const HANDOVER_TIME: Duration = ms(660);
+
+fn pair(master: &str, backup: &str) -> Cluster {
+    Cluster::start(1, &[single(150, master), single(100, backup)])
+}
+
+/// Returns a configuration with the track script `check`.
+fn checked(priority: u8, weight: i32, lines: &str) -> String {
+    format!("vrrp_script check {{\n script /bin/true\n interval 0.1\n weight {weight}\n}}\n")
+        + &instance("VI", 51, "eth0", priority, &format!("track_script {{\n check\n}}\n{lines}"))
+}
+
+fn count_releases(cluster: &Cluster) -> usize {
+    cluster.record().actions().split(' ').filter(|action| *action == "0").count()
+}
+
+#[track_caller]
+fn assert_uninterrupted(cluster: &Cluster, holder: usize) {
+    assert_eq!(cluster.holders(51), [holder]);
+    assert_eq!(cluster.record().longest_outage(), Duration::ZERO);
+    assert!(cluster.record().longest_overlap() < ms(100));
+}
+
+#[test]
+fn the_keyword_covers_a_whole_sync_group_but_no_instance_with_services() {
+    let global = "global_defs {\n @vrrpd fast_handover\n}\n";
+    let second = instance("VJ", 52, "eth0", 100, "");
+    for (text, expected) in [
+        (single(100, "") + &second, [false, false]),
+        (single(100, FAST) + &second, [true, false]),
+        (single(100, "fast_handover off") + &second + global, [false, true]),
+        (single(100, FAST) + &second + global + SERVICES, [false, true]),
+        (grouped(100, FAST).replacen(FAST, "", 1), [true, true]),
+    ] {
+        let enabled: Vec<_> = model(&text).instances.iter().map(|instance| instance.fast_handover).collect();
+        assert_eq!(enabled, expected, "{text}");
+    }
+}
+
+#[test]
+fn a_stop_is_silent_and_keeps_the_vip_until_the_successor_has_it() {
+    let mut cluster = pair("fast_handover\n garp_master_refresh 1", "preempt_delay 60");
+    assert_eq!(cluster.stop(0), HANDOVER_TIME);
+    assert_uninterrupted(&cluster, 1);
+    assert_eq!(cluster.record().actions(), "0 remove probe VI:Stopped");
+
+    let mut control = pair("", "");
+    control.stop(0);
+    control.settle();
+    assert!(control.record().longest_outage() > ms(600));
+}
+
+#[test]
+fn a_sync_group_is_released_together_and_notified_afterwards() {
+    let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, "")]);
+    cluster.stop(0);
+    assert_uninterrupted(&cluster, 1);
+    assert_eq!(cluster.record().actions(), "0 0 remove probe remove probe VI:Stopped VJ:Stopped G:Stopped");
+}
+
+#[test]
+fn each_instance_of_a_stopping_daemon_waits_only_for_its_own_successor() {
+    let master =
+        single(250, FAST) + &instance("VJ", 52, "eth0", 250, FAST) + &instance("VK", 53, "eth0", 250, "");
+    let backup = single(100, "") + &instance("VJ", 52, "eth0", 240, "");
+    let mut cluster = Cluster::start(1, &[master, backup]);
+    assert_eq!(cluster.stop(0), HANDOVER_TIME);
+    assert_uninterrupted(&cluster, 1);
+    assert_eq!(
+        cluster.record().actions(),
+        "0 0 0 remove VK:Stopped remove probe VJ:Stopped remove probe VI:Stopped"
+    );
+}
+
+#[test]
+fn a_stop_without_a_peer_waits_about_one_interval_and_less_than_two_seconds() {
+    for (interval, expected) in [("0.1", 100..160), ("1", 1_000..1_060), ("30", 1_500..2_000)] {
+        let lines = format!("{FAST}\n version 3\n advert_int {interval}");
+        let waited = Cluster::start(1, &[grouped(150, &lines)]).stop(0);
+        assert!(expected.contains(&waited.as_millis()), "{interval}: {waited:?}");
+    }
+}
+
+#[test]
+fn a_backup_and_a_daemon_that_keeps_its_vips_stop_at_once() {
+    assert_eq!(pair(FAST, FAST).stop(1), Duration::ZERO);
+
+    let mut cluster = pair(FAST, FAST);
+    let mut keeping = model(&single(150, FAST));
+    keeping.global.process.keep_at_stop = true;
+    cluster.lan.reload(0, keeping).unwrap();
+    assert_eq!(cluster.stop(0), Duration::ZERO);
+}
+
+#[test]
+fn higher_prio_send_advert_ends_the_overlap_with_a_losing_advert() {
+    let mut cluster = pair("fast_handover\n higher_prio_send_advert", "");
+    cluster.stop(0);
+    cluster.settle();
+    assert_eq!(cluster.record().actions(), "0 1 remove probe VI:Stopped");
+    assert_uninterrupted(&cluster, 1);
+}
+
+#[test]
+fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
+    let owner = instance("VI", 51, "eth0", 255, "fast_handover\n owner_ignore_adverts");
+    for master in [single(150, FAST_NOPREEMPT), owner] {
+        for action in [SWITCHOVER, MAINTENANCE] {
+            let mut cluster = Cluster::start(1, &[master.clone(), single(100, "nopreempt")]);
+            cluster.send(0, action);
+            cluster.lan.run_for(HANDOVER_TIME);
+            assert!(format!("{:?}", cluster.lan.take_replies(0)).contains("HandedOver"));
+            assert_uninterrupted(&cluster, 1);
+            assert_eq!(cluster.record().actions(), "0 remove VI:Entered(Backup) probe");
+        }
+    }
+}
+
+#[test]
+fn a_switchover_that_no_node_takes_resumes_and_announces() {
+    let mut cluster = Cluster::start(1, &[grouped(150, FAST_NOPREEMPT)]);
+    assert!(matches!(cluster.command(MAINTENANCE), TargetOutcome::NoSuccessor(_)));
+    assert!(cluster.record().actions().starts_with("0 0 150 announce 150 announce 150 150"));
+    assert_uninterrupted(&cluster, 0);
+    assert!(cluster.lan.hosts()[0].admin_states().is_empty());
+
+    let forced = OperatorAction::EnterMaintenance { release: false, force: true };
+    assert!(matches!(cluster.command(forced), TargetOutcome::ForcedOut(_)));
+    assert!(cluster.holders(51).is_empty());
+}
+
+#[test]
+fn a_successor_with_failing_checks_is_refused_without_a_gap() {
+    let mut cluster = Cluster::start(1, &[150, 100].map(|priority| checked(priority, -60, FAST_NOPREEMPT)));
+    cluster.lan.set_check(1, "check", false).unwrap();
+    cluster.settle();
+    assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::PeerDegraded { is_back: true, .. }));
+    assert_uninterrupted(&cluster, 0);
+    assert!(!cluster.record().actions().contains("remove"));
+}
+
+#[test]
+fn the_release_option_and_a_fault_still_release_first() {
+    let mut cluster = pair(FAST_NOPREEMPT, "");
+    cluster.send(0, OperatorAction::SwitchOver { release: true });
+    assert!(cluster.holders(51).is_empty());
+
+    let mut cluster = Cluster::start(1, &[checked(150, 0, FAST_NOPREEMPT), single(100, "")]);
+    cluster.send(0, SWITCHOVER);
+    cluster.lan.set_check(0, "check", false).unwrap();
+    cluster.lan.run_for(ms(300));
+    assert!(cluster.holders(51).is_empty());
+    assert_eq!(count_releases(&cluster), 1, "a second one would delay the backup");
+}
+
+#[test]
+fn a_stop_or_reload_does_not_disturb_a_switchover() {
+    let mut cluster = pair(FAST_NOPREEMPT, "");
+    cluster.send(0, SWITCHOVER);
+    cluster.lan.run_for(ms(300));
+    cluster.lan.reload(0, model(&single(160, FAST_NOPREEMPT))).unwrap();
+    assert_eq!(cluster.stop(0), HANDOVER_TIME - ms(300));
+    assert_uninterrupted(&cluster, 1);
+}
+
+#[test]
+fn a_fallen_priority_moves_a_sync_group_after_the_skew_time() {
+    let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, "")]);
+    cluster.set_penalty(0, 60);
+    cluster.lan.run_for(HANDOVER_TIME);
+    assert_uninterrupted(&cluster, 1);
+    assert!(cluster.record().actions().starts_with("0 90 90 90 0 90 90 90 remove"));
+}
+
+#[test]
+fn a_called_election_moves_nothing_to_a_backup_that_would_not_preempt() {
+    for (penalty, backup) in [(40, ""), (50, ""), (60, "nopreempt"), (60, "preempt_delay 20")] {
+        let mut cluster = pair(FAST, backup);
+        cluster.set_penalty(0, penalty);
+        cluster.lan.run_for(secs(15));
+        assert_eq!(count_releases(&cluster), 1);
+        assert_eq!(cluster.holders(51), [0]);
+        assert_eq!(cluster.record().longest_overlap(), Duration::ZERO, "{penalty} {backup}");
+    }
+}
+
+#[test]
+fn no_election_is_called_with_nopreempt_or_for_a_reload_or_a_switchover() {
+    let mut nopreempt = pair(FAST_NOPREEMPT, "");
+    nopreempt.set_penalty(0, 60);
+    let mut reloaded = pair(FAST, "");
+    reloaded.lan.reload(0, model(&single(90, FAST))).unwrap();
+    let mut yielding = pair(FAST, "");
+    yielding.send(0, SWITCHOVER);
+    for mut cluster in [nopreempt, reloaded, yielding] {
+        cluster.settle();
+        assert_eq!(count_releases(&cluster), 0);
+        assert_uninterrupted(&cluster, 1);
+    }
+}
+
+#[test]
+fn a_flapping_check_calls_at_most_one_election_per_interval() {
+    let mut cluster = pair(FAST, "");
+    for penalty in [60, 0].repeat(100) {
+        cluster.set_penalty(0, penalty);
+        cluster.lan.run_for(ms(49));
+    }
+    assert!((8..=10).contains(&count_releases(&cluster)), "{}", cluster.record().actions());
+    assert_eq!(cluster.record().longest_overlap(), Duration::ZERO, "each recovery was advertised in time");
+}
+
+#[test]
+fn a_second_fall_within_the_interval_is_called_at_its_end() {
+    let mut cluster = pair(FAST, "");
+    cluster.set_penalty(0, 30);
+    cluster.lan.run_for(ms(200));
+    cluster.set_penalty(0, 60);
+    cluster.lan.run_for(ms(799));
+    assert_eq!(count_releases(&cluster), 1);
+    cluster.lan.run_for(ms(1) + HANDOVER_TIME);
+    assert_uninterrupted(&cluster, 1);
+}
+
+#[test]
+fn a_sample_of_random_clusters_elects_one_permitted_master() {
+    random::run(200);
+}

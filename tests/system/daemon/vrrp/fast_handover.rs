@@ -1,0 +1,133 @@
+//! `fast_handover` on a real link. The `outage` benchmark measures its effect on a client.
+
+use std::fs;
+use std::io::{ErrorKind, Read};
+use std::net::{TcpListener, TcpStream};
+use std::time::Duration;
+
+use nix::sys::signal::Signal;
+
+use crate::harness::bench::{Bench, START};
+use crate::harness::cli::run_command;
+use crate::harness::node::Program;
+use crate::harness::pair::{Pair, assert_no_problem};
+use crate::harness::protocol::{HIGH, LOW, Protocol};
+use crate::harness::tap::{Frame, Tap};
+
+const KEYWORD: &str = "@vrrpd fast_handover";
+const MASTER_MAC: &str = "02:00:00:00:00:01";
+const BACKUP_MAC: &str = "02:00:00:00:00:02";
+
+/// Starts a master with the keyword, and a `backup` without it. The second gratuitous ARP is not due
+/// during a test.
+fn pair(protocol: Protocol, backup: Program, lines: &[&str]) -> Pair {
+    let common = [&["advert_int 1", "garp_master_delay 60"], lines].concat();
+    let configurations = [
+        protocol.configuration(1, HIGH, &[&common[..], &[KEYWORD]].concat()),
+        protocol.configuration(2, 150, &common),
+    ];
+    Pair::settled_between(protocol, [Program::Vrrpd, backup], configurations)
+}
+
+/// Returns the number of gratuitous ARP requests or unsolicited neighbor advertisements from node 2.
+fn count_announcements(tap: &Tap) -> usize {
+    let is_announcement = |frame: &Frame| match frame.bytes[12..14] {
+        [0x08, 0x06] => frame.bytes[28..32] == frame.bytes[38..42],
+        [0x86, 0xdd] => frame.bytes[..6] == [0x33, 0x33, 0, 0, 0, 1] && frame.bytes[54] == 136,
+        _ => false,
+    };
+    tap.filter(|frame| frame.bytes[11] == 2 && is_announcement(frame)).len()
+}
+
+#[test]
+fn a_master_that_stops_answers_until_the_successor_advertises() {
+    let bench = Bench::new(Protocol::V3);
+    let advert = |priority| bench.advert(priority).every(2);
+    let node = bench.start_master_after(&advert(0), HIGH, &[KEYWORD, "advert_int 2"]);
+    node.signal(Signal::SIGTERM);
+    node.wait_for_log("keeping the VIPs until another node takes over");
+    assert!(bench.lab.resolve_mac(Protocol::V3.bare_vip()).is_some());
+
+    bench.send(&advert(LOW));
+    node.wait_for_log("10.0.0.77 is taking over with priority 100");
+    bench.lab.wait(START, "the daemon exits", || node.exit_status().is_some_and(|status| status.success()));
+    assert!(!node.has_address(Protocol::V3.vip()));
+    assert!(bench.adverts_after(bench.last_sent()).is_empty(), "the lower priority was answered");
+}
+
+#[test]
+fn a_new_daemon_waits_for_the_handover_of_an_orphaned_vrrp_process() {
+    let bench = Bench::new(Protocol::V3);
+    let node = bench.start_master_after(&bench.advert(0).every(2), HIGH, &[KEYWORD, "advert_int 2"]);
+    node.wait_for_log("Startup complete");
+    node.signal(Signal::SIGKILL);
+    node.restart();
+    bench.lab.wait(START, "the new daemon runs", || node.count_log("Startup complete") == 2);
+    node.assert_logged("keeping the VIPs", 1);
+    node.assert_logged("Resuming MASTER STATE", 0);
+}
+
+/// This corrects the clients that have resolved the VIP during the overlap.
+#[test]
+fn the_successor_announces_again_after_the_overlap() {
+    for (protocol, backup, line, first_burst) in [
+        (Protocol::V3, Program::Vrrpd, "", 5),
+        (Protocol::V3Ipv6, Program::Vrrpd, "", 10),
+        (Protocol::V2, Program::Peer, "higher_prio_send_advert", 5),
+    ] {
+        let pair = pair(protocol, backup, &[line]);
+        assert_eq!(pair.lab.resolve_mac(protocol.bare_vip()).as_deref(), Some(MASTER_MAC));
+        let tap = Tap::new(&pair.lab);
+        assert!(pair.master.stop(START).success());
+        pair.lab.wait(START, "node 2 announces again", || count_announcements(&tap) > first_burst);
+        assert_eq!(pair.lab.resolve_mac(protocol.bare_vip()).as_deref(), Some(BACKUP_MAC));
+        if backup.is_vrrpd() {
+            assert_no_problem(&pair.backup);
+        }
+    }
+}
+
+#[test]
+fn connections_are_reset_and_the_switch_learns_the_successors_port() {
+    let pair = pair(Protocol::V3, Program::Peer, &["use_vmac", "nopreempt", "@vrrpd reset_connections"]);
+    let listener = pair.master.host().namespace().inside(|| TcpListener::bind("0.0.0.0:80")).unwrap();
+    let mut client = pair.lab.bridge.inside(|| TcpStream::connect("10.0.0.100:80")).unwrap();
+    client.set_read_timeout(Some(START)).unwrap();
+    let _server = listener.accept().unwrap();
+    let tap = Tap::new(&pair.lab);
+
+    let (status, output) = run_command(&pair.master, &["switchover", "VI_1"]);
+    assert_eq!(status, Some(0), "{output}");
+    assert!(output.contains("without interruption"), "{output}");
+    assert_eq!(client.read(&mut [0]).map_err(|error| error.kind()), Err(ErrorKind::ConnectionReset));
+
+    // The reset has moved the virtual MAC address back, and the next advert is a second away.
+    let is_probe = |frame: &Frame| frame.bytes[12..14] == [8, 6] && frame.bytes[28..32] == [0; 4];
+    pair.lab.wait(START, "node 1 probes for the VIP", || !tap.filter(is_probe).is_empty());
+    pair.lab.wait(Duration::from_millis(500), "the switch has learned port 2", || {
+        pair.lab.bridge.output("bridge fdb show br br0").contains("00:00:5e:00:01:33 dev port2")
+    });
+}
+
+#[test]
+fn the_peer_preempts_early_only_if_its_priority_is_higher() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("penalty");
+    let protocol = Protocol::V2Ah;
+    let master = format!("track_file penalty {{\nfile {}\nweight -1\n}}\n", file.display())
+        + &protocol.configuration(1, HIGH, &[KEYWORD, "track_file {\npenalty\n}"]);
+    // The backup's own timer is too long to cause the takeover.
+    let backup = protocol.configuration(2, LOW, &["down_timer_adverts 60"]);
+    let pair = Pair::settled_between(protocol, [Program::Vrrpd, Program::Peer], [master, backup]);
+
+    fs::write(&file, "100").unwrap();
+    pair.master.wait_for_log("calling an election at priority 100");
+    pair.lab.assert_holds(protocol.interval(), "node 2 stays BACKUP", || {
+        pair.backup.count_log("Entering MASTER") == 0
+    });
+
+    fs::write(&file, "101").unwrap();
+    pair.lab.wait(START, "the VIP moves", || {
+        pair.backup.has_address(protocol.vip()) && !pair.master.has_address(protocol.vip())
+    });
+}
