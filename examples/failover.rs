@@ -1,5 +1,5 @@
 //! Shows a failover as a client sees it: the service on the master fails, its health check lowers the priority, and the
-//! virtual IP (VIP) moves to the other node and later back.
+//! virtual IP (VIP) moves to the other node and later back. Finally, the daemon on the master restarts.
 //!
 //! Run it with `examples/failover.sh`, or with `cargo run --release --example failover`. It needs root or unprivileged
 //! user namespaces, and does not change the network of the host.
@@ -33,9 +33,12 @@ fn configuration(name: &str, priority: u8) -> String {
     format!(
         "global_defs {{
             router_id {name}
+            @vrrpd fast_handover
         }}
         vrrp_script port80 {{
             probe tcp 127.0.0.1:80
+            interval 0.2
+            fall 2
             weight -60
         }}
         vrrp_instance web {{
@@ -56,8 +59,8 @@ fn demonstrate() -> io::Result<()> {
     let ([host1, host2, client], _switch) = hosts_on_a_switch()?;
     let directory = tempfile::tempdir()?;
     print_line(&format!(
-        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with the default timers.\n\
-         Each checks its own service on port 80. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
+        "lb1 (priority 150) and lb2 (priority 100) share the VIP {VIP}, with fast_handover and one advert a second.\n\
+         Each checks its own service on port 80 every 200ms. A client connects to the VIP every {REQUEST_INTERVAL:?}.\n"
     ))?;
 
     print_line("1. Both nodes start.")?;
@@ -81,6 +84,16 @@ fn demonstrate() -> io::Result<()> {
     let _service1 = host1.inside(|| Service::start("lb1"))?;
     let outage = request_until(&client, "lb1").map_err(|error| lb1.with_log(&error))?;
     print_move("lb1", outage)?;
+
+    print_line("\n4. vrrpd on lb1 restarts.")?;
+    let (away, back) = thread::scope(|scope| {
+        let requests = scope.spawn(|| (request_until(&client, "lb2"), request_until(&client, "lb1")));
+        lb1.stop()?;
+        lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
+        requests.join().map_err(|_| io::Error::other("the client has panicked"))
+    })?;
+    print_move("lb2", away.map_err(|error| lb2.with_log(&error))?)?;
+    print_move("lb1", back.map_err(|error| lb1.with_log(&error))?)?;
     lb2.stop()?;
     lb1.stop()
 }
