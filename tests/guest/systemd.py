@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Tests `systemd:` services and the packaged unit against a real systemd, including poweroff.
+"""Tests `systemd:` services and the packaged unit against a real systemd, including poweroff and restarts.
 
     tests/guest/systemd.py PATH_TO_VRRPD
 
@@ -10,6 +10,7 @@ import contextlib
 import re
 
 from machine import VIP, Guest, expect, main, wait_for
+from restarts import test_restarts
 
 CONFIGURATION = f"""
 vrrp_instance web {{
@@ -217,6 +218,7 @@ def test(work, vrrpd):
     for step in (test_configuration_check, test_states, test_packaged_unit, test_pending_unit, test_stop,
                  test_removed_takeover, test_poweroff):
         step(guest)
+    test_restarts(work, vrrpd)
 
 
 main(test)
