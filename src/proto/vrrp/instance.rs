@@ -375,7 +375,13 @@ impl Instance {
         if self.completes_announcement(seen)
             && let Some(handover) = self.election.handover_mut()
         {
-            return handover.record_announcement();
+            handover.record_announcement();
+            // This node's kernel has replied from the virtual MAC address, which draws the switch back to it. The
+            // successor's reply to a probe corrects that before the VIP is removed.
+            if handover.is_overlapping() && seen.evidence == Evidence::VirtualMacMessage {
+                out.extend(seen.probe.map(Action::Probe));
+            }
+            return;
         }
         let cx = &mut Context { now, election: &self.election, log_limiter: &mut self.log_limiter, out };
         self.monitor.handle_claim(interface, seen, &mut self.bursts, cx);

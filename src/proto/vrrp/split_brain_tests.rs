@@ -325,3 +325,13 @@ fn a_new_master_probes_for_the_former_one_unless_a_reply_would_move_a_virtual_ma
         assert_eq!(out.iter().any(|action| matches!(action, Action::Probe(_))), expected, "{kind:?}");
     }
 }
+
+#[test]
+fn in_an_overlap_only_an_announcement_of_the_virtual_mac_is_answered_by_a_probe() {
+    let mut pair = Pair::settled();
+    pair.nodes[0].as_mut().unwrap().election_mut().join_overlap(pair.now);
+    for evidence in [Evidence::Announcement, Evidence::Probe, Evidence::Release, Evidence::VirtualMacReply] {
+        assert_eq!(pair.arp(0, evidence), [], "{evidence:?}");
+    }
+    assert!(matches!(pair.arp(0, Evidence::VirtualMacMessage)[..], [Action::Probe(_)]));
+}
