@@ -180,7 +180,10 @@ impl Election {
 
     /// The Shutdown event. A master sends priority 0 first (§6.4.3), unless it has already begun a handover.
     pub(super) fn shut_down(&mut self, now: Instant, out: &mut dyn Effects) {
-        if self.is_handing_over() {
+        if let Some(handover) = self.handover() {
+            if !handover.is_overlapping() {
+                warn!(instance = %self.name, "no other node has taken over yet; removing the VIPs");
+            }
             self.send_last_advert(now, out);
             out.apply(self, Effect::RemoveVips);
         } else if self.is_master() {
@@ -978,6 +981,8 @@ impl Election {
             out.apply(self, Effect::AnnounceVips);
         } else if self.is_handing_over() {
             self.resume_advertising(now, out);
+            // The peer has run `notify_master`, and this node has no state change that would undo its effects.
+            out.apply(self, Effect::AnswerLowerPriority { is_answered: true });
         } else if self.may_claim()
             && let Phase::Backup(backup) = &mut self.phase
         {
@@ -1123,6 +1128,9 @@ impl Election {
     /// Handles a change of the priority by a tracked object. The election is called from a timer, so that all members
     /// of a sync group have their new priorities by then.
     pub fn handle_tracked_priority(&mut self, now: Instant, before: Priority, out: &mut dyn Effects) {
+        if self.state() == State::Backup {
+            return self.withdraw_from_call();
+        }
         if !self.may_call_election(now) {
             return;
         }
@@ -1130,6 +1138,20 @@ impl Election {
             self.calls.record_fall(now, before);
         } else if self.calls.record_rise(now, self.priority()) {
             self.advertise(now, out);
+        }
+    }
+
+    /// Restores the master down timer of a backup that no longer outranks the master that has called an election, as
+    /// after the failure of a shared backend. That master's next advert would come too late.
+    fn withdraw_from_call(&mut self) {
+        if self.settings.fast_handover
+            && let Phase::Backup(backup @ Backup { wait: Wait::Skew, lower_master_until: Some(_), .. }) =
+                self.phase
+            && let Some((from, priority)) = backup.lower_master
+            && self.accepts_master(priority)
+        {
+            self.set_master((from, priority), self.master_interval);
+            self.phase = Phase::Backup(Backup::waiting(backup.since, Wait::MasterDown));
         }
     }
 

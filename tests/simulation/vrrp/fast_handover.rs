@@ -151,6 +151,7 @@ fn a_successor_with_failing_checks_is_refused_without_a_gap() {
     assert!(matches!(cluster.command(SWITCHOVER), TargetOutcome::PeerDegraded { is_back: true, .. }));
     assert_uninterrupted(&cluster, 0);
     assert!(!cluster.record().actions().contains("remove"));
+    assert!(cluster.record().actions().contains("VI:LowerPriorityAdvert"), "a script must undo the peer's");
 }
 
 #[test]
@@ -196,6 +197,17 @@ fn a_called_election_moves_nothing_to_a_backup_that_would_not_preempt() {
         assert_eq!(cluster.holders(51), [0]);
         assert_eq!(cluster.record().longest_overlap(), Duration::ZERO, "{penalty} {backup}");
     }
+}
+
+#[test]
+fn a_backup_whose_check_fails_during_the_election_stays_backup() {
+    let mut cluster = Cluster::start(1, &[grouped(150, FAST), grouped(100, FAST)]);
+    cluster.set_penalty(0, 60);
+    cluster.lan.run_for(ms(400));
+    cluster.set_penalty(1, 60);
+    cluster.settle();
+    assert_eq!(cluster.record().longest_overlap(), Duration::ZERO);
+    assert_uninterrupted(&cluster, 0);
 }
 
 #[test]
