@@ -54,6 +54,9 @@ pub enum Action {
     /// Rebuild the socket filter that selects other hosts' ARP packets and neighbour advertisements. The set
     /// of watched VIPs ([`super::EngineView::watched`]) has changed although no address was added or removed.
     RefreshClaimFilter,
+    /// Read the next ARP packets and neighbour advertisements without the usual pause, because they can end the overlap
+    /// of a `fast_handover`.
+    ReadClaims,
     /// Start or terminate a `vrrp_script`.
     Script(ScriptId, Arc<VrrpScript>, ScriptAction),
     /// Save the new state of a check with probes, for [`super::Resume::checks`].

@@ -399,7 +399,10 @@ impl Elections {
             });
         if let Some((slot, seen)) = found {
             self.run_instance(slot, cx, |instance, out| instance.handle_claim(now, &name, &seen, out));
-            self.drain_if_announced(slot, now);
+            if self.is_overlapping(slot) {
+                self.drain_if_announced(slot, now);
+                cx.out.push(Action::ReadClaims);
+            }
         }
     }
 

@@ -10,13 +10,16 @@ use vrrpd_model::config::{
     TrackScript, Tracked, UpDownDelay, VirtualAddress, VrrpInstance, VrrpScript,
 };
 use vrrpd_model::units::{
-    AdvertInterval, Centiseconds, Family, IfIndex, IfName, Instant, Priority, Vrid, Weight, WirePriority,
+    AdvertInterval, Centiseconds, Family, IfIndex, IfName, Instant, MacAddr, Priority, Vrid, Weight,
+    WirePriority,
 };
 
 use super::*;
 use crate::engine::Resume;
 use crate::engine::{Engine, Event, Listen, ListenTo, ScriptId};
-use crate::packet::{Addresses, Advert, Authentication, ChecksumForm, Datagram};
+use crate::packet::{
+    Addresses, Advert, Authentication, ChecksumForm, Claim, ClaimKind, Datagram, ReceivedClaim,
+};
 use crate::track::{Link, LinkAddress, Outcome, ScriptAction};
 use crate::vrrp::{ResumeState, Routing};
 
@@ -372,6 +375,28 @@ fn at_a_stop_members_are_notified_before_the_group() {
     let wanted =
         ["V1 sends 0", "V2 sends 0", "V2 removes", "V1 removes", "V1 Stopped", "V2 Stopped", "G Stopped"];
     assert_eq!(trace, wanted);
+}
+
+#[test]
+fn a_fast_handover_ends_early_once_the_vips_of_all_members_are_announced() {
+    for (announced, released_at) in [(&[2][..], 4_050), (&[2, 1], 4_006)] {
+        let fast = |number| Arc::new(VrrpInstance { fast_handover: true, ..member(number, 150) });
+        let mut host = Host::started(grouped(vec![fast(1), fast(2)]));
+        for number in [1, 2] {
+            host.handle(0, Event::Link(Link { mac: Some(MacAddr([2; 6])), ..link(number, true) }));
+        }
+        host.run_until(3_900);
+
+        assert!(host.receive(4_000, 2, 200).is_empty());
+        for number in announced {
+            let claim = Claim { address: ip(&format!("10.0.{number}.100")), mac: MacAddr([6; 6]) };
+            let message = ReceivedClaim { claim, kind: ClaimKind::Announcement }.into();
+            host.handle(4_001, Event::Claimed(IfIndex::new(*number).unwrap(), message));
+        }
+        assert!(host.run_until(released_at - 1).is_empty());
+        host.run_until(released_at);
+        assert_eq!(host.states(), ALL_BACKUP, "{announced:?}");
+    }
 }
 
 #[test]

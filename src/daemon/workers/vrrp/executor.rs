@@ -302,6 +302,7 @@ impl Executor {
             }
             Action::AnnounceReady(announcement) => self.announce_ready(&announcement),
             Action::RefreshClaimFilter => self.addresses_changed = true,
+            Action::ReadClaims => self.claims.end_pause(),
             Action::Fence(call) => self.agents.fence(call),
             Action::QueryEtcd(query) => self.etcd.query(query),
             Action::Expire(id, ends) => self.addresses.expire(Some(id), ends),

@@ -317,6 +317,11 @@ impl Worker {
     fn handle_wake(&mut self, wake: Wake) -> io::Result<()> {
         match wake {
             Wake::Turn | Wake::Executor(Outcome::Handled) => {}
+            Wake::Executor(Outcome::Event(claim @ Event::Claimed(..))) => {
+                // A new master advertises before it announces the VIPs, but the two arrive on different sockets.
+                self.handle_packets_and_timers();
+                self.handle(claim);
+            }
             Wake::Event(event) | Wake::Executor(Outcome::Event(event)) => self.handle(event),
             Wake::Link(change) => self.handle_link_events(change),
             Wake::Tapped => self.handle_tapped(),

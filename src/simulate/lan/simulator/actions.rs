@@ -46,7 +46,10 @@ impl<W: Observer> Lan<W> {
                 }
             }
             Action::Unlisten(listen) => self.hosts[host].listens.retain(|open| open != listen),
-            Action::ReceiveBuffer(..) | Action::ReportRemover(_) | Action::RefreshClaimFilter => {}
+            Action::ReceiveBuffer(..)
+            | Action::ReportRemover(_)
+            | Action::RefreshClaimFilter
+            | Action::ReadClaims => {}
             Action::CreateInterface(request) => self.hosts[host].create_interface(request, notifications),
             Action::RemoveInterface(own) => self.hosts[host].remove_interface(own, notifications),
             Action::AddStatics(statics) => {

@@ -77,6 +77,11 @@ impl Claims {
         }
     }
 
+    /// Lets [`Self::next`] read the sockets again at once.
+    pub fn end_pause(&mut self) {
+        self.paused_until = None;
+    }
+
     fn read_sockets(&mut self) {
         let Self { held, arp, na, received, paused_until } = self;
         let mut on_claim = |interface, claim: Option<NeighborMessage>| {
