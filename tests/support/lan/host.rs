@@ -43,7 +43,7 @@ impl Host {
         Ok(Self { number, namespace: Namespace::new()? })
     }
 
-    pub(super) fn number(&self) -> u8 {
+    pub fn number(&self) -> u8 {
         self.number
     }
 

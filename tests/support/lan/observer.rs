@@ -1,7 +1,7 @@
-//! Records the VRRP and ARP frames of a host, with kernel timestamps, and the changes of its IPv4 addresses.
+//! Records the VRRP and ARP frames of a host, with kernel timestamps, and the changes of its addresses.
 
 use std::io::{self, IoSliceMut};
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::os::fd::{AsFd as _, AsRawFd as _, OwnedFd};
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
@@ -25,6 +25,8 @@ use super::host::{Host, now};
 const RECEIVE_BUFFER: usize = 16 << 20;
 /// `RTMGRP_IPV4_IFADDR` from rtnetlink(7).
 const IPV4_ADDRESSES: u32 = 0x10;
+/// `RTMGRP_IPV6_IFADDR` from rtnetlink(7).
+const IPV6_ADDRESSES: u32 = 0x100;
 
 /// An event and its time since the Unix epoch.
 #[derive(Clone, Copy, Debug)]
@@ -49,9 +51,16 @@ pub enum NetworkEvent {
     },
     AddressAdded(Ipv4Addr),
     AddressRemoved(Ipv4Addr),
+    /// An IPv6 advert from the host with the number `host`, which is the last byte of its link-local address.
+    Ipv6Advert {
+        host: u8,
+    },
+    Ipv6AddressAdded(Ipv6Addr),
+    Ipv6AddressRemoved(Ipv6Addr),
 }
 
 impl NetworkEvent {
+    /// Returns whether this is an IPv4 advert from `host`.
     pub fn is_advert_of(&self, host: &Host) -> bool {
         matches!(self, Self::Advert { from, .. } if *from == host.address())
     }
@@ -68,7 +77,7 @@ impl Observer {
     pub fn new(host: &Host) -> io::Result<Self> {
         let (frames, wire, addresses) = host.inside(|| {
             let mut addresses = Socket::new(NETLINK_ROUTE)?;
-            addresses.bind(&SocketAddr::new(0, IPV4_ADDRESSES))?;
+            addresses.bind(&SocketAddr::new(0, IPV4_ADDRESSES | IPV6_ADDRESSES))?;
             Ok((capture_socket("eth0")?, packet_socket("eth0")?, addresses))
         })?;
         let (sender, seen) = channel();
@@ -186,6 +195,7 @@ fn decode_frame(frame: &[u8]) -> Option<NetworkEvent> {
             vrid: *frame.get(35)?,
             priority: *frame.get(36)?,
         }),
+        ([0x86, 0xdd], _) if frame[20] == 112 => Some(NetworkEvent::Ipv6Advert { host: *frame.get(37)? }),
         ([0x08, 0x06], _) if address(28) == address(38) => Some(NetworkEvent::GratuitousArp(address(28)?)),
         ([0x08, 0x06], _) if frame.get(20..22)? == [0, 2] => {
             Some(NetworkEvent::ArpReply { host: *frame.get(27)?, address: address(28)? })
@@ -197,18 +207,26 @@ fn decode_frame(frame: &[u8]) -> Option<NetworkEvent> {
 fn decode_address_message(bytes: &[u8]) -> Option<NetworkEvent> {
     match NetlinkMessage::<RouteNetlinkMessage>::deserialize(bytes).ok()?.payload {
         NetlinkPayload::InnerMessage(RouteNetlinkMessage::NewAddress(message)) => {
-            Some(NetworkEvent::AddressAdded(local_address(&message)?))
+            match local_address(&message)? {
+                IpAddr::V4(address) => Some(NetworkEvent::AddressAdded(address)),
+                IpAddr::V6(address) => Some(NetworkEvent::Ipv6AddressAdded(address)),
+            }
         }
         NetlinkPayload::InnerMessage(RouteNetlinkMessage::DelAddress(message)) => {
-            Some(NetworkEvent::AddressRemoved(local_address(&message)?))
+            match local_address(&message)? {
+                IpAddr::V4(address) => Some(NetworkEvent::AddressRemoved(address)),
+                IpAddr::V6(address) => Some(NetworkEvent::Ipv6AddressRemoved(address)),
+            }
         }
         _ => None,
     }
 }
 
-fn local_address(message: &AddressMessage) -> Option<Ipv4Addr> {
+fn local_address(message: &AddressMessage) -> Option<IpAddr> {
     message.attributes.iter().find_map(|attribute| match attribute {
-        AddressAttribute::Local(IpAddr::V4(address)) => Some(*address),
+        AddressAttribute::Local(address) => Some(*address),
+        // An IPv6 address without a peer has no `Local` attribute.
+        AddressAttribute::Address(address) if address.is_ipv6() => Some(*address),
         _ => None,
     })
 }
