@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
-use std::process::Command;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -17,7 +16,7 @@ use crate::topology::Node;
 
 /// The first argument of a cluster's process. The second one is its [`Request`] as JSON.
 pub(crate) const CLUSTER_ARGUMENT: &str = "__cluster";
-const TIMEOUT_SECONDS: &str = "900";
+const TIMEOUT: Duration = Duration::from_secs(900);
 
 #[derive(Serialize, Deserialize)]
 struct Request {
@@ -35,7 +34,8 @@ pub(crate) fn launch(
 ) -> io::Result<Recording> {
     let events = plan.events().iter().map(Event::number).collect();
     let request = serde_json::to_string(&Request { seed: plan.seed(), events, event_delay, programs })?;
-    let output = isolation(plan).arg(std::env::current_exe()?).args([CLUSTER_ARGUMENT, &request]).output()?;
+    let mut command = guest::isolation(plan.site().has_virtual_server(), TIMEOUT);
+    let output = command.arg(std::env::current_exe()?).args([CLUSTER_ARGUMENT, &request]).output()?;
 
     let stdout = String::from_utf8_lossy(&output.stdout);
     // A guest merges standard error into standard output.
@@ -56,17 +56,4 @@ pub(crate) fn cluster_main(request: &str) -> io::Result<()> {
     let request: Request = serde_json::from_str(request)?;
     let plan = Plan::new(request.seed).select(|number| request.events.contains(&number));
     print_line(&serde_json::to_string(&cluster::record(&plan, &request.programs, request.event_delay)?)?)
-}
-
-/// Returns a command that runs its arguments in new namespaces, or in a guest if the plan needs IPVS.
-fn isolation(plan: &Plan) -> Command {
-    if plan.site().has_virtual_server() {
-        let mut command = guest::uml();
-        command.env("GUEST_LIMIT", TIMEOUT_SECONDS);
-        return command;
-    }
-    let mut command = Command::new("unshare");
-    command.args(["--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]);
-    command.args(["timeout", "--foreground", TIMEOUT_SECONDS]);
-    command
 }

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
 /// The kinds of guest that `tests/guest/run.sh` boots.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,4 +29,20 @@ pub fn scenario(machine: Machine, scenario: &str, programs: &[(&str, &Path)]) ->
 /// Returns a command that runs its arguments under user-mode Linux. See `tests/guest/uml.sh`.
 pub fn uml() -> Command {
     Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../guest/uml.sh"))
+}
+
+/// Returns a command that runs its arguments in new namespaces, or in a guest if they need IPVS.
+///
+/// No process that the command starts outlives it.
+pub fn isolation(needs_ipvs: bool, timeout: Duration) -> Command {
+    let seconds = timeout.as_secs().to_string();
+    if needs_ipvs {
+        let mut command = uml();
+        command.env("GUEST_LIMIT", seconds);
+        return command;
+    }
+    let mut command = Command::new("unshare");
+    command.args(["--net", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]);
+    command.args(["timeout", "--foreground", &seconds]);
+    command
 }
