@@ -14,7 +14,7 @@ static IS_INCOMPLETE: AtomicBool = AtomicBool::new(false);
 pub(crate) struct Samples(Vec<f64>);
 
 impl Samples {
-    fn median(&self) -> f64 {
+    pub(crate) fn median(&self) -> f64 {
         if self.0.iter().any(|value| value.is_nan()) { f64::NAN } else { median(self.0.iter().copied()) }
     }
 }
@@ -25,11 +25,11 @@ impl FromIterator<f64> for Samples {
     }
 }
 
-/// Shows the median, followed by the range if there are several rounds.
+/// Shows the median, followed by the range if there are several rounds. A precision sets the decimal places.
 impl fmt::Display for Samples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let median = self.median();
-        let places = if median < 100.0 { 2 } else { 0 };
+        let places = f.precision().unwrap_or(if median < 100.0 { 2 } else { 0 });
         let [least, most] = [f64::min, f64::max].map(|pick| self.0.iter().copied().fold(median, pick));
         match self.0.len() {
             0 => Ok(()),
