@@ -1,8 +1,8 @@
 //! The benchmarks that compare vrrpd with keepalived in `docs/performance.md`.
 //!
 //! `cargo bench --bench performance -- BENCHMARK [ARGUMENT...]` runs one benchmark; each module describes its
-//! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits the
-//! largest configurations, busy hosts, scripts, load balancing, BFD and probes.
+//! arguments. Without a benchmark, all of them run on the `dist` build, and `quick` selects a subset that omits
+//! client outages, the largest configurations, busy hosts, scripts, load balancing, BFD and probes.
 //!
 //! `KEEPALIVED` and `VRRPD` name the programs to compare. The defaults are the keepalived in `PATH` and the vrrpd that
 //! cargo built for this benchmark. Most benchmarks need root or unprivileged user namespaces.
@@ -16,6 +16,7 @@ mod footprint;
 mod guest;
 mod latency;
 mod load;
+mod outage;
 mod probes;
 mod reaction;
 mod rounds;
@@ -35,13 +36,16 @@ use vrrpd_test_support::keepalived;
 
 use crate::rounds::ROUNDS;
 
-const USAGE: &str = "usage: cargo bench --bench performance -- [quick | steady [quick] [here] [ROUNDS] | \
-    latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | daemons [ROUNDS] | footprint [quick] | \
-    reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | sessions [SECONDS] | probes [SECONDS]]";
+const USAGE: &str = "usage: cargo bench --bench performance -- [quick | outage [variants] [ROUNDS] | \
+    steady [quick] [here] [ROUNDS] | latency [RUNS] | busy [ROUNDS] | reaction [RUNS] | scripts [ROUNDS] | \
+    daemons [ROUNDS] | footprint [quick] | reloads [ROUNDS] | check_speed [--all] | balancing [ROUNDS] | \
+    sessions [SECONDS] | probes [SECONDS]]";
 
 /// The benchmarks of `docs/performance.md`, each with its arguments. They are run when none is named, with fewer rounds
 /// than on their own, so that they take little more than an hour.
 const ALL: &[&str] = &[
+    "outage",
+    "outage variants",
     "balancing",
     "daemons 1",
     "steady here 3",
@@ -62,6 +66,9 @@ fn main() -> ExitCode {
     bench_main("performance", |arguments| match arguments {
         [] => run_all(ALL),
         ["quick"] => run_all(QUICK),
+        ["outage", "variants", rounds @ ..] => outage::run_variants(number_or(rounds, 1)?),
+        ["outage", rounds @ ..] => outage::run(number_or(rounds, 3)?),
+        [outage::TRIAL, scenario] => outage::trial_main(scenario),
         ["steady", arguments @ ..] => {
             let (options, rounds): (Vec<_>, Vec<_>) =
                 arguments.iter().partition(|argument| ["quick", "here"].contains(argument));
