@@ -6,7 +6,8 @@ use std::time::Duration;
 use super::scenario::Node;
 
 /// A later reply counts as lost. Otherwise, requests that are queued for address resolution would hide an outage.
-const UDP_TIMEOUT: Duration = Duration::from_millis(100);
+/// Linux repeats an ARP request after a second, and a busy guest delays replies by up to 300 ms.
+const UDP_TIMEOUT: Duration = Duration::from_millis(500);
 
 #[derive(Default)]
 pub(super) struct Trace {
