@@ -68,7 +68,7 @@ fn main() -> ExitCode {
 
 fn a_running_daemon_allocates_nothing_for_its_adverts() -> io::Result<()> {
     let hosts = lan::two_hosts()?;
-    // The observer recognizes only IPv4 adverts without an authentication header.
+    // `is_advert_of` recognizes only IPv4 adverts without an authentication header.
     for (kinds, observed_kinds, quiet) in [(&WITHOUT_HMAC[..], 2, MEASURED), (&WITH_HMAC, 1, BETWEEN_REPORTS)]
     {
         let directory = tempfile::tempdir()?;
