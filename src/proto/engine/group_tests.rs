@@ -360,7 +360,7 @@ fn deleted_rule_makes_all_members_resign_for_a_skew_time() {
 fn lower_priority_advert_makes_every_member_announce() {
     let mut host = Host::started(grouped(members(&[150, 150])));
     for number in 1..=2 {
-        let mac = Some(vrrpd_model::units::MacAddr([2, 0, 0, 0, 0, 1]));
+        let mac = Some(MacAddr([2, 0, 0, 0, 0, 1]));
         host.handle(1, Event::Link(Link { mac, ..link(number, true) }));
     }
     host.run_until(3_900);
