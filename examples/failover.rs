@@ -86,14 +86,18 @@ fn demonstrate() -> io::Result<()> {
     print_move("lb1", outage)?;
 
     print_line("\n4. vrrpd on lb1 restarts.")?;
-    let (away, back) = thread::scope(|scope| {
-        let requests = scope.spawn(|| (request_until(&client, "lb2"), request_until(&client, "lb1")));
+    let mut lb1 = thread::scope(|scope| -> io::Result<_> {
+        let requests = scope.spawn(|| {
+            print_move("lb2", request_until(&client, "lb2")?)?;
+            print_move("lb1", request_until(&client, "lb1")?)
+        });
         lb1.stop()?;
-        lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
-        requests.join().map_err(|_| io::Error::other("the client has panicked"))
+        // This kills every process on the host, so it must precede the start.
+        drop(lb1);
+        let lb1 = Daemon::start_embedded(&host1, directory.path(), &configuration("lb1", 150))?;
+        requests.join().expect("the client does not panic").map_err(|error| lb1.with_log(&error))?;
+        Ok(lb1)
     })?;
-    print_move("lb2", away.map_err(|error| lb2.with_log(&error))?)?;
-    print_move("lb1", back.map_err(|error| lb1.with_log(&error))?)?;
     lb2.stop()?;
     lb1.stop()
 }
