@@ -38,17 +38,6 @@ impl SplitModel {
         self.with_instances(self.instances.unpack_after(running).0)
     }
 
-    /// Returns `running` and this configuration with only the instances that differ, unless the edit could affect others.
-    pub(super) fn unpack_edited(&self, running: &BaseModel, instances: &Instances) -> Option<[BaseModel; 2]> {
-        let model = self.without_instances();
-        let are_independent =
-            model.sync_groups.is_empty() && model.takeovers.is_empty() && model.global.nodes.is_empty();
-        (are_independent && model == running.without_servers()).then(|| {
-            [instances.new_after(&self.instances), self.instances.new_after(instances)]
-                .map(|edited| self.with_instances(edited))
-        })
-    }
-
     fn with_instances(&self, instances: Vec<Arc<VrrpInstance>>) -> BaseModel {
         let mut model = self.base.clone();
         model.without_servers_mut().instances = instances;

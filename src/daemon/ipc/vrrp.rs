@@ -259,16 +259,11 @@ impl StoredConfig {
     /// Deserializes this configuration and the one that is to replace it. They share their unchanged instances, and omit
     /// their unchanged virtual servers.
     pub(crate) fn unpack_with(&self, next: &SplitModel, next_servers: &[PackedServer]) -> [Model; 2] {
-        let edited = next.unpack_edited(&self.config.without_instances().model, &self.config.instances);
-        let [running, next] = edited.unwrap_or_else(|| {
-            let (running, fingerprints) = self.config.unpack_after(&FxHashMap::default());
-            let shared =
-                fingerprints.into_iter().zip(running.model.without_servers().instances.iter().cloned());
-            let next = next.unpack_after(&shared.collect());
-            [running.model, next]
-        });
+        let (running, fingerprints) = self.config.unpack_after(&FxHashMap::default());
+        let shared = fingerprints.into_iter().zip(running.model.without_servers().instances.iter().cloned());
+        let next = next.unpack_after(&shared.collect());
         [
-            running.with_servers(unpack_except(&self.servers, next_servers)),
+            running.model.with_servers(unpack_except(&self.servers, next_servers)),
             next.with_servers(unpack_except(next_servers, &self.servers)),
         ]
     }
