@@ -24,7 +24,7 @@ pub fn changed_probes(old: &Model, new: &Model) -> Vec<VrrpScript> {
     scripts.filter(|script| !script.probes().is_empty()).cloned().collect()
 }
 
-/// Plans the reload from `old` to `new`. Both may omit the virtual servers and instances that are unaffected.
+/// Plans the reload from `old` to `new`. Both may omit the virtual servers that are unchanged.
 pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
     let edit = Edit::new(old, new);
     let affected = identity::affected(&edit);
