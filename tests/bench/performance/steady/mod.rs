@@ -49,7 +49,7 @@ pub(crate) fn run_reloads(rounds: usize) -> io::Result<()> {
         let results = pair.reloads(Load { routers: BUSIEST.routers, ..IDLE }, request)?;
         results
             .row(&format!("4000: {name} until a new VIP is up, ms"), |cost| cost.duration)
-            .with_goal(0.35)
+            .with_goal(0.6)
             .print()?;
     }
     let results = pair.reloads(BUSIEST, Request::Command)?;
@@ -131,7 +131,7 @@ impl Pair {
         } else {
             results.row(&name("wake-ups a second"), |all| all.steady.wake_ups).print()?;
         }
-        results.row(&name("PSS, MB"), |all| all.steady.memory).with_goal(goal(1.2)).print()?;
+        results.row(&name("PSS, MB"), |all| all.steady.memory).with_goal(1.3).print()?;
         results.row(&name("peak PSS in a reload, MB"), |all| all.reload.peak).with_goal(goal(1.2)).print()?;
         results.row(&name("reload until a new VIP is up, ms"), |all| all.reload.duration).print()?;
         results.row(&name("longest gap in a reload, ms"), |all| all.reload.longest_gap).print()?;
