@@ -327,6 +327,15 @@ fn a_new_master_probes_for_the_former_one_unless_a_reply_would_move_a_virtual_ma
 }
 
 #[test]
+fn a_new_master_answers_the_end_of_an_overlap_although_it_has_just_announced() {
+    let mut pair = Pair::settled();
+    pair.nodes = [Some(node(200, pair.now - Duration::from_millis(500), settings())), None];
+    assert_eq!(pair.run(3, [Lost; 2]), [0]);
+    assert!(!announces(&pair.arp(0, Evidence::Release)));
+    assert!(announces(&pair.arp(0, Evidence::Handover)));
+}
+
+#[test]
 fn in_an_overlap_only_an_announcement_of_the_virtual_mac_is_answered_by_a_probe() {
     let mut pair = Pair::settled();
     pair.nodes[0].as_mut().unwrap().election_mut().join_overlap(pair.now);

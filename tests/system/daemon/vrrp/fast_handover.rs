@@ -69,13 +69,11 @@ fn a_new_daemon_waits_for_the_handover_of_an_orphaned_vrrp_process() {
 
 /// This corrects the clients that have resolved the VIP during the overlap.
 #[test]
-fn the_successor_announces_again_after_the_overlap() {
-    for (protocol, backup, line, first_burst) in [
-        (Protocol::V3, Program::Vrrpd, "", 5),
-        (Protocol::V3Ipv6, Program::Vrrpd, "", 10),
-        (Protocol::V2, Program::Peer, "higher_prio_send_advert", 5),
-    ] {
-        let pair = pair(protocol, backup, &[line]);
+fn a_last_advert_makes_the_successor_announce_again() {
+    for (protocol, backup, first_burst) in
+        [(Protocol::V3Ipv6, Program::Vrrpd, 10), (Protocol::V2, Program::Peer, 5)]
+    {
+        let pair = pair(protocol, backup, &["higher_prio_send_advert"]);
         assert_eq!(pair.lab.resolve_mac(protocol.bare_vip()).as_deref(), Some(MASTER_MAC));
         let tap = Tap::new(&pair.lab);
         assert!(pair.master.stop(START).success());
