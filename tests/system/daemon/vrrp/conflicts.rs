@@ -57,7 +57,8 @@ fn a_lasting_conflict_raises_one_alert_at_its_beginning_and_one_at_its_end() {
     });
 }
 
-/// keepalived 2.2 sends nothing while it rejects adverts. Later versions accept a longer list of VIPs, and yield.
+/// keepalived 2.2 postpones its own advert for each one that it rejects. Scheduling decides whether it still sends any,
+/// and thus whether its adverts or its ARP replies reveal it. Later versions accept a longer list of VIPs, and yield.
 #[test]
 fn a_keepalived_that_stays_master_after_a_takeover_with_more_vips_is_reported() {
     let configuration = |priority, vips| {
@@ -72,6 +73,9 @@ fn a_keepalived_that_stays_master_after_a_takeover_with_more_vips_is_reported() 
     let node = lab.host(1).start(Program::Vrrpd, &configuration(150, "10.0.0.99/24\n10.0.0.100/24"));
     lab.wait(LIMIT, "the node holds the VIP", || node.has_address("10.0.0.100/24"));
     lab.wait(LIMIT, "the peer yields or is reported", || {
-        !peer.has_address("10.0.0.100/24") || node.log().contains("also has VIP 10.0.0.100")
+        let log = node.log();
+        !peer.has_address("10.0.0.100/24")
+            || log.contains("also has VIP 10.0.0.100")
+            || log.contains("Split brain: 10.0.0.2 stays MASTER")
     });
 }
