@@ -53,6 +53,8 @@ pub(super) struct Executor {
     /// VIPs were added or removed since the packet filter that detects address conflicts (`claims`) was
     /// updated.
     addresses_changed: bool,
+    /// That filter was updated early, while address changes were still queued.
+    is_filter_provisional: bool,
     scripts: Runner,
     agents: Agents,
     etcd: EtcdClients,
@@ -99,6 +101,7 @@ impl Executor {
             announcer: Announcer::new().context("open a socket for gratuitous ARP")?,
             claims: Claims::default(),
             addresses_changed: false,
+            is_filter_provisional: false,
             scripts: Runner::new(permissions.clone()),
             agents: Agents::default(),
             etcd: EtcdClients::new(confinement),
@@ -360,7 +363,7 @@ impl Executor {
             let has_advanced = if self.resets.is_pending() {
                 self.resets.step(kernel::now(), engine, &mut self.firewall)
             } else {
-                self.backlog.next().map(|slice| self.execute(slice, states)).is_some()
+                self.execute_next(engine, states)
             };
             if !has_advanced && !self.addresses.has_pending_lifetimes() {
                 break;
@@ -410,14 +413,34 @@ impl Executor {
 
     /// Updates the set of VIPs that are monitored for claims by other hosts, once the address changes are complete.
     fn update_claim_filter(&mut self, engine: &Engine) {
-        if !self.backlog.is_empty() || !std::mem::take(&mut self.addresses_changed) {
-            return;
+        if self.addresses_changed && self.backlog.is_empty() {
+            self.addresses_changed = false;
+            self.is_filter_provisional = false;
+            self.listen_for_claims(engine);
         }
+    }
+
+    fn listen_for_claims(&mut self, engine: &Engine) {
         if let Err(error) = self.claims.listen_for(engine.view().watched().collect()) {
             warn!(
                 "cannot monitor ARP and neighbor discovery, so duplicate addresses will not be detected: {error}"
             );
         }
+    }
+
+    /// Executes the next slice of the backlog, and returns whether there was one.
+    fn execute_next(&mut self, engine: &Engine, states: &StateWriter) -> bool {
+        let Some(slice) = self.backlog.next() else { return false };
+        let is_announcement = matches!(slice, Slice::Announce(..));
+        self.execute(slice, states);
+
+        // The former master probes soon after the first announcement, to request another one. A probe that arrives
+        // before this update is covered by the remaining rounds. An update visits all instances, so it is made once.
+        if is_announcement && self.addresses_changed && !self.is_filter_provisional {
+            self.is_filter_provisional = true;
+            self.listen_for_claims(engine);
+        }
+        true
     }
 
     fn execute(&mut self, slice: Slice, states: &StateWriter) {

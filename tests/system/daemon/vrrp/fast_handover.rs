@@ -29,14 +29,24 @@ fn pair(protocol: Protocol, backup: Program, lines: &[&str]) -> Pair {
     Pair::settled_between(protocol, [Program::Vrrpd, backup], configurations)
 }
 
-/// Returns the number of gratuitous ARP requests or unsolicited neighbor advertisements from node 2.
-fn count_announcements(tap: &Tap) -> usize {
-    let is_announcement = |frame: &Frame| match frame.bytes[12..14] {
-        [0x08, 0x06] => frame.bytes[28..32] == frame.bytes[38..42],
-        [0x86, 0xdd] => frame.bytes[..6] == [0x33, 0x33, 0, 0, 0, 1] && frame.bytes[54] == 136,
-        _ => false,
-    };
-    tap.filter(|frame| frame.bytes[11] == 2 && is_announcement(frame)).len()
+/// Whether a frame is a gratuitous ARP request or an unsolicited neighbor advertisement from node 2.
+fn is_announcement(frame: &Frame) -> bool {
+    frame.bytes[11] == 2
+        && match frame.bytes[12..14] {
+            [0x08, 0x06] => frame.bytes[28..32] == frame.bytes[38..42],
+            [0x86, 0xdd] => frame.bytes[..6] == [0x33, 0x33, 0, 0, 0, 1] && frame.bytes[54] == 136,
+            _ => false,
+        }
+}
+
+/// Whether a frame is an ARP probe or a multicast neighbor solicitation from node 1.
+fn is_probe(frame: &Frame) -> bool {
+    frame.bytes[11] == 1
+        && match frame.bytes[12..14] {
+            [0x08, 0x06] => frame.bytes[28..32] == [0; 4],
+            [0x86, 0xdd] => frame.bytes[..2] == [0x33, 0x33] && frame.bytes[54] == 135,
+            _ => false,
+        }
 }
 
 #[test]
@@ -69,20 +79,29 @@ fn a_new_daemon_waits_for_the_handover_of_an_orphaned_vrrp_process() {
 
 /// This corrects the clients that have resolved the VIP during the overlap.
 #[test]
-fn a_last_advert_makes_the_successor_announce_again() {
-    for (protocol, backup, first_burst) in
-        [(Protocol::V3Ipv6, Program::Vrrpd, 10), (Protocol::V2, Program::Peer, 5)]
-    {
-        let pair = pair(protocol, backup, &["higher_prio_send_advert"]);
+fn vrrpd_announces_again_after_the_last_probe() {
+    for protocol in [Protocol::V3, Protocol::V3Ipv6] {
+        let pair = pair(protocol, Program::Vrrpd, &[]);
         assert_eq!(pair.lab.resolve_mac(protocol.bare_vip()).as_deref(), Some(MASTER_MAC));
         let tap = Tap::new(&pair.lab);
         assert!(pair.master.stop(START).success());
-        pair.lab.wait(START, "node 2 announces again", || count_announcements(&tap) > first_burst);
+        pair.lab.wait(START, "node 2 announces after the probe", || {
+            let frames = tap.filter(|frame| is_probe(frame) || is_announcement(frame));
+            frames.iter().any(is_probe) && frames.last().is_some_and(is_announcement)
+        });
         assert_eq!(pair.lab.resolve_mac(protocol.bare_vip()).as_deref(), Some(BACKUP_MAC));
-        if backup.is_vrrpd() {
-            assert_no_problem(&pair.backup);
-        }
+        assert_no_problem(&pair.backup);
     }
+}
+
+#[test]
+fn keepalived_announces_again_after_a_last_advert() {
+    const FIRST_BURST: usize = 5;
+    let pair = pair(Protocol::V2, Program::Peer, &["higher_prio_send_advert"]);
+    let tap = Tap::new(&pair.lab);
+    assert!(pair.master.stop(START).success());
+    pair.lab.wait(START, "node 2 announces again", || tap.filter(is_announcement).len() > FIRST_BURST);
+    assert_eq!(pair.lab.resolve_mac(Protocol::V2.bare_vip()).as_deref(), Some(BACKUP_MAC));
 }
 
 #[test]
