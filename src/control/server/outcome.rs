@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{
-    Abort, CurrentMaster, DegradedPeer, Failback, FailedService, OperatorReply, ServiceAction,
+    Abort, CurrentMaster, DegradedPeer, Failback, FailedService, MoveMethod, OperatorReply, ServiceAction,
     ServiceOutcome, ServiceReply, TargetOutcome,
 };
 use vrrpd_proto::takeover::fence::ConfirmationResult;
@@ -133,7 +133,6 @@ fn is_done(outcome: &TargetOutcome) -> bool {
         | TargetOutcome::Cancelled
         | TargetOutcome::NotMaster(..)
         | TargetOutcome::NoPeerTookOver(..)
-        | TargetOutcome::NoSuccessor(_)
         | TargetOutcome::EtcdUnreachable
         | TargetOutcome::LeaseUnavailable(_)
         | TargetOutcome::Unmanaged(_)
@@ -263,16 +262,16 @@ fn message(name: &str, outcome: &TargetOutcome, peer: &str) -> String {
         TargetOutcome::InMaintenanceUnverified(_) => {
             format!("{name} is in maintenance; {peer} is MASTER, and `vrrpd status` there shows its services")
         }
-        TargetOutcome::NoPeerTookOver(time, false) => format!(
+        TargetOutcome::NoPeerTookOver(time, MoveMethod::Yield) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}. A node with \
              `nopreempt` or a longer `preempt_delay` takes over only with --release",
             time.as_secs_f64()
         ),
-        TargetOutcome::NoPeerTookOver(time, true) => format!(
+        TargetOutcome::NoPeerTookOver(time, MoveMethod::Release) => format!(
             "{name}: no node took over, so this node took the VIP back after an interruption of {:.1} s. {CHECK_PEER}",
             time.as_secs_f64()
         ),
-        TargetOutcome::NoSuccessor(time) => format!(
+        TargetOutcome::NoPeerTookOver(time, MoveMethod::Offer) => format!(
             "{name}: no node took over within {:.1} s, so this node is still MASTER. {CHECK_PEER}",
             time.as_secs_f64()
         ),

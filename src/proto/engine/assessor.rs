@@ -62,7 +62,7 @@ impl<'a> Assessor<'a> {
         self.groups.restrict(slot, &mut conditions);
         if !self.admin.is_empty() {
             // The most restrictive administrative state in a sync group applies to all its members.
-            let members = self.groups.siblings(slot).into_iter().chain([slot]);
+            let members = self.groups.unit(slot).into_iter();
             conditions.admin_state =
                 members.map(|slot| self.admin.state(self.instances.id(slot))).max().unwrap_or_default();
             if conditions.admin_state == AdminState::Yielding {

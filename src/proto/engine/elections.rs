@@ -293,7 +293,7 @@ impl Elections {
         if election.lacks_lease() {
             return self.run_election(slot, cx, |election, now, _| election.wait_for_lease(now));
         }
-        for member in std::iter::once(slot).chain(siblings) {
+        for member in self.groups.unit(slot) {
             self.run_election(member, cx, Election::claim);
         }
         self.notify_group(slot, cx.out);
@@ -558,7 +558,7 @@ impl Elections {
         };
         let name = &election.settings().name;
         info!("({name}) switchover hold ended: the priority of {master} fell from {before} to {priority}");
-        for member in self.groups.siblings(slot).into_iter().chain([slot]) {
+        for member in self.groups.unit(slot) {
             cx.operator.admin_mut().end_hold(self.instances.id(member));
         }
         self.is_timer_only = false;
@@ -568,8 +568,7 @@ impl Elections {
     /// Applies changed administrative states (maintenance or switchover) to the given instances and their
     /// sync groups.
     pub(super) fn apply_admin_states(&mut self, slots: &[usize], cx: &mut Environment<'_>) {
-        let siblings = slots.iter().flat_map(|slot| self.groups.siblings(*slot));
-        let mut affected: Vec<usize> = slots.iter().copied().chain(siblings).collect();
+        let mut affected: Vec<usize> = slots.iter().flat_map(|slot| self.groups.unit(*slot)).collect();
         affected.sort_unstable();
         affected.dedup();
         for slot in &affected {
@@ -664,11 +663,18 @@ impl Elections {
         }
     }
 
-    /// Returns how long a shutdown waits for the successor of an instance and its sync group.
-    fn wait_at_stop(&self, slot: usize) -> Duration {
-        let members = self.groups.unit(slot).into_iter();
-        let longest = members.map(|member| self.instances[member].election().time_to_successor()).max();
-        longest.unwrap_or_default().min(Handover::MAX_WAIT_AT_STOP)
+    /// Returns, by slot, how long a shutdown waits for the successor. The members of a sync group wait equally long.
+    fn waits_at_stop(&self) -> Vec<Duration> {
+        let own_wait =
+            |instance: &Instance| instance.election().time_to_successor().min(Handover::MAX_WAIT_AT_STOP);
+        let mut waits: Vec<Duration> = self.instances.iter().map(own_wait).collect();
+        for members in self.groups.member_lists() {
+            let longest = members.iter().map(|member| waits[*member]).max().unwrap_or_default();
+            for member in members {
+                waits[*member] = longest;
+            }
+        }
+        waits
     }
 }
 
@@ -802,7 +808,7 @@ impl Elections {
     /// [`Self::continue_stop`] stops them.
     pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
         let mut stopping = Vec::new();
-        for slot in 0..self.instances.len() {
+        for (slot, wait) in self.waits_at_stop().into_iter().enumerate() {
             self.instances.cancel_socket_retry(slot);
             if cx.model.global.process.keep_at_stop || !self.instances[slot].election().can_offer_vips(cx.now)
             {
@@ -811,7 +817,7 @@ impl Elections {
             }
             // Unlike a switchover in progress, a shutdown accepts any successor.
             self.instances[slot].set_switchover_role(SwitchoverRole::Idle);
-            let deadline = cx.now + self.wait_at_stop(slot);
+            let deadline = cx.now + wait;
             self.run_election(slot, cx, |election, now, out| election.offer_vips(now, deadline, out));
         }
         self.stop_instances(&stopping, cx);
@@ -822,8 +828,15 @@ impl Elections {
         let has_ended = |slot: &usize| {
             self.instances[*slot].election().handover().is_some_and(|handover| handover.deadline() <= cx.now)
         };
-        let mut stopping = self.masters();
-        stopping.retain(|slot| has_ended(slot) || self.groups.with_siblings(*slot).iter().any(has_ended));
+        let mut stopping: Vec<usize> = (0..self.instances.len()).filter(has_ended).collect();
+        for members in self.groups.member_lists() {
+            if members.iter().any(has_ended) {
+                stopping.extend(members);
+            }
+        }
+        stopping.retain(|slot| self.instances[*slot].is_master());
+        stopping.sort_unstable();
+        stopping.dedup();
         self.stop_instances(&stopping, cx);
         self.run_timers(cx);
     }

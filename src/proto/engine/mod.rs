@@ -42,7 +42,7 @@ pub use action::{Action, InterfaceRequest, Listen, ListenTo, ScriptId};
 pub use assess::{Contribution, Tracked};
 pub use causes::MAX_CAUSE_LEN;
 pub use commands::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, OperatorAction,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,
     OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub use engine::Engine;

@@ -73,10 +73,9 @@ impl Handover {
         self.begin_overlap(now);
     }
 
+    /// Records the successor's announcement of the last VIP during the overlap.
     pub(super) fn record_announcement(&mut self) {
-        if self.is_overlapping() {
-            self.progress = Progress::Announced;
-        }
+        self.progress = Progress::Announced;
     }
 
     /// Shortens the overlap, because the successor has announced all VIPs of the instance and its sync group.

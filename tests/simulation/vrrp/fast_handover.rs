@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use vrrpd_proto::engine::{OperatorAction, TargetOutcome};
+use vrrpd_proto::engine::{MoveMethod, OperatorAction, TargetOutcome};
 
 use super::harness::conf::{ms, secs};
 use super::harness::handover::cluster::{Cluster, MAINTENANCE, SWITCHOVER, grouped, single};
@@ -133,7 +133,7 @@ fn a_switchover_or_maintenance_that_would_release_first_has_no_gap() {
 #[test]
 fn a_switchover_that_no_node_takes_resumes_and_announces() {
     let mut cluster = Cluster::start(1, &[grouped(150, FAST_NOPREEMPT)]);
-    assert!(matches!(cluster.command(MAINTENANCE), TargetOutcome::NoSuccessor(_)));
+    assert!(matches!(cluster.command(MAINTENANCE), TargetOutcome::NoPeerTookOver(_, MoveMethod::Offer)));
     assert!(cluster.record().actions().starts_with("0 0 150 announce 150 announce 150 150"));
     assert_uninterrupted(&cluster, 0);
     assert!(cluster.lan.hosts()[0].admin_states().is_empty());

@@ -201,9 +201,8 @@ pub enum TargetOutcome {
     /// The instance is in maintenance mode and the given peer advertises, but the state of the peer's
     /// services is unknown.
     InMaintenanceUnverified(IpAddr),
-    /// No peer took over within the given time, so this node is MASTER. The flag is set if it had released
-    /// the VIPs meanwhile.
-    NoPeerTookOver(Duration, bool),
+    /// No peer took over within the given time, so this node is MASTER.
+    NoPeerTookOver(Duration, MoveMethod),
     /// No advert from a new master was accepted, and this conflict shows that another node was MASTER already.
     SplitBrain(Conflict),
     /// A peer could not take over because etcd is unreachable, so nothing was changed.
@@ -243,8 +242,17 @@ pub enum TargetOutcome {
     },
     /// The adverts of the new master list other VIPs. This warning precedes the switchover's final outcome.
     OtherVips,
-    /// No peer reacted to priority 0 within the given time. This node has kept the VIPs (`fast_handover`).
-    NoSuccessor(Duration),
+}
+
+/// How a switchover tried to make a peer take over.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum MoveMethod {
+    /// This node advertised the lowest priority and kept the VIPs.
+    Yield,
+    /// This node sent priority 0 and removed the VIPs.
+    Release,
+    /// This node sent priority 0 and kept the VIPs (`fast_handover`).
+    Offer,
 }
 
 /// A peer whose priority suggests that its weighted checks are failing.

@@ -20,7 +20,7 @@ pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
 pub(super) use message::Clock;
 pub use message::{
-    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, OperatorAction,
+    Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,
     OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
 };
 pub(super) use services::ServiceCommands;

@@ -6,7 +6,9 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_model::units::{IfIndex, Instant};
 
-use super::message::{Abort, AdminOverride, DegradedPeer, OperatorAction, OperatorCommand, TargetOutcome};
+use super::message::{
+    Abort, AdminOverride, DegradedPeer, MoveMethod, OperatorAction, OperatorCommand, TargetOutcome,
+};
 use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
@@ -337,17 +339,13 @@ impl Switchover {
                     self.outcomes.push((self.name.clone(), TargetOutcome::OtherVips));
                 }
             }
-            TargetOutcome::NoPeerTookOver(..)
-            | TargetOutcome::NoSuccessor(_)
-            | TargetOutcome::NotMaster(..)
-                if self.is_final =>
-            {
+            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) if self.is_final => {
                 out.push(unit.set_state(self.final_state.clone()));
                 return Some(TargetOutcome::ForcedOut(Abort::NoPeer));
             }
-            TargetOutcome::NoPeerTookOver(..)
-            | TargetOutcome::NoSuccessor(_)
-            | TargetOutcome::NotMaster(..) => out.push(unit.set_state(AdminOverride::default())),
+            TargetOutcome::NoPeerTookOver(..) | TargetOutcome::NotMaster(..) => {
+                out.push(unit.set_state(AdminOverride::default()))
+            }
             _ => {}
         }
         Some(outcome)
@@ -364,11 +362,11 @@ impl Switchover {
         match self.stage {
             Stage::Services(_) | Stage::Reclaiming(_) => None,
             Stage::Stopping | Stage::Yielding if is_master => {
-                is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, false))
+                is_late.then_some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Yield))
             }
-            Stage::Offered if is_master => Some(TargetOutcome::NoSuccessor(elapsed)),
+            Stage::Offered if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Offer)),
             Stage::Offered => Some(handed_over(Duration::ZERO)),
-            Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, true)),
+            Stage::Released if is_master => Some(TargetOutcome::NoPeerTookOver(elapsed, MoveMethod::Release)),
             // This node may have lost its link or its lease meanwhile.
             Stage::Stopping | Stage::Yielding | Stage::Released if master.is_none() => {
                 is_late.then(|| unit.not_master(now))
@@ -405,9 +403,7 @@ impl Switchover {
     pub(super) fn into_outcomes(mut self, outcome: TargetOutcome) -> Vec<(Arc<str>, TargetOutcome)> {
         let outcome = match (outcome, self.split_brain) {
             (
-                TargetOutcome::NoPeerTookOver(..)
-                | TargetOutcome::NoSuccessor(_)
-                | TargetOutcome::RolledBack(Abort::NoPeer, true),
+                TargetOutcome::NoPeerTookOver(..) | TargetOutcome::RolledBack(Abort::NoPeer, true),
                 Some(conflict),
             ) => TargetOutcome::SplitBrain(conflict),
             (TargetOutcome::ForcedOut(Abort::NoPeer), Some(_)) => {
