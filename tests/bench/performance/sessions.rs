@@ -8,7 +8,7 @@ use std::thread::sleep;
 use std::time::{Duration, Instant};
 
 use vrrpd_test_support::command::print_line;
-use vrrpd_test_support::lan::{Daemon, Host};
+use vrrpd_test_support::lan::{Daemon, Host, cpu_time};
 
 use crate::busy::Busy;
 use crate::contestant::{Contestant, contestants, median};
@@ -74,7 +74,13 @@ fn outcome(contestant: &Contestant, time: Duration) -> io::Result<Outcome> {
     let packets =
         || hosts.iter().map(|host| Ok(host.packets()?.iter().sum::<u64>() as f64)).sum::<io::Result<f64>>();
     let (lost_before, spent_before, packets_before) = (lost(&ends), spent(), packets()?);
+    let processes: Vec<_> = hosts.iter().flat_map(Host::processes).collect();
     sleep(time);
+    // The CPU time of a process cannot be read after it has exited.
+    if processes.into_iter().any(|process| cpu_time(process).is_zero()) {
+        let logs = ends[0].log() + &ends[1].log();
+        return Err(io::Error::other(format!("a process of {} has exited:\n{logs}", contestant.name)));
+    }
     let (lost, spent, packets) =
         (lost(&ends) - lost_before, spent() - spent_before, packets()? - packets_before);
     hosts[0].set_link("eth0", false)?;
