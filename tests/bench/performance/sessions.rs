@@ -111,5 +111,6 @@ fn configuration(end: u8) -> String {
         )
     };
     let sessions: String = (0..SESSIONS).map(session).collect();
-    format!("global_defs {{\n bfd_rt_priority 50\n bfd_no_swap\n}}\n{sessions}")
+    // With keepalived's default limit of 10 ms, the kernel can end its BFD process under this load.
+    format!("global_defs {{\n bfd_rt_priority 50\n bfd_rlimit_rttime 1000000\n bfd_no_swap\n}}\n{sessions}")
 }
