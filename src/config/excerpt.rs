@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use vrrpd_model::units::any_bytes::readable;
 
-use super::secrets::{arguments, command_arguments_start, mask, secret_start, takes_command};
+use super::secrets::{HIDDEN, arguments, command_arguments_start, mask, secret_start, takes_command};
 use super::text::{Physical, is_blank};
 
 /// A source line and the byte range that a problem refers to.
@@ -72,7 +72,7 @@ impl Excerpt {
         let before_mark = self.line.get(start..self.span.start).map_or(0, |text| text.chars().count());
         self.line.truncate(start);
         self.line.push_str(&"*".repeat(before_mark));
-        self.line.push_str("<hidden>");
+        self.line.push_str(HIDDEN);
         if self.span.end > start || self.span.start >= start {
             self.span = self.span.start.min(start) + before_mark..self.line.len();
         }

@@ -37,6 +37,7 @@ mod limit_tests;
 pub mod lint;
 #[cfg(test)]
 mod model_tests;
+mod obsolete;
 mod omitted_scripts;
 mod outline;
 mod problem;
@@ -65,6 +66,7 @@ mod tree;
 mod validate;
 #[cfg(test)]
 mod vanished_tests;
+mod variable_hint;
 
 pub use self::consequence::{Class, Consequence};
 pub use self::digest::digest;

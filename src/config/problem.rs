@@ -11,8 +11,9 @@ use super::consequence::{Class, Consequence};
 use super::excerpt::Excerpt;
 use super::invalid_probe::InvalidProbe;
 use super::problem_kind::ProblemKind;
-use super::secrets::{mask, takes_secret};
+use super::secrets::{HIDDEN, mask, takes_secret};
 use super::text::{Lines, Position};
+use super::variable_hint;
 
 /// The severity of a configuration problem.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -134,6 +135,8 @@ pub(super) struct Problems {
     /// Number of problems added, including those that were not stored.
     added: usize,
     consequences: HashSet<Consequence>,
+    /// The keywords that have a problem with their arguments.
+    invalid_keywords: HashSet<&'static str>,
 }
 
 impl Problems {
@@ -146,6 +149,12 @@ impl Problems {
     /// Whether part of the text could not be read. Other problems may then be spurious.
     pub(super) fn is_incomplete(&self) -> bool {
         self.consequences.contains(&Consequence::ReadInPart)
+    }
+
+    /// Returns the phrase for a block without a value for `keyword`, whose line may have been rejected.
+    pub(super) fn describe_missing(&self, keyword: &str) -> String {
+        let valid = if self.invalid_keywords.contains(keyword) { " valid" } else { "" };
+        format!("has no{valid} `{keyword}`")
     }
 
     pub(super) fn count(&self) -> usize {
@@ -184,6 +193,7 @@ impl Problems {
 
     fn record(&mut self, found: Recorded) {
         self.added += 1;
+        self.invalid_keywords.extend(found.keyword);
         let consequence = found.kind.consequence();
         let is_new_consequence = self.consequences.insert(consequence);
         if is_new_consequence || self.found.len() < MAX_PROBLEMS {
@@ -245,12 +255,16 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         }
         _ => kind.to_string(),
     };
+    let text = variable_hint::message(kind, lines.physical(*position)?).map_or(text, str::to_owned);
     let expects_url = matches!(kind, ProblemKind::Probe { .. });
     let mut problem = warning(lines, *position, kind.code(), &text, expects_url)?;
     problem.excerpt = problem.excerpt.map(|excerpt| match kind {
         ProblemKind::CutValue { .. } | ProblemKind::Probe { error: InvalidProbe::Credentials, .. } => {
             excerpt.redacted()
         }
+        ProblemKind::UnknownKeyword { word, .. } if word == HIDDEN => excerpt.redacted(),
+        // This is a malformed definition, such as `$PASSWORD = value`.
+        ProblemKind::UnknownKeyword { word, .. } if word.starts_with('$') => excerpt.without_arguments(),
         ProblemKind::UnknownKeyword { suggestion: Some(meant), .. } if takes_secret(meant) => {
             excerpt.without_arguments()
         }

@@ -2,6 +2,8 @@
 
 use super::consequence::{Class, Consequence};
 use super::invalid_probe::InvalidProbe;
+use super::obsolete;
+use super::secrets::mask;
 
 /// A kind of configuration problem, with the data for its message.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -176,7 +178,7 @@ pub enum ProblemKind {
     #[error("unmatched `}}`; remove it or add the missing `{{`")]
     UnexpectedClose,
     /// A statement starts with an unknown keyword.
-    #[error("unknown keyword `{word}` in {block}")]
+    #[error("{}", obsolete::message(word).unwrap_or_else(|| format!("unknown keyword `{word}` in {block}")))]
     UnknownKeyword {
         /// The unknown keyword.
         word: String,
@@ -324,7 +326,11 @@ pub enum ProblemKind {
         what: String,
     },
     /// A keyword or syntax is deprecated.
-    #[error("`{keyword}` is deprecated: {what}")]
+    #[error("{}", match *keyword {
+        // This stands for several keywords, none of which is deprecated by itself.
+        "unicast" => (*what).to_owned(),
+        _ => format!("`{keyword}` is deprecated: {what}"),
+    })]
     Deprecated {
         /// The deprecated keyword.
         keyword: &'static str,
@@ -529,7 +535,7 @@ impl ProblemKind {
     pub(super) fn keepalived_message(&self) -> Option<String> {
         Some(match self {
             Self::UnknownKeyword { word, .. } | Self::Misplaced { word, .. } => {
-                format!("Unknown keyword '{word}'")
+                format!("Unknown keyword '{}'", mask(word, false))
             }
             Self::UnclosedQuote => "Unterminated quote".to_owned(),
             Self::Unclosed { .. } => "There are 1 missing '}'s or extra '{'s".to_owned(),
@@ -545,6 +551,7 @@ impl ProblemKind {
     /// Returns the "did you mean" suggestion, if any.
     pub(super) fn suggestion(&self) -> Option<String> {
         match self {
+            Self::UnknownKeyword { word, .. } if obsolete::message(word).is_some() => None,
             Self::UnknownKeyword { suggestion, .. } => suggestion.map(str::to_owned),
             Self::Undefined { suggestion, .. }
             | Self::Takeover { suggestion, .. }

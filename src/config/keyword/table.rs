@@ -11,6 +11,7 @@ use super::line::{Line, LineResult, Rejected};
 use crate::context::Context;
 use crate::draft::{Located, Seen};
 use crate::problem_kind::ProblemKind;
+use crate::secrets::HIDDEN;
 use crate::text::Position;
 use crate::tree::{Shape, Shapes, Statement};
 
@@ -322,7 +323,9 @@ impl<D> Table<D> {
             return;
         }
         let Some(row) = self.find(word) else {
-            return context.problems.add(statement.position(), self.unknown(word, context.block_of_keyword));
+            return context
+                .problems
+                .add(statement.position(), self.unknown(statement, context.block_of_keyword));
         };
         if row.once {
             let position = statement.position();
@@ -335,12 +338,17 @@ impl<D> Table<D> {
         self.row(row, statement, draft, seen, context);
     }
 
-    fn unknown(&self, word: &str, block_of: fn(&str) -> Option<&'static str>) -> ProblemKind {
+    fn unknown(&self, statement: &Statement, block_of: fn(&str) -> Option<&'static str>) -> ProblemKind {
+        let word = statement.keyword();
         let block = self.display_name();
         if let Some(right) = block_of(word).filter(|right| *right != block) {
             return ProblemKind::Misplaced { word: word.to_owned(), block, right };
         }
         let suggestion = nearest(word, self.rows().map(|row| row.name));
+        // A password may have been wrapped onto the next line, or joined to its keyword.
+        let holds_secrets = block.ends_with("authentication") || block.ends_with("auth_hmac");
+        let word =
+            if holds_secrets && suggestion.is_none() && statement.words.len() == 1 { HIDDEN } else { word };
         ProblemKind::UnknownKeyword { word: word.to_owned(), block, suggestion }
     }
 
@@ -393,7 +401,7 @@ impl<D> Table<D> {
             Bare::Error => ProblemKind::Incomplete { keyword, what },
             Bare::Fatal => ProblemKind::MissingWord { keyword, what, early },
         };
-        context.problems.add(statement.position(), problem);
+        context.problems.add_for_keyword(statement.position(), problem, row.name);
         false
     }
 }

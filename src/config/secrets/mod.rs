@@ -10,6 +10,8 @@ use super::text::is_blank;
 
 /// Replaces each byte of a secret, so that offsets stay valid.
 const MASK: char = '*';
+/// Replaces a whole word or the rest of a line.
+pub(super) const HIDDEN: &str = "<hidden>";
 
 /// Whether a configuration line, or the name in `NAME=VALUE`, suggests that its value is a secret.
 fn mentions_secret(text: &str) -> bool {

@@ -256,7 +256,8 @@ impl<'b> ServerValidator<'b, '_> {
         }
         if self.draft.server.scheduler.is_none() {
             self.draft.server.scheduler = Some("wlc".to_owned());
-            self.context.harmless(position, "virtual_server", "has no `lb_algo`; wlc is used");
+            let what = self.context.problems.describe_missing("lb_algo") + "; wlc is used";
+            self.context.harmless(position, "virtual_server", what);
         }
     }
 

@@ -42,7 +42,7 @@ fn resolve_legacy(draft: &InstanceDraft, basics: Basics, context: &mut Context<'
         _ if basics.version == Version::V3 => {
             "is ignored with VRRPv3; use `auth_hmac` to authenticate adverts"
         }
-        (None, _) => "is ignored without `auth_pass`",
+        (None, _) => "is ignored without a valid `auth_pass`",
         (Some(_), AuthType::Ah) if basics.family == Family::V6 => "with `auth_type AH` is ignored for IPv6",
         (Some(password), AuthType::Pass) => return Authentication::Pass(password),
         (Some(password), AuthType::Ah) => {

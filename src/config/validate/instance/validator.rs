@@ -36,7 +36,7 @@ fn check_required(draft: &InstanceDraft, context: &mut Context<'_>) -> bool {
     }
     let lacks_interface = draft.interface.is_none() && draft.unicast.is_none();
     if lacks_interface {
-        report_unusable(draft, "has no `interface`", context);
+        report_unusable(draft, &context.problems.describe_missing("interface"), context);
     }
     draft.vrid.is_some() && !lacks_interface
 }
@@ -219,8 +219,8 @@ impl InstanceValidator<'_, '_> {
             });
         }
         if let Some(position) = self.draft.unicast {
-            let what = "a unicast keyword without `unicast_peer` falls back to multicast; add peers or remove \
-                 the keyword";
+            let what = "the instance has no valid `unicast_peer`, and the fallback to multicast is deprecated; add \
+                 peers or remove the unicast keywords";
             self.context.problems.add(position, ProblemKind::Deprecated { keyword: "unicast", what });
         }
         let default = match family {
@@ -237,7 +237,7 @@ impl InstanceValidator<'_, '_> {
             return match (unicast, self.draft.source.as_ref().map(|source| source.value)) {
                 // The missing interface has already been reported.
                 _ if self.draft.unicast.is_none() => false,
-                (false, _) => self.unusable("has no `interface`"),
+                (false, _) => self.unusable(&self.context.problems.describe_missing("interface")),
                 (true, None) => self.unusable("has neither `interface` nor `unicast_src_ip`"),
                 (true, Some(IpAddr::V6(source))) if source.is_unicast_link_local() => {
                     self.unusable("has no `interface` for its link-local source address")
@@ -450,11 +450,11 @@ impl InstanceValidator<'_, '_> {
         if !self.draft.addresses.is_empty() || may_be_empty.is_some() {
             return true;
         }
+        let missing = self.context.problems.describe_missing("virtual_ipaddress");
         if version == Version::V3 || self.basics.strict {
-            return self.unusable("has no `virtual_ipaddress`");
+            return self.unusable(&missing);
         }
-        let (keyword, what) =
-            ("vrrp_instance", format!("`{}` has no `virtual_ipaddress`", self.draft.name.value));
+        let (keyword, what) = ("vrrp_instance", format!("`{}` {missing}", self.draft.name.value));
         self.context.problems.add(self.draft.name.position, ProblemKind::Doubtful { keyword, what });
         true
     }
