@@ -109,11 +109,15 @@ pub(super) struct Flags {
     #[arg(help_heading = MODES, long)]
     pub(super) cluster: bool,
     /// With --check-config: exit with status 5 if a problem with this code is found; `warnings` matches every warning
+    /// except include-without-match
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) deny: Vec<OsString>,
     /// With --check-config: suppress the warnings with this code
     #[arg(help_heading = MODES, long, value_name = "CODE")]
     pub(super) allow: Vec<OsString>,
+    /// With --check-config: resolve absolute includes and the default file below DIR
+    #[arg(help_heading = MODES, long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    pub(super) root: Option<OsString>,
     /// Output format of -t and --check-config: human, short, json, log, sarif, github or gitlab [default: log with -t, else human
     /// on a terminal and short elsewhere]
     #[arg(help_heading = MODES, long, value_name = "FORMAT")]

@@ -17,8 +17,8 @@ pub(super) const FORMAT: &str = "format-config";
 
 /// vrrpd's own options that cannot be abbreviated, so that they do not make abbreviations of keepalived's
 /// options ambiguous.
-const UNABBREVIATED: [&str; 8] =
-    ["allow", "clean-up", "cluster", "deny", "explain", "fenced", FORMAT, SIMULATE];
+const UNABBREVIATED: [&str; 9] =
+    ["allow", "clean-up", "cluster", "deny", "explain", "fenced", "root", FORMAT, SIMULATE];
 
 /// The command line arguments that have not been read yet.
 type Arguments = std::vec::IntoIter<OsString>;

@@ -10,15 +10,16 @@ use super::completion::{self, COMPLETE, Completion};
 use super::flags::{Flags, IGNORED_OPTIONS};
 use super::format::FormatFlags;
 use super::getopt::{self, Item, ModeFlags, operands};
+use super::input_files::{NodeFile, input_path, name_nodes};
 use super::scenario::ScenarioFlags;
 use super::stream::{Stream, Terminal};
 use super::subcommand::{self, DoctorRequest, Query, Subcommand, unknown};
 use super::{FormatArgs, Genhash, LintPolicy, MessageFormat, Options, Outcome, ProgramName, Simulation};
-use super::{explain, genhash, info, node_names};
+use super::{explain, genhash, info};
 use crate::exit::Exit;
 
 /// The options that only `--check-config` uses.
-const CHECK_OPTIONS: [&str; 3] = ["cluster", "deny", "allow"];
+const CHECK_OPTIONS: [&str; 4] = ["cluster", "deny", "allow", "root"];
 /// The other options that select or configure a mode other than the daemon.
 const MODE_OPTIONS: [&str; 5] = ["check-config", "clean-up", "config-test", "alive", "message-format"];
 
@@ -51,8 +52,8 @@ pub enum Action {
     ConfigTest { log: Option<PathBuf> },
     /// `check`, `--check-config`: check each file separately, without inspecting this host. `files` is never empty.
     CheckConfig { files: Vec<PathBuf> },
-    /// `check --cluster`: check the nodes' files against each other. Each node has a name and a file.
-    CheckCluster { nodes: Vec<(String, PathBuf)> },
+    /// `check --cluster`: check the nodes' files against each other.
+    CheckCluster { nodes: Vec<NodeFile> },
     /// `doctor`: examine this host and its links.
     Doctor(DoctorRequest),
     /// `--alive`: exit with status 0 if the daemon is running.
@@ -141,6 +142,9 @@ fn from_arguments(
         return Err(Outcome::failure(errors.join("\n")));
     }
     if let Some(position) = position_of(getopt::SIMULATE, items) {
+        if position_of("root", items).is_some() {
+            return Err(Outcome::usage("--root must follow --simulate"));
+        }
         let simulation =
             mode_flags::<ScenarioFlags>("simulate", &items[position..], environment)?.into_simulation()?;
         return Ok(without_options(name, Action::Simulate(Box::new(simulation))));
@@ -296,14 +300,12 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
         if flags.operands.is_empty() {
             return Err(Outcome::failure("--cluster: no configuration files given; name one for each node"));
         }
-        let nodes = node_names::name_nodes(&flags.operands)
-            .map_err(|error| Outcome::failure(format!("--cluster: {error}")))?;
+        let nodes =
+            name_nodes(&flags.operands).map_err(|error| Outcome::failure(format!("--cluster: {error}")))?;
         return Ok(Action::CheckCluster { nodes });
     }
     if flags.check_config {
-        let files: Vec<PathBuf> = flags.operands.iter().map(PathBuf::from).collect();
-        let files = if files.is_empty() { vec![options.file.clone()] } else { files };
-        return Ok(Action::CheckConfig { files });
+        return Ok(Action::CheckConfig { files: files_to_check(flags, options) });
     }
     if flags.alive {
         return Ok(Action::Alive);
@@ -312,7 +314,20 @@ fn select_action(flags: &Flags, options: &Options, warnings: &mut Vec<String>) -
         warnings.push(format!("Unexpected argument(s): {}", flags.operands.join(OsStr::new(" ")).display()));
     }
     let Some(log) = &flags.config_test else { return Ok(Action::Run) };
+    if options.root.is_some() {
+        return Err(Outcome::usage("-t checks the files on this host; use `vrrpd check --root` instead"));
+    }
     Ok(Action::ConfigTest { log: log.as_ref().filter(|log| !log.is_empty()).map(PathBuf::from) })
+}
+
+fn files_to_check(flags: &Flags, options: &Options) -> Vec<PathBuf> {
+    if !flags.operands.is_empty() {
+        return flags.operands.iter().map(|operand| input_path(operand)).collect();
+    }
+    match &options.root {
+        Some(root) if flags.file.is_none() => vec![root.join(Options::FILE.trim_start_matches('/'))],
+        _ => vec![input_path(options.file.as_os_str())],
+    }
 }
 
 /// Adds one warning for each distinct option that has no effect.

@@ -54,6 +54,10 @@ pub struct Options {
     pub message_format: Option<MessageFormat>,
     /// The diagnostic codes given to `--allow` and `--deny`.
     pub lint_policy: LintPolicy,
+    /// `--root`: the directory below which `--check-config` resolves absolute includes.
+    pub root: Option<PathBuf>,
+    /// Whether `-i` was given, which limits `--check-config` to that node.
+    pub has_config_id: bool,
 }
 
 impl Options {
@@ -104,6 +108,8 @@ impl Options {
             umask: flags.umask.as_deref().and_then(|arg| umask(arg, warnings)),
             message_format: flags.message_format.as_deref().and_then(MessageFormat::from_name),
             lint_policy: LintPolicy::default(),
+            root: flags.root.as_ref().map(PathBuf::from),
+            has_config_id: flags.config_id.is_some(),
         }
     }
 

@@ -9,13 +9,15 @@ use clap::{Args, ValueHint};
 use vrrpd_simulate::scenario::{Kind, Plan};
 
 use super::Outcome;
-use super::node_names::name_nodes;
+use super::input_files::{NodeFile, name_nodes};
 
 /// The parsed arguments of `vrrpd simulate`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Simulation {
     /// The name and configuration file of each node.
-    pub(super) nodes: Vec<(String, PathBuf)>,
+    pub(super) nodes: Vec<NodeFile>,
+    /// The directory below which absolute includes are resolved.
+    pub(super) root: Option<PathBuf>,
     pub(super) plan: Plan,
     /// The file to which the simulation report is written. Its extension selects SVG or JSON.
     pub(super) output: Option<PathBuf>,
@@ -24,9 +26,13 @@ pub struct Simulation {
 
 #[derive(Debug, Args)]
 pub(super) struct ScenarioFlags {
-    /// The configuration of each node. A node is named after its file, unless it is given as NAME=FILE
+    /// The configuration of each node, or - for standard input. A node is named after its file, unless it is given as
+    /// NAME=FILE
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<OsString>,
+    /// Resolve absolute includes below DIR
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    root: Option<OsString>,
     /// Length of the simulation [default: until one minute after the last event]
     #[arg(long = "for", value_name = "DURATION")]
     length: Option<OsString>,
@@ -104,7 +110,8 @@ impl ScenarioFlags {
             return Err(Outcome::usage(message));
         }
         let nodes = name_nodes(&self.files).map_err(Outcome::usage)?;
-        Ok(Simulation { nodes, plan, output, json: self.json })
+        let root = self.root.map(PathBuf::from);
+        Ok(Simulation { nodes, root, plan, output, json: self.json })
     }
 }
 

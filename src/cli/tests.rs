@@ -68,6 +68,8 @@ fn the_options_of_a_service_unit_reach_the_daemon() {
         umask: Some(0o22),
         message_format: None,
         lint_policy: LintPolicy::default(),
+        root: None,
+        has_config_id: true,
     };
     assert_eq!((parsed.action, parsed.options, parsed.warnings), (Action::Run, want, vec![]));
 }

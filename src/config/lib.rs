@@ -79,9 +79,11 @@ pub use self::problem::{Problem, Related, Severity};
 pub use self::problem_kind::ProblemKind;
 #[expect(deprecated, reason = "part of the stable API")]
 pub use self::read::read_again;
-pub use self::read::{read, read_update};
+pub use self::read::{read, read_offline, read_update};
 pub use self::reading::{Reading, ReloadRefusal, StartRefusal};
 pub use self::request::{Level, Request};
 pub use self::secrets::{public_message, reply_line};
 pub use self::setting::Setting;
-pub use self::source::{Sources, Unreadable, decode_password, format, read_file};
+pub use self::source::{
+    FileSource, Sources, TooManyIds, Unreadable, config_ids, decode_password, format, read_file,
+};

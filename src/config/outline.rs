@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::incremental::KnownBlocks;
 use super::problem::{Problem, Problems, warning};
-use super::source::{self, Disk};
+use super::source::{self, FileSource};
 use super::text::{Lines, Position};
 use super::tree::{Statement, Tree};
 use super::{Request, keyword};
@@ -29,9 +29,9 @@ struct Block {
 
 impl Outline {
     /// Reads the configuration files again to collect the source position of each block and keyword.
-    pub fn of(request: &Request<'_>) -> Self {
+    pub fn of(request: &Request<'_>, files: &FileSource) -> Self {
         let mut problems = Problems::default();
-        let mut lines = source::read(request, &Disk, KnownBlocks::default(), &mut problems);
+        let mut lines = source::read(request, files, KnownBlocks::default(), &mut problems);
         let whole_file = lines.whole_file(request.file);
         let blocks = Tree::new(&lines, keyword::shapes()).map(block).collect();
         Self { lines, blocks, whole_file }
@@ -60,6 +60,11 @@ impl Outline {
             let lines = positions.filter_map(|position| self.lines.physical(position));
             lines.map(|line| (block.name.as_str(), line.file, line.number))
         })
+    }
+
+    /// Iterates over the lines that start with an `@ID` condition, whether it matches or not.
+    pub fn conditional_lines(&self) -> impl Iterator<Item = &str> {
+        self.lines.physical_lines().filter(|line| line.trim_start().starts_with('@'))
     }
 
     /// Returns the paths of the configuration files that were read.

@@ -13,7 +13,7 @@ use crate::problem::Problems;
 use crate::problem_kind::ProblemKind;
 use crate::reading::Reading;
 use crate::request::{Level, Request};
-use crate::source::{Disk, Files, RecordingDisk};
+use crate::source::{Disk, FileSource, Files, RecordingDisk};
 use crate::tree::Tree;
 use crate::{keyword, source, validate};
 
@@ -23,6 +23,11 @@ pub fn read(request: &Request<'_>) -> Reading {
         Level::Offline => read_from(&Disk, request, &Offline),
         Level::Host => read_from(&Disk, request, &ThisHost::default()),
     }
+}
+
+/// Reads and validates a configuration from `source`, without inspecting this host.
+pub fn read_offline(request: &Request<'_>, source: &FileSource) -> Reading {
+    read_from(source, request, &Offline)
 }
 
 /// Reads the whole configuration like [`read`]. Virtual servers whose source text matches a fingerprint in `before` are

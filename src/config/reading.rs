@@ -182,6 +182,11 @@ impl<M> Reading<M> {
         }
     }
 
+    /// Whether the daemon does not start because of `problem`.
+    pub fn is_fatal(&self, problem: &Problem) -> bool {
+        prevents_start(problem.consequence, self.all_problems_fatal)
+    }
+
     fn start_status(&self) -> u8 {
         let unread =
             |consequence| matches!(consequence, Consequence::NoMainFile | Consequence::IncludeFailed);

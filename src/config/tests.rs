@@ -218,6 +218,7 @@ fn failed_includes_are_reported_in_file_order() {
     insta::assert_snapshot!(problems, @r"
     k.conf:1:1: warning: cannot include `none.conf`: no such file
     a.conf:2:3: error: unknown keyword `bogus` in global_defs
+    k.conf:3:1: warning: no file matches the include pattern `*.none`
     k.conf:4:1: error: cannot include `none.conf`: no such file
     k.conf:5:1: error: unknown keyword `bogus` in the top level
     ");

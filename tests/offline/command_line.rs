@@ -21,7 +21,7 @@ fn directory() -> TempDir {
     directory
 }
 
-fn vrrpd(directory: &TempDir, line: &str) -> Command {
+pub(crate) fn vrrpd(directory: &TempDir, line: &str) -> Command {
     let mut command = Command::new(VRRPD);
     command.args(line.split(' ')).current_dir(directory).env_remove("NO_COLOR").env_remove("COLUMNS");
     command
@@ -85,7 +85,7 @@ fn an_unreachable_daemon_is_status_3() {
 }
 
 /// Runs `command` on a pseudo-terminal with 60 columns, and returns its output.
-fn on_terminal(mut command: Command) -> String {
+pub(crate) fn on_terminal(mut command: Command) -> String {
     let size = nix::pty::Winsize { ws_row: 24, ws_col: 60, ws_xpixel: 0, ws_ypixel: 0 };
     let pty = nix::pty::openpty(&size, None).unwrap();
     let mut child = command.stdout(pty.slave.try_clone().unwrap()).stderr(pty.slave).spawn().unwrap();

@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, clippy::panic, reason = "a test fails by panicking")]
 
+mod check_config;
 mod command_line;
 mod deprecated_names;
 mod docs;

@@ -133,7 +133,7 @@ impl Completion {
         let values_of = |arg: Option<&Arg>, prefix: &str| {
             let Some(arg) = arg else { return Some(Vec::new()) };
             let values = || values::of(command.get_name(), arg, &self.operands, names).into_iter();
-            (arg.get_value_hint() != ValueHint::FilePath)
+            (!matches!(arg.get_value_hint(), ValueHint::FilePath | ValueHint::DirPath))
                 .then(|| values().map(|(value, about)| (format!("{prefix}{value}"), about)).collect())
         };
         if let Some(id) = &self.pending {

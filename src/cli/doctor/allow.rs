@@ -3,14 +3,16 @@
 use std::cell::LazyCell;
 
 use vrrpd_config::lint::name_of_service;
-use vrrpd_config::{Outline, Request};
+use vrrpd_config::{FileSource, Outline, Request};
 use vrrpd_proto::doctor::{Code, Report};
 
 use crate::cli::allow_comments::AllowComments;
 
 /// Removes the suppressed findings. A comment applies to the block or the finding on its line or the next.
 pub(super) fn apply(report: &mut Report, allowed: &[Code], source: &Request<'_>) {
-    let (outline, mut comments) = (LazyCell::new(|| Outline::of(source)), AllowComments::default());
+    let files = FileSource::default();
+    let outline = LazyCell::new(|| Outline::of(source, &files));
+    let mut comments = AllowComments::new(&files);
     let mut is_allowed = |code: Code, block: &str, name: &str| {
         allowed.contains(&code)
             || outline

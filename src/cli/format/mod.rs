@@ -6,21 +6,18 @@ mod recognize;
 mod rewrite;
 
 use std::ffi::OsString;
-use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
-use vrrpd_config::{format, read_file};
+use vrrpd_config::{FileSource, format, read_file};
 use vrrpd_model::text::{visible, visible_path};
 use vrrpd_model::units::any_bytes::text_of;
 
 use self::recognize::{has_conf_extension, recognize};
 use self::rewrite::rewrite;
+use super::input_files::STDIN;
 use super::{Options, Outcome};
 use crate::exit::Exit;
-
-/// The argument that selects standard input instead of a file.
-const STDIN: &str = "-";
 
 /// The parsed arguments of `vrrpd fmt`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,11 +89,11 @@ pub fn format_config(arguments: &FormatArgs) -> Outcome {
 
 fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Exit, String)> {
     let before = if is_input(file) {
-        read_stdin().map_err(|error| error.to_string())
+        FileSource::default().content(Path::new(FileSource::STDIN))
     } else {
-        read_file(file).map_err(|error| error.to_string())
+        read_file(file)
     };
-    let before = before.map_err(|reason| (Exit::Permission, reason))?;
+    let before = before.map_err(|error| (Exit::Permission, error.to_string()))?;
     let after = format(before.clone()).map_err(|reason| (Exit::Reported, reason.to_string()))?;
     let needs_recognition = match mode {
         Mode::Print => false,
@@ -122,12 +119,6 @@ fn format_file(file: &Path, mode: Mode, outcome: &mut Outcome) -> Result<(), (Ex
         Mode::Check | Mode::Write => {}
     }
     Ok(())
-}
-
-fn read_stdin() -> io::Result<Vec<u8>> {
-    let mut bytes = Vec::new();
-    io::stdin().lock().read_to_end(&mut bytes)?;
-    Ok(bytes)
 }
 
 #[cfg(test)]

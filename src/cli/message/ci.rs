@@ -8,6 +8,8 @@ use serde_json::{Value, json};
 use vrrpd_config::{Problem, Severity, lint};
 use vrrpd_model::text::visible_path;
 
+use super::Diagnostic;
+
 /// Returns the path of the configuration file that has the problem, relative to the working directory. The
 /// path is never absolute, so that reports do not depend on the machine.
 fn path(problem: &Problem) -> String {
@@ -83,9 +85,10 @@ pub(super) fn github(problems: &[Problem]) -> String {
 }
 
 /// Renders a GitLab Code Quality report.
-pub(super) fn gitlab(problems: &[Problem]) -> String {
+pub(super) fn gitlab(diagnostics: &[Diagnostic]) -> String {
     let mut times: HashMap<String, u32> = HashMap::new();
-    let entry = |problem: &Problem| {
+    let entry = |diagnostic: &Diagnostic| {
+        let problem = diagnostic.problem();
         // The fingerprint omits the line number, so that it stays the same when lines are inserted above.
         let what = format!("{}\n{}\n{}", path(problem), problem.code, problem.text);
         let time = times.entry(what.clone()).or_default();
@@ -93,12 +96,13 @@ pub(super) fn gitlab(problems: &[Problem]) -> String {
         let digest = Md5::digest(format!("{what}\n{time}"));
         let fingerprint: String = digest.iter().map(|byte| format!("{byte:02x}")).collect();
         json!({
-            "description": text(problem), "check_name": problem.code, "fingerprint": fingerprint,
+            "description": text(&diagnostic.annotated()), "check_name": problem.code,
+            "fingerprint": fingerprint,
             "severity": if problem.severity == Severity::Error { "major" } else { "minor" },
             "location": {"path": path(problem), "lines": {"begin": problem.line.max(1)}},
         })
     };
-    pretty(&Value::Array(problems.iter().map(entry).collect()))
+    pretty(&Value::Array(diagnostics.iter().map(entry).collect()))
 }
 
 fn pretty(document: &Value) -> String {
@@ -111,6 +115,7 @@ mod tests {
     use vrrpd_config::{Request, read};
 
     use super::*;
+    use crate::cli::{MessageFormat, render_problems};
 
     fn problems() -> Vec<Problem> {
         let directory = tempfile::tempdir().unwrap();
@@ -135,7 +140,8 @@ mod tests {
                 && line.contains("a b%2Cc.conf,line=2,col=3,title=unknown-keyword::"),
             "{line}"
         );
-        let gitlab: Value = serde_json::from_str(&gitlab(&problems)).unwrap();
+        let gitlab: Value =
+            serde_json::from_str(&render_problems(&problems, MessageFormat::GitLab, false)).unwrap();
         assert_eq!(gitlab[1]["location"]["lines"]["begin"], 3);
         assert_ne!(gitlab[0]["fingerprint"], gitlab[1]["fingerprint"]);
     }

@@ -1,8 +1,9 @@
 //! The `json` format: one object on each line. Fields may be added, but existing ones must not change.
 
 use serde::Serialize;
-use vrrpd_config::Problem;
 use vrrpd_control::api::json_line;
+
+use super::Diagnostic;
 
 #[derive(Serialize)]
 struct Message<'p> {
@@ -15,6 +16,10 @@ struct Message<'p> {
     message: &'p str,
     suggestion: Option<&'p str>,
     related: Option<RelatedLocation<'p>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    nodes: Vec<&'p String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    fails_check: bool,
 }
 
 #[derive(Serialize)]
@@ -26,7 +31,8 @@ struct RelatedLocation<'p> {
 }
 
 /// Renders one problem as a line of JSON.
-pub(super) fn render(problem: &Problem) -> String {
+pub(super) fn render(diagnostic: &Diagnostic) -> String {
+    let problem = diagnostic.problem();
     let message = Message {
         file: problem.file.display().to_string(),
         line: problem.line,
@@ -41,6 +47,8 @@ pub(super) fn render(problem: &Problem) -> String {
             column: related.column,
             message: related.label,
         }),
+        nodes: diagnostic.nodes().iter().collect(),
+        fails_check: diagnostic.is_failing_warning(),
     };
     json_line(&message)
 }

@@ -3,6 +3,7 @@
 mod ci;
 #[cfg(test)]
 mod common_errors_tests;
+mod diagnostic;
 mod human;
 mod json;
 
@@ -11,6 +12,8 @@ use std::ffi::OsStr;
 use clap::ValueEnum;
 use vrrpd_config::{Problem, Severity};
 use vrrpd_model::text::visible_path;
+
+pub(super) use self::diagnostic::Diagnostic;
 
 /// The output format for configuration problems, selected with `--message-format`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -45,16 +48,24 @@ impl MessageFormat {
 
 /// Renders configuration errors and warnings in the given format. `colours` only affects [`MessageFormat::Human`].
 pub fn render_problems(problems: &[Problem], format: MessageFormat, colours: bool) -> String {
+    let diagnostics: Vec<_> =
+        problems.iter().map(|problem| Diagnostic::new(problem.clone(), false)).collect();
+    render_diagnostics(&diagnostics, format, colours)
+}
+
+/// Like [`render_problems`], with the nodes of each problem and its effect on `--check-config`.
+pub(super) fn render_diagnostics(diagnostics: &[Diagnostic], format: MessageFormat, colours: bool) -> String {
+    let problems: Vec<Problem> = diagnostics.iter().map(Diagnostic::annotated).collect();
     match format {
-        MessageFormat::Human => human::render(problems, colours),
+        MessageFormat::Human => human::render(&problems, colours),
         MessageFormat::Short => {
             problems.iter().map(|problem| format!("{problem} [{}]\n", problem.code)).collect()
         }
-        MessageFormat::Json => problems.iter().map(json::render).collect(),
+        MessageFormat::Json => diagnostics.iter().map(json::render).collect(),
         MessageFormat::Log => problems.iter().map(log_line).collect(),
-        MessageFormat::Sarif => ci::sarif(problems),
-        MessageFormat::GitHub => ci::github(problems),
-        MessageFormat::GitLab => ci::gitlab(problems),
+        MessageFormat::Sarif => ci::sarif(&problems),
+        MessageFormat::GitHub => ci::github(&problems),
+        MessageFormat::GitLab => ci::gitlab(diagnostics),
     }
 }
 

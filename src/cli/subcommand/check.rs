@@ -10,22 +10,27 @@ use crate::cli::flags::Flags;
 
 #[derive(Debug, Args)]
 pub(in crate::cli) struct CheckArgs {
-    /// Configuration files [default: /etc/keepalived/keepalived.conf]
+    /// Configuration files, or - for standard input [default: /etc/keepalived/keepalived.conf]
     #[arg(value_name = "FILE", value_hint = ValueHint::FilePath)]
     files: Vec<OsString>,
-    /// Also check the files against each other, as the nodes of one cluster. NAME=FILE names a node and selects its @NAME lines
+    /// Also check the files against each other, as the nodes of one cluster. NAME=FILE names a node and selects its @NAME
+    /// lines. A single FILE is compared as all the nodes that it names
     #[arg(long, requires = "files")]
     cluster: bool,
     /// Exit with status 5 if a problem with this code is found; `warnings` matches every warning
+    /// except include-without-match
     #[arg(long, value_name = "CODE")]
     deny: Vec<OsString>,
     /// Suppress the warnings with this code
     #[arg(long, value_name = "CODE")]
     allow: Vec<OsString>,
+    /// Resolve absolute includes and the default file below DIR
+    #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
+    root: Option<OsString>,
     /// Output format: human, short, json, log, sarif, github or gitlab [default: human on a terminal, else short]
     #[arg(long, value_name = "FORMAT")]
     message_format: Option<OsString>,
-    /// Node name that selects the @ID lines [default: the host name up to its first dot]
+    /// Check only the node with this ID [default: every node that the @ID lines name]
     #[arg(short = 'i', long, value_name = "ID")]
     config_id: Option<OsString>,
     /// Treat a missing include file as an error
@@ -49,6 +54,7 @@ impl CheckArgs {
             cluster: self.cluster,
             deny: self.deny,
             allow: self.allow,
+            root: self.root,
             message_format: self.message_format,
             config_id: self.config_id.or(flags.config_id),
             all_config: self.all_config || flags.all_config,

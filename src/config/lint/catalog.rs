@@ -377,8 +377,9 @@ pub static ALL: &[Lint] = &[
         code: "weight-too-small",
         title: "a failed check cannot cause a failover",
         why: "A weighted check moves the VIP only if the priority falls below that of another node. A MASTER with \
-              priority 150 and weight -5 stays above a backup with priority 100.",
-        example: "vrrp_instance web { priority 150 track_script { chk weight -5 } ... }",
+              priority 150 and weight -5 stays above a backup with priority 100. Only `--cluster` reports this, \
+              because it needs the other node's priority.",
+        example: "a.conf: priority 150 track_script { chk weight -5 }\nb.conf: priority 100",
         remedy: "Use a weight that exceeds the priority difference between the nodes. Or remove the weight, so that a \
               failure puts the instance into FAULT.",
     },

@@ -271,7 +271,7 @@ fn sync_daemons_must_have_the_same_id_port_and_group() {
 
 #[test]
 fn a_weight_that_only_equals_the_priority_difference_is_too_small() {
-    for (weight, is_reported) in [(-20, true), (-21, false)] {
+    for (weight, is_reported) in [(-20, true), (-21, false), (20, true), (21, false)] {
         let script = format!("vrrp_script one {{\nscript /bin/true\nweight {weight}\n}}\n");
         let found =
             cluster(&[100, 80].map(|priority| script.clone() + &node(priority, "track_script {;one;}")));

@@ -5,9 +5,8 @@ use std::time::Duration;
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::cluster::PriorityRange;
-use vrrpd_model::config::{Model, Preemption, VrrpInstance};
+use vrrpd_model::config::{Model, Preemption};
 use vrrpd_model::text::seconds;
-use vrrpd_model::units::Priority;
 
 use super::Finding;
 
@@ -20,7 +19,13 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
         let mut add = |code, keyword, text| {
             found.push(Finding { code, block: "vrrp_instance", name: instance.name.clone(), keyword, text });
         };
-        weights(instance, &mut add);
+        if instance.preemption == Preemption::Never
+            && let Some(PriorityRange { keyword: Some(keyword), .. }) = PriorityRange::of(instance)
+        {
+            let text = "with `nopreempt` a weighted check never causes a failover; remove the weight, so that a \
+                 failure puts the instance into FAULT";
+            add("nopreempt-with-weight", keyword, text.to_owned());
+        }
         if instance.strict && instance.blocks_packets() {
             let text = "in strict mode the MASTER drops all packets to its VIPs, including client traffic and \
                  `ping`; remove `vrrp_strict` unless this node is only a gateway";
@@ -44,28 +49,5 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
                 add("address-twice", "virtual_ipaddress", text);
             }
         }
-    }
-}
-
-fn weights(instance: &VrrpInstance, add: &mut impl FnMut(&'static str, &'static str, String)) {
-    let Some(PriorityRange { min: least, max: most, keyword: Some(keyword) }) = PriorityRange::of(instance)
-    else {
-        return;
-    };
-    if instance.preemption == Preemption::Never {
-        let text = "with `nopreempt` a weighted check never causes a failover; remove the weight, so that a \
-             failure puts the instance into FAULT";
-        return add("nopreempt-with-weight", keyword, text.to_owned());
-    }
-    // Assume a backup with the default priority and the same checks, all passing.
-    let bonus = i64::from(most) - i64::from(instance.priority.get());
-    let usual = Priority::clamped(i64::from(Priority::DEFAULT.get()) + bonus).get();
-    if least > usual && !instance.priority.is_owner() {
-        let text = format!(
-            "failed checks cannot cause a failover: the priority never falls below {least}, so a backup \
-             with priority {} does not take over; use a larger weight",
-            Priority::DEFAULT.get()
-        );
-        add("weight-too-small", keyword, text);
     }
 }

@@ -90,9 +90,11 @@ pub static READING: &[Lint] = &[
     Lint {
         code: "include-without-match",
         title: "an `include` pattern matches no file",
-        why: "The configuration is rejected. Plain `include` ignores such a pattern without a message.",
-        example: "includew conf.d/*.conf",
-        remedy: "Correct the pattern, or restore the files.",
+        why: "Either the directory is empty, or its files were not read. For a plain `include` this is a warning, \
+              which fails a check only with `--deny include-without-match`. A strict form such as `includew` \
+              rejects the configuration.",
+        example: "include conf.d/*.conf",
+        remedy: "Correct the pattern, or restore the files. To check files that are not installed, use `--root`.",
     },
     Lint {
         code: "line-too-long",
@@ -307,6 +309,14 @@ pub static READING: &[Lint] = &[
         remedy: "Use a `*` wildcard instead of `{a,b}` alternatives.",
     },
     Lint {
+        code: "too-many-ids",
+        title: "a shared file names too many nodes",
+        why: "`vrrpd check` reads a file once for each ID in its conditions, up to a limit. The daemon has no such \
+              limit.",
+        example: "@lb1 priority 150      # and so on, for hundreds of nodes",
+        remedy: "Check each node with `--config-id ID`, or name the nodes of `--cluster` as `ID=FILE`.",
+    },
+    Lint {
         code: "too-many-lines",
         title: "includes and loops expand to too many lines",
         why: "The configuration is rejected.",
@@ -376,6 +386,14 @@ pub static READING: &[Lint] = &[
         why: "The script is disabled, because it must not run as another user. A reload is rejected.",
         example: "global_defs { script_user keepalived }        # no such account",
         remedy: "Create the account, or name an existing one.",
+    },
+    Lint {
+        code: "unrendered-template",
+        title: "the file is a template",
+        why: "A line with an error has a Jinja, ERB or Go placeholder. `vrrpd check` omits the file's other \
+              problems, because most of them result from the placeholders.",
+        example: "priority {{ priority }}",
+        remedy: "Render the template for each node, and check the results. The file name `-` reads standard input.",
     },
     Lint {
         code: "unusable-instance",

@@ -155,16 +155,6 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             probe("ping 10.0.0.254").replace("chk\n", "chk weight -60\n"),
         ),
         (
-            "weight-too-small",
-            with_check("priority 150\n track_script {\n chk weight -5\n }"),
-            with_check("priority 150\n track_script {\n chk weight -60\n }"),
-        ),
-        (
-            "weight-too-small",
-            with_check("priority 150\n track_script {\n chk weight 10\n }"),
-            with_check("priority 101\n track_script {\n chk weight 2\n }"),
-        ),
-        (
             "nopreempt-with-weight",
             with_check("state BACKUP\n nopreempt\n track_script {\n chk weight -60\n }"),
             with_check("state BACKUP\n nopreempt\n track_script {\n chk\n }"),
@@ -190,11 +180,6 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
             "short-detection",
             with_session("multiplier 3", "up"),
             format!("global_defs {{\n bfd_rt_priority 50\n}}\n{}", with_session("multiplier 3", "up")),
-        ),
-        (
-            "weight-too-small",
-            with_session("", "up weight 5 reverse").replace("priority 100", "priority 150"),
-            with_session("", "up weight 5").replace("priority 100", "priority 104"),
         ),
         (
             "nopreempt-with-weight",
@@ -280,6 +265,7 @@ fn each_lint_fires_where_it_should_and_is_quiet_beside_it() {
         "ttl-rejected",
         "unusable-regex",
         "vrid-differs",
+        "weight-too-small",
     ]
     .into_iter()
     .chain(CLUSTERS.iter().map(|(code, ..)| *code));
@@ -448,7 +434,6 @@ fn each_problem_code_is_explained_with_a_working_example() {
         "exposed-secret",
         "include-loop",
         "include-too-deep",
-        "include-without-match",
         "line-too-long",
         "names-keepalived",
         "nested-too-deep",
@@ -469,10 +454,12 @@ fn each_problem_code_is_explained_with_a_working_example() {
         "too-much-text",
         "unknown-user",
     ];
-    assert!(READING.iter().map(|one| one.code).eq(ProblemKind::CODES.iter().copied()));
+    let of_command_line = ["too-many-ids", "unrendered-template"];
+    let of_reader = READING.iter().filter(|one| !of_command_line.contains(&one.code));
+    assert!(of_reader.clone().map(|one| one.code).eq(ProblemKind::CODES.iter().copied()));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("keepalived.conf");
-    for one in READING.iter().filter(|one| !described.contains(&one.code)) {
+    for one in of_reader.filter(|one| !described.contains(&one.code)) {
         fs::write(&file, format!("{}\n", one.example)).unwrap();
         let problems = read(&Request::offline(&file)).problems;
         assert!(problems.iter().any(|problem| problem.code == one.code), "{}: {problems:#?}", one.code);

@@ -44,6 +44,14 @@ pub(super) fn id_of(line: &str) -> Option<&str> {
     condition.strip_prefix('^').unwrap_or(condition).split(is_blank).next().filter(|id| !id.is_empty())
 }
 
+/// Returns the ID of the node for which the condition at the start of `line` selects or omits something.
+pub(super) fn named_node(line: &str) -> Option<&str> {
+    if !line.trim_start_matches(is_blank).starts_with('@') || strip(line).is_empty() {
+        return None;
+    }
+    id_of(line).filter(|id| *id != VRRPD_ID)
+}
+
 #[cfg(test)]
 mod tests {
     use super::evaluate;

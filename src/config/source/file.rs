@@ -26,6 +26,10 @@ pub(crate) trait Files {
     fn matching(&self, pattern: &str) -> Result<Vec<PathBuf>, Unreadable>;
     /// Whether `path` exists.
     fn exists(&self, path: &Path) -> bool;
+    /// Returns the directory below which absolute includes are resolved, unless it is `/`.
+    fn root(&self) -> Option<&Path> {
+        None
+    }
 }
 
 /// The options for glob matching.
@@ -69,7 +73,7 @@ pub fn read_file(path: &Path) -> Result<Vec<u8>, Unreadable> {
 }
 
 /// Maximum size of one configuration file in bytes.
-const MAX_FILE_BYTES: u64 = 64 << 20;
+pub(super) const MAX_FILE_BYTES: u64 = 64 << 20;
 /// Maximum attempts to read a configuration file that is being modified. They give its writer one second.
 const MAX_ATTEMPTS: usize = 20;
 const RETRY_DELAY: Duration = Duration::from_millis(50);

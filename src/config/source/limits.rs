@@ -24,3 +24,5 @@ pub(super) const MAX_REFERENCES: u32 = if cfg!(fuzzing) { 20_000 } else { 3_000_
 pub(super) const MAX_BYTES: u64 = 256 << 20;
 /// Estimated memory overhead of a substituted line in bytes.
 pub(super) const LINE_OVERHEAD: u64 = 128;
+/// Maximum number of nodes for which `--check-config` reads one configuration. The daemon has no such limit.
+pub(super) const MAX_CONFIG_IDS: usize = 256;

@@ -6,10 +6,12 @@
 mod body_cache;
 mod comment;
 mod condition;
+mod config_ids;
 mod definition;
 mod depth;
 mod encoding;
 mod file;
+mod file_source;
 mod format;
 mod include;
 mod input;
@@ -24,9 +26,11 @@ mod sequence;
 mod sources;
 mod virtual_server;
 
+pub use self::config_ids::{TooManyIds, config_ids};
 pub use self::encoding::decode_password;
 pub(super) use self::file::{Disk, Files};
 pub use self::file::{Unreadable, read_file};
+pub use self::file_source::FileSource;
 pub use self::format::format;
 pub(super) use self::include::Strictness;
 pub(super) use self::limits::KEEPALIVED_MAX_LINE;

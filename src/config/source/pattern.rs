@@ -20,25 +20,33 @@ pub(super) struct Matches {
     pub(super) paths: Result<Vec<PathBuf>, Unreadable>,
 }
 
-/// Expands `pattern` relative to `directory`, with one result per `{a,b}` alternative. Returns `None` if
-/// there are more than [`MAX_ALTERNATIVES`].
-pub(super) fn find(pattern: &str, directory: &Path, files: &dyn Files) -> Option<Vec<Matches>> {
-    let alternatives = alternatives(pattern)?;
-    Some(alternatives.into_iter().map(|pattern| expand(pattern, directory, files)).collect())
+/// Expands `pattern` relative to `directory`, or below `root` if it is absolute, with one result per `{a,b}`
+/// alternative. Returns `None` if there are more than [`MAX_ALTERNATIVES`].
+pub(super) fn find(
+    pattern: &str,
+    directory: &Path,
+    root: Option<&Path>,
+    files: &dyn Files,
+) -> Option<Vec<Matches>> {
+    let mut found = Vec::new();
+    for pattern in alternatives(pattern)? {
+        let paths = match root {
+            Some(root) if pattern.starts_with('/') => expand(pattern.trim_start_matches('/'), root, files),
+            _ => expand(&pattern, directory, files),
+        };
+        found.push(Matches { pattern, paths });
+    }
+    Some(found)
 }
 
-fn expand(pattern: String, directory: &Path, files: &dyn Files) -> Matches {
+fn expand(pattern: &str, directory: &Path, files: &dyn Files) -> Result<Vec<PathBuf>, Unreadable> {
     if !pattern.contains(['*', '?', '[']) {
-        let paths = vec![directory.join(any_bytes::path_of(&pattern))];
-        return Matches { pattern, paths: Ok(paths) };
+        return Ok(vec![directory.join(any_bytes::path_of(pattern))]);
     }
-    let whole = if pattern.starts_with('/') || directory.as_os_str().is_empty() {
-        pattern.clone()
-    } else {
-        format!("{}/{pattern}", Pattern::escape(&directory.to_string_lossy()))
-    };
-    let paths = files.matching(&whole);
-    Matches { pattern, paths }
+    if pattern.starts_with('/') || directory.as_os_str().is_empty() {
+        return files.matching(pattern);
+    }
+    files.matching(&format!("{}/{pattern}", Pattern::escape(&directory.to_string_lossy())))
 }
 
 /// Expands braces, including nested ones: `a{b,c}d` gives `abd` and `acd`. An unmatched brace is literal.

@@ -15,8 +15,8 @@ use super::file::{Files, Unreadable};
 use super::include::Strictness;
 use super::input::{Input, OpenFile};
 use super::limits::{
-    KEEPALIVED_MAX_LINE, LINE_OVERHEAD, MAX_BYTES, MAX_FRAMES, MAX_INCLUDE_DEPTH, MAX_LINE_BYTES, MAX_LINES,
-    MAX_REFERENCES,
+    KEEPALIVED_MAX_LINE, LINE_OVERHEAD, MAX_BYTES, MAX_CONFIG_IDS, MAX_FRAMES, MAX_INCLUDE_DEPTH,
+    MAX_LINE_BYTES, MAX_LINES, MAX_REFERENCES,
 };
 use super::nesting::{Directive, Nesting};
 use super::sequence::Loop;
@@ -111,7 +111,7 @@ impl Reader<'_> {
         let name = file.to_string_lossy();
         let wildcard = name.contains(['*', '?', '[']) && !self.files.exists(file);
         let paths = if wildcard {
-            let found = pattern::find(&name, Path::new(""), self.files).unwrap_or_default();
+            let found = pattern::find(&name, Path::new(""), None, self.files).unwrap_or_default();
             let paths: Result<Vec<Vec<PathBuf>>, _> = found.into_iter().map(|found| found.paths).collect();
             match paths {
                 Ok(paths) => paths.concat(),
@@ -264,7 +264,7 @@ impl Reader<'_> {
             None
         };
         let Some(named) = named else {
-            return condition::evaluate(&input.text, self.config_id).map(|start| input.skip(start));
+            return self.evaluate_condition(&input.text).map(|start| input.skip(start));
         };
         if !named.further.is_empty() {
             let (origin, from) = (input.origin, input.from);
@@ -272,12 +272,22 @@ impl Reader<'_> {
         }
         let length = named.text.len();
         let line = named.text + input.text.get(named.end..).unwrap_or_default();
-        let start = condition::evaluate(&line, self.config_id)?;
+        let start = self.evaluate_condition(&line)?;
         if start >= length {
             return Some(input.skip(named.end + start - length));
         }
         let text = line.get(start..).unwrap_or_default().to_owned().into();
         Some(Input { text, copied: false, ..input })
+    }
+
+    /// Calls [`condition::evaluate`], and records the node that the condition names.
+    fn evaluate_condition(&mut self, line: &str) -> Option<usize> {
+        if let Some(id) = condition::named_node(line)
+            && self.lines.config_ids().len() <= MAX_CONFIG_IDS
+        {
+            self.lines.note_config_id(id);
+        }
+        condition::evaluate(line, self.config_id)
     }
 
     /// Reports an unclosed quote in a configuration line that the preprocessor skips, because keepalived does too.
@@ -374,7 +384,10 @@ impl Reader<'_> {
             let (position, pattern) = (self.lines.next(), pattern.to_owned());
             self.lines.push_hidden(input.origin, input.from);
             self.server_blocks.abandon();
-            return self.include(position, strictness, &pattern);
+            // `$_PWD` has expanded to a directory of this host, which must not be moved below another root.
+            let uses_pwd = segments.is_some() && Path::new(&pattern).starts_with(&*self.directory_text());
+            let root = if uses_pwd { None } else { self.files.root() };
+            return self.include(position, strictness, &pattern, root);
         }
         match self.nesting.read(&input.text, self.strictness) {
             Some(Directive::Includes(strictness)) => self.strictness = strictness,
@@ -438,12 +451,12 @@ impl Reader<'_> {
     }
 
     /// Queues the files that an include names, so that they are read before the next line.
-    fn include(&mut self, position: Position, strictness: Strictness, pattern: &str) {
+    fn include(&mut self, position: Position, strictness: Strictness, pattern: &str, root: Option<&Path>) {
         if self.include_chain().count() >= MAX_INCLUDE_DEPTH {
             return self.abort_include(position, ProblemKind::IncludeTooDeep { most: MAX_INCLUDE_DEPTH });
         }
         let directory = self.file().and_then(|file| file.path.parent()).unwrap_or(Path::new(""));
-        let Some(alternatives) = pattern::find(pattern, directory, self.files) else {
+        let Some(alternatives) = pattern::find(pattern, directory, root, self.files) else {
             let problem = ProblemKind::TooManyAlternatives { most: pattern::MAX_ALTERNATIVES };
             return self.abort_include(position, problem);
         };
@@ -458,7 +471,7 @@ impl Reader<'_> {
                 }
             };
             let strict = if several { strictness.brace } else { strictness.wildcard };
-            if paths.is_empty() && strict {
+            if paths.is_empty() {
                 let pattern = found.pattern.clone();
                 self.problems.add(position, ProblemKind::IncludeWithoutMatch { pattern, strict });
             }

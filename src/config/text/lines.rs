@@ -1,5 +1,6 @@
 //! Logical lines: the text that remains after preprocessing, with a map from each byte back to its source.
 
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
@@ -127,6 +128,7 @@ pub(crate) struct Lines {
     /// The configuration blocks that a reload skipped as unchanged, in line order. Each entry is the index of the
     /// block's first line and the block's index in the previous configuration.
     unchanged: Vec<(u32, u32)>,
+    config_ids: BTreeSet<String>,
 }
 
 impl Lines {
@@ -150,6 +152,16 @@ impl Lines {
     /// Returns the raw lines of all files, including comments.
     pub(crate) fn physical_lines(&self) -> impl Iterator<Item = &str> {
         self.files.iter().flat_map(|file| file.text.lines())
+    }
+
+    /// Records that an `@ID` condition names the node `id`.
+    pub(crate) fn note_config_id(&mut self, id: &str) {
+        self.config_ids.insert(id.to_owned());
+    }
+
+    /// Returns the nodes that the `@ID` conditions name, whether they have matched or not.
+    pub(crate) fn config_ids(&self) -> &BTreeSet<String> {
+        &self.config_ids
     }
 
     /// Creates a position that refers to a file as a whole.

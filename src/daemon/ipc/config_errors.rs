@@ -312,6 +312,7 @@ mod tests {
     #[test]
     fn warnings_and_the_examples_are_no_health_problem() {
         assert_eq!(errors("authentication {;auth_type PASS;auth_pass longer-than-eight;}").problems(), []);
+        assert_eq!(errors("include /absent.d/*.conf").problems(), []);
         let examples = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/examples")).unwrap();
         let files: Vec<_> = examples.map(|entry| entry.unwrap().path()).collect();
         let files: Vec<_> =

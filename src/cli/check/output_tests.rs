@@ -1,37 +1,36 @@
 //! Snapshots of the lint output for configurations that are valid but would not fail over.
 
-use std::ffi::OsString;
 use std::fs;
-use std::path::PathBuf;
 
 use vrrpd_config::Severity;
 
-use super::check::{check_files, check_nodes};
-use super::{MessageFormat, Options, ProgramName, parse, render_problems};
+use super::checker::ConfigChecker;
+use super::report::Report;
+use super::tests::options;
+use crate::cli::input_files::name_nodes;
+use crate::cli::{MessageFormat, render_problems};
 
-fn options() -> Options {
-    parse(ProgramName::of(None), ["--check-config".into()] as [OsString; 1]).unwrap().options
+fn render(report: &Report, format: MessageFormat) -> String {
+    render_problems(&report.problems().cloned().collect::<Vec<_>>(), format, false)
 }
 
-/// Returns the output of `--check-config` for one file, or with `--cluster` for several.
+/// Returns the problems and roles that `--check-config --cluster` prints.
 fn output(files: &[(&str, &str)]) -> String {
     let directory = tempfile::tempdir().unwrap();
-    let nodes = files.iter().map(|(name, text)| {
+    let mut paths = Vec::new();
+    for (name, text) in files {
         let file = directory.path().join(format!("{name}.conf"));
         fs::write(&file, text).unwrap();
-        ((*name).to_owned(), file)
-    });
-    let nodes: Vec<(String, PathBuf)> = nodes.collect();
-    let (status, problems, roles) = match &nodes[..] {
-        [(_, file)] => {
-            let (status, problems) = check_files(&options(), std::slice::from_ref(file));
-            (status, problems, String::new())
-        }
-        _ => check_nodes(&options(), &nodes),
-    };
-    let has_error = problems.iter().any(|problem| problem.severity == Severity::Error);
-    assert_eq!(status.code(), if has_error { 5 } else { 0 }, "warnings do not change the exit status");
-    let text = render_problems(&problems, MessageFormat::Human, false) + &roles;
+        paths.push(file.into());
+    }
+    let report = ConfigChecker::new(&options(&[])).check_cluster(&name_nodes(&paths).unwrap());
+    let has_error = report.problems().any(|problem| problem.severity == Severity::Error);
+    assert_eq!(
+        report.status().code(),
+        if has_error { 5 } else { 0 },
+        "warnings do not change the exit status"
+    );
+    let text = render(&report, MessageFormat::Human) + &report.roles();
     text.replace(&format!("{}/", directory.path().display()), "")
 }
 
@@ -53,12 +52,14 @@ fn instance(name: &str, priority: u8, lines: &str, address: &str) -> String {
 fn a_weight_that_is_too_small() {
     let track = "    track_script {\n        chk weight -5\n    }\n";
     let check = "vrrp_script chk {\n    script /bin/true\n    interval 2\n}\n\n".to_owned();
-    insta::assert_snapshot!(output(&[("a", &(check + &instance("web", 150, track, "10.0.0.100")))]), @r"
-    warning[weight-too-small]: failed checks cannot cause a failover: the priority never falls below 145, so a backup with priority 100 does not take over; use a larger weight
+    let node = |priority| check.clone() + &instance("web", priority, track, "10.0.0.100");
+    insta::assert_snapshot!(output(&[("a", &node(150)), ("b", &node(100))]), @r"
+    warning[weight-too-small]: failed checks cannot cause a failover: the priority of a never falls below 145, and b has at most 100; use a larger weight
       --> a.conf:10:5
        |
     10 |     track_script {
        |     ^^^^^^^^^^^^
+    web (VRID 51): a is MASTER with priority 150, then b (100) after 3.61 s
     ");
 }
 
@@ -119,13 +120,11 @@ fn split_brain_fails_the_check_unless_it_is_allowed() {
             let file = directory.path().join(name);
             let lines = format!("    advert_int {interval} {comment}\n");
             fs::write(&file, instance("web", priority, &lines, "10.0.0.100")).unwrap();
-            (name.to_owned(), file)
+            file.into()
         });
-        let arguments = ["--check-config"].iter().chain(arguments).map(OsString::from).collect::<Vec<_>>();
-        let (status, problems, roles) =
-            check_nodes(&parse(ProgramName::of(None), arguments).unwrap().options, &nodes);
-        assert_eq!(roles, "web (VRID 51): two nodes can be MASTER at the same time\n");
-        (status.code(), render_problems(&problems, MessageFormat::Short, false))
+        let report = ConfigChecker::new(&options(arguments)).check_cluster(&name_nodes(&nodes).unwrap());
+        assert_eq!(report.roles(), "web (VRID 51): two nodes can be MASTER at the same time\n");
+        (report.status().code(), render(&report, MessageFormat::Short))
     };
     let (status, text) = check("", &[]);
     assert!(
