@@ -9,7 +9,7 @@ status=0
 ./install-packages.sh keepalived frr iputils-arping python3-scapy user-mode-linux ipvsadm busybox-static libip4tc2 \
     libip6tc2 prometheus corosync patroni python3-etcd postgresql resource-agents bird2 conntrackd conntrack \
     systemd haproxy sudo psmisc openssh-client openssh-sftp-server dropbear-bin strace git libssl-dev \
-    pkg-config || status=1
+    pkg-config ansible-core || status=1
 for step in kernel qemu servers; do
     "./$step.sh" > /dev/null || status=1
 done
