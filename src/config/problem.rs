@@ -249,13 +249,13 @@ fn problem(lines: &Lines, found: &Recorded) -> Option<Problem> {
         ) => Severity::Warning,
         _ => Severity::Error,
     };
+    let text = variable_hint::message(kind, lines.physical(*position)?).unwrap_or_else(|| kind.to_string());
     let text = match (kind, keyword) {
         (ProblemKind::Expected { .. } | ProblemKind::NodeAddress { .. }, Some(keyword)) => {
-            format!("invalid value for `{keyword}`: {kind}")
+            format!("invalid value for `{keyword}`: {text}")
         }
-        _ => kind.to_string(),
+        _ => text,
     };
-    let text = variable_hint::message(kind, lines.physical(*position)?).map_or(text, str::to_owned);
     let expects_url = matches!(kind, ProblemKind::Probe { .. });
     let mut problem = warning(lines, *position, kind.code(), &text, expects_url)?;
     problem.excerpt = problem.excerpt.map(|excerpt| match kind {

@@ -208,6 +208,7 @@ mod tests {
         assert_eq!(errors(";;nopreempt;priorty 6").added_to(&running), None, "only the line has moved");
         assert_eq!(errors("").added_to(&running), None);
         assert_eq!(errors("priorty 5;priorty 5").added_to(&running), None);
+        assert!(errors("priority ${A}").added_to(&errors("advert_int ${B}")).is_some());
         let other = errors("nopremt");
         assert!(other.added_to(&running).unwrap().contains("nopremt"));
     }
@@ -220,6 +221,20 @@ mod tests {
         let found_no_error = ErrorBaseline { errors: Vec::new(), ..running };
         assert_eq!(errors("priorty 5").added_by_edit(&found_no_error), None);
         assert!(errors("nopreempt;priorty 5").added_by_edit(&found_no_error).is_some());
+    }
+
+    #[test]
+    fn a_known_brace_error_is_recognized_after_its_message_was_reworded() {
+        let (_, mut running) = errors_on_host("nopreempt {;}", "");
+        for problem in &mut running.problems {
+            problem.text = "the wording of another version".to_owned();
+        }
+        let baseline = ConfigErrors::of(&running, Instant::ZERO).baseline();
+        for (lines, is_accepted) in [("nopreempt {;}", true), ("accept {;}", false)] {
+            let (_, mut reading) = errors_on_host(lines, "");
+            baseline.allow_reload(&mut reading);
+            assert_eq!(reading.for_reload().is_ok(), is_accepted, "{lines}");
+        }
     }
 
     /// Returns the errors of an instance with these additional lines and `blocks`, with scripts looked up on this host.
