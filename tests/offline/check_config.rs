@@ -176,6 +176,7 @@ fn a_template_gets_one_error() {
         ("priority {{ priority }};advert_int {{ interval }}", 2),
         ("{% if preferred %};priority 150;{% endif %};nopremt", 5),
         ("{# a comment #}", 5),
+        ("{% set password = 'hunter2' %}", 5),
         ("priority <%= @priority %>", 5),
         ("priority \"{{ .Priority }}\"", 5),
         ("@lb1 priority {{.High}};@lb2 priority {{.Low}}", 2),
