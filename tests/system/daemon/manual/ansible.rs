@@ -7,11 +7,11 @@ use std::process::{Command, Output};
 
 use tempfile::TempDir;
 
-const NOBODY: u32 = 65534;
+const UNPRIVILEGED_ID: u32 = 65534;
 
 fn run_job(home: &Path) -> Output {
     let mut job = Command::new(home.join("check.sh"));
-    job.uid(NOBODY).gid(NOBODY).current_dir(home).env_clear();
+    job.uid(UNPRIVILEGED_ID).gid(UNPRIVILEGED_ID).current_dir(home).env_clear();
     job.env("HOME", home).env("ANSIBLE_REMOTE_TEMP", home.join("tmp")).env("LC_ALL", "C.UTF-8");
     job.env("PATH", format!("{}:/usr/bin:/bin", home.display())).output().unwrap()
 }
@@ -22,7 +22,14 @@ fn the_job_passes_and_finds_a_typo_another_vrid_and_a_small_weight() {
     let home = directory.path();
     let sources = [concat!(env!("CARGO_MANIFEST_DIR"), "/examples/ansible/."), env!("CARGO_BIN_EXE_vrrpd")];
     assert!(Command::new("cp").arg("-r").args(sources).arg(home).status().unwrap().success());
-    assert!(Command::new("chown").args(["-R", &NOBODY.to_string()]).arg(home).status().unwrap().success());
+    assert!(
+        Command::new("chown")
+            .args(["-R", &UNPRIVILEGED_ID.to_string()])
+            .arg(home)
+            .status()
+            .unwrap()
+            .success()
+    );
 
     let output = run_job(home);
     assert!(output.status.success(), "{output:?}");
