@@ -55,6 +55,15 @@ impl Excerpt {
         self.hidden_from(start)
     }
 
+    /// Cuts the line at its first string literal, which may be a secret, as in `{% set password = "..." %}`.
+    #[must_use]
+    pub fn without_strings(self) -> Self {
+        match self.line.find(['"', '\'']) {
+            Some(quote) => self.hidden_from(quote),
+            None => self,
+        }
+    }
+
     /// Hides what follows the offending word.
     pub(super) fn without_arguments(self) -> Self {
         let end = self.span.end;

@@ -1,5 +1,6 @@
 //! Runs the lints of one node, and finds the line of each result.
 
+use std::cell::LazyCell;
 use std::collections::HashSet;
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -20,13 +21,13 @@ const UNTRACKED: &str = "untracked-check";
 /// Returns the lint warnings for the configuration that `request` has read from `source`.
 pub(super) fn run(request: &Request<'_>, source: &FileSource, reading: &Reading) -> Vec<Problem> {
     let Some(model) = &reading.model else { return Vec::new() };
+    // The outline parses the whole configuration again.
+    let outline = LazyCell::new(|| Outline::of(request, source));
     let mut warnings = Vec::new();
-    if has_password(model) && request.file.starts_with(SYSTEM_CONFIG_DIR) {
-        let outline = Outline::of(request, source);
-        if outline.files().any(is_readable) {
-            let text = "the configuration contains a password and is world-readable; run `chmod 600` on it";
-            warnings.extend(outline.warning("readable-password", ("", "", ""), text));
-        }
+    if has_password(model) && request.file.starts_with(SYSTEM_CONFIG_DIR) && outline.files().any(is_readable)
+    {
+        let text = "the configuration contains a password and is world-readable; run `chmod 600` on it";
+        warnings.extend(outline.warning("readable-password", ("", "", ""), text));
     }
 
     let mut findings = lint::lint(model);
@@ -35,13 +36,13 @@ pub(super) fn run(request: &Request<'_>, source: &FileSource, reading: &Reading)
         // The line that was meant to track the script has its own error.
         findings.retain(|finding| finding.code != UNTRACKED);
     } else if findings.iter().any(|finding| finding.code == UNTRACKED) {
-        remove_scripts_of_other_nodes(&mut findings, &Outline::of(request, source));
+        remove_scripts_of_other_nodes(&mut findings, &outline);
     }
     // An error explains better why nothing is left to run.
     if reading.problems.iter().all(|problem| problem.severity == Severity::Warning) {
         findings.extend(lint::nothing_to_run(model));
     }
-    warnings.extend(locate(request, source, &findings));
+    warnings.extend(findings.iter().filter_map(|finding| warning(&outline, finding)));
     warnings
 }
 
@@ -82,13 +83,12 @@ pub(super) fn locate<'f>(
     source: &FileSource,
     findings: impl IntoIterator<Item = &'f Finding>,
 ) -> Vec<Problem> {
-    let mut findings = findings.into_iter().peekable();
-    if findings.peek().is_none() {
-        return Vec::new();
-    }
-    let outline = Outline::of(request, source);
-    let warning = |one: &Finding| outline.warning(one.code, (one.block, &one.name, one.keyword), &one.text);
-    findings.filter_map(warning).collect()
+    let outline = LazyCell::new(|| Outline::of(request, source));
+    findings.into_iter().filter_map(|finding| warning(&outline, finding)).collect()
+}
+
+fn warning(outline: &Outline, finding: &Finding) -> Option<Problem> {
+    outline.warning(finding.code, (finding.block, &finding.name, finding.keyword), &finding.text)
 }
 
 fn has_password(model: &Model) -> bool {

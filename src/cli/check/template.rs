@@ -4,7 +4,7 @@ use std::collections::{HashMap, HashSet};
 use std::path::Path;
 use std::sync::Arc;
 
-use vrrpd_config::{Excerpt, FileSource, Problem, Severity};
+use vrrpd_config::{FileSource, Problem, Severity};
 
 pub(super) const CODE: &str = "unrendered-template";
 
@@ -34,23 +34,12 @@ fn describe_as_template(problem: &mut Problem) {
     // The suggestion decides which arguments are hidden, so it is applied before it is removed.
     let suggestion = problem.suggestion.take();
     problem.excerpt =
-        problem.excerpt.take().map(|excerpt| without_strings(excerpt.for_display(suggestion.as_deref())));
+        problem.excerpt.take().map(|excerpt| excerpt.for_display(suggestion.as_deref()).without_strings());
     problem.code = CODE;
     problem.text =
         "this line has a placeholder, so the file is a template; render it and check the result".into();
     problem.keepalived = None;
     problem.related = None;
-}
-
-/// Cuts a line at its first string literal, which may be a secret, as in `{% set password = "..." %}`.
-fn without_strings(mut excerpt: Excerpt) -> Excerpt {
-    if let Some(quote) = excerpt.line.find(['"', '\'']) {
-        excerpt.line.replace_range(quote.., "<hidden>");
-        if excerpt.span.end > quote {
-            excerpt.span = excerpt.span.start.min(quote)..excerpt.line.len();
-        }
-    }
-    excerpt
 }
 
 fn lines_with_placeholders(file: &Path, source: &FileSource) -> HashSet<u32> {

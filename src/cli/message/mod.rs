@@ -7,6 +7,7 @@ mod diagnostic;
 mod human;
 mod json;
 
+use std::cell::LazyCell;
 use std::ffi::OsStr;
 
 use clap::ValueEnum;
@@ -55,7 +56,7 @@ pub fn render_problems(problems: &[Problem], format: MessageFormat, colours: boo
 
 /// Like [`render_problems`], with the nodes of each problem and its effect on `--check-config`.
 pub(super) fn render_diagnostics(diagnostics: &[Diagnostic], format: MessageFormat, colours: bool) -> String {
-    let problems: Vec<Problem> = diagnostics.iter().map(Diagnostic::annotated).collect();
+    let problems = LazyCell::new(|| diagnostics.iter().map(Diagnostic::annotated).collect::<Vec<_>>());
     match format {
         MessageFormat::Human => human::render(&problems, colours),
         MessageFormat::Short => {

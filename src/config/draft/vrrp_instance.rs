@@ -39,8 +39,6 @@ pub(crate) struct SeenAddresses {
 pub(crate) struct InstanceDraft {
     pub(crate) name: Located<String>,
     pub(crate) vrid: Option<Located<Vrid>>,
-    /// The `virtual_router_id` keyword is present, even if its value is invalid.
-    pub(crate) vrid_given: bool,
     pub(crate) family: Option<Family>,
     pub(crate) interface: Option<Located<IfName>>,
     pub(crate) state: Option<Located<InitialState>>,

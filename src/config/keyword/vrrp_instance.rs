@@ -25,7 +25,6 @@ pub(super) static VRRP_INSTANCE: Table<InstanceDraft> = Table::new(
         // Identity and election.
         Row::words("virtual_router_id", "<1-255>", |d, l| {
             d.vrid = None;
-            d.vrid_given = true;
             let value = number(l.first()?, 1, 255)?;
             d.vrid = Vrid::new(value).map(|vrid| Located::new(vrid, l.position()));
             Ok(())

@@ -31,8 +31,7 @@ pub(in crate::validate) fn complete(
 /// Checks that the instance has a VRID, and an interface unless it uses unicast.
 fn check_required(draft: &InstanceDraft, context: &mut Context<'_>) -> bool {
     if draft.vrid.is_none() {
-        let what = if draft.vrid_given { "has no valid" } else { "has no" };
-        report_unusable(draft, &format!("{what} `virtual_router_id`"), context);
+        report_unusable(draft, &context.problems.describe_missing("virtual_router_id"), context);
     }
     let lacks_interface = draft.interface.is_none() && draft.unicast.is_none();
     if lacks_interface {
@@ -101,7 +100,6 @@ impl InstanceValidator<'_, '_> {
             tracks,
             // The parser and the validation steps have already applied these fields.
             vrid: _,
-            vrid_given: _,
             family: _,
             state: _,
             priority: _,
