@@ -32,17 +32,13 @@ pub struct NodeFile {
 }
 
 impl NodeFile {
-    pub(super) fn named(name: String, path: PathBuf) -> Self {
-        Self { name, path, has_explicit_name: true }
-    }
-
     /// Parses `NAME=FILE`, or `FILE` for a node that is named after the file's stem.
     fn parse(arg: &OsStr) -> Self {
         if let Some((name, file)) = arg.to_str().and_then(|arg| arg.split_once('='))
             && !name.is_empty()
             && !Path::new(arg).exists()
         {
-            return Self::named(name.to_owned(), input_path(file.as_ref()));
+            return Self { name: name.to_owned(), path: input_path(file.as_ref()), has_explicit_name: true };
         }
         let stem =
             if arg == STDIN { OsStr::new("stdin") } else { Path::new(arg).file_stem().unwrap_or_default() };
@@ -88,7 +84,9 @@ pub(super) fn name_nodes(args: &[OsString]) -> Result<Vec<NodeFile>, DuplicateNa
             node.name = directory.to_string_lossy().into_owned();
         }
         if !names.insert(node.name.clone()) {
-            return Err(DuplicateName { name: node.name.clone(), file: node.path.clone() });
+            let file =
+                if node.path == Path::new(FileSource::STDIN) { STDIN.into() } else { node.path.clone() };
+            return Err(DuplicateName { name: node.name.clone(), file });
         }
     }
     Ok(nodes)

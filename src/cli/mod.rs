@@ -7,6 +7,7 @@ mod allow_comments;
 mod check;
 mod command;
 mod completion;
+mod config_node;
 mod doctor;
 mod duration;
 mod explain;

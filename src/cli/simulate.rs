@@ -3,10 +3,11 @@
 use std::collections::BTreeSet;
 use std::fs;
 
-use vrrpd_config::{FileSource, Request, Severity, config_ids, read_offline};
+use vrrpd_config::{FileSource, Request, Severity, TooManyIds, read_offline};
 use vrrpd_simulate::scenario::{Node, run_scenario};
 
 use super::check::collapse_templates;
+use super::config_node::ConfigNode;
 use super::input_files::validate_root;
 use super::message::{MessageFormat, render_problems};
 use super::scenario::{Simulation, has_extension};
@@ -20,10 +21,14 @@ pub fn simulate(arguments: &Simulation) -> Outcome {
         return Outcome::usage(error);
     }
     let source = FileSource::new(arguments.root.clone());
+    let configured = match find_nodes(&arguments.nodes, &source) {
+        Ok(configured) => configured,
+        Err(error) => return Outcome::usage(format!("{error}; select the nodes with NAME=FILE")),
+    };
     let mut nodes = Vec::new();
     let mut warnings = BTreeSet::new();
-    for file in &expand_shared_file(&arguments.nodes, &source) {
-        match read_node(file, &source, &mut warnings) {
+    for node in &configured {
+        match read_node(node, &source, &mut warnings) {
             Ok(node) => nodes.push(node),
             Err(outcome) => return outcome,
         }
@@ -50,22 +55,25 @@ fn run(nodes: Vec<Node>, arguments: &Simulation) -> Outcome {
 
 /// Replaces a single file with the nodes that it names. As one node, it would lose all their `@ID` lines, and meet
 /// `--expect one-owner` in any case.
-fn expand_shared_file(files: &[NodeFile], source: &FileSource) -> Vec<NodeFile> {
-    if let [only] = files
-        && !only.has_explicit_name()
-        && let Ok(ids) = config_ids(&Request::offline(only.path()), source)
-        && ids.len() > 1
-        && ids.iter().all(|id| id != only.name())
-    {
-        return ids.into_iter().map(|id| NodeFile::named(id, only.path().to_owned())).collect();
-    }
-    files.to_vec()
+fn find_nodes<'f>(files: &'f [NodeFile], source: &FileSource) -> Result<Vec<ConfigNode<'f>>, TooManyIds> {
+    let Some(only) = ConfigNode::of_only_file(files) else { return Ok(ConfigNode::of_each(files)) };
+    let nodes = only.expand(&request(&only), source)?;
+    let is_named_after_an_id = nodes.iter().any(|node| node.name() == only.name());
+    Ok(if is_named_after_an_id { vec![only] } else { nodes })
+}
+
+fn request<'r>(node: &'r ConfigNode<'_>) -> Request<'r> {
+    Request { config_id: node.config_id(), ..Request::offline(node.file()) }
 }
 
 /// Reads a node's configuration. Ignored lines and includes are added to `warnings`, because the simulation does not
 /// cover them.
-fn read_node(file: &NodeFile, source: &FileSource, warnings: &mut BTreeSet<String>) -> Result<Node, Outcome> {
-    let reading = read_offline(&Request { config_id: file.name(), ..Request::offline(file.path()) }, source);
+fn read_node(
+    node: &ConfigNode<'_>,
+    source: &FileSource,
+    warnings: &mut BTreeSet<String>,
+) -> Result<Node, Outcome> {
+    let reading = read_offline(&request(node), source);
     let mut status = Exit::from(reading.exit_status());
     let mut problems = reading.problems.clone();
     let is_template = collapse_templates(&mut problems, source);
@@ -75,7 +83,7 @@ fn read_node(file: &NodeFile, source: &FileSource, warnings: &mut BTreeSet<Strin
                 problem.severity == Severity::Error || problem.code.starts_with("include-")
             });
             warnings.insert(render_problems(&problems, MessageFormat::Short, false));
-            return Ok(Node { name: file.name().to_owned(), model });
+            return Ok(Node { name: node.config_id().to_owned(), model });
         }
         Ok(_) => {}
         Err(refusal) => status = status.max(refusal.status.into()),

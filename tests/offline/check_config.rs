@@ -115,6 +115,15 @@ fn a_shared_file_is_compared_with_itself() {
 
     let repository = Repository::new(&instance("@lb1 priority 150;@^lb1 advert_int 2"));
     assert_eq!(repository.fields("--cluster k.conf", 5, "code"), json!(["interval-differs"]));
+    repository.run("simulate k.conf --expect one-owner", 1);
+    repository.assert_prints("check --cluster - -", 2, "with NAME=-\n");
+}
+
+#[test]
+fn a_denied_warning_does_not_replace_the_exit_status_of_another_node() {
+    let repository = Repository::new(&(instance("") + "include /absent.d/*.conf;"));
+    repository.run("check --deny include-without-match --cluster k.conf absent.conf", 4);
+    repository.run("check --deny include-without-match k.conf absent.conf", 5);
 }
 
 #[test]
@@ -126,6 +135,7 @@ fn the_number_of_ids_and_the_size_of_standard_input_are_limited() {
     let repository = with_ids(257);
     repository.assert_prints("check k.conf", 5, "limit of 256");
     repository.assert_prints("check --cluster k.conf", 5, "limit of 256");
+    repository.assert_prints("simulate k.conf", 2, "limit of 256");
     assert_eq!(repository.run("check --config-id n256 k.conf", 0), "");
 
     for arguments in ["check -", "simulate -", "fmt -"] {

@@ -12,6 +12,8 @@ mod tests;
 
 use std::path::PathBuf;
 
+use vrrpd_config::FileSource;
+
 use self::checker::ConfigChecker;
 pub use self::config_test::config_test;
 use self::report::Report;
@@ -36,5 +38,6 @@ fn run(options: &Options, check: impl FnOnce(ConfigChecker<'_>) -> Report) -> Ex
     if let Err(error) = validate_root(options.root.as_deref()) {
         return Outcome::usage(error).print();
     }
-    check(ConfigChecker::new(options)).print(options.message_format)
+    let source = FileSource::new(options.root.clone());
+    check(ConfigChecker::new(options, &source)).print(options.message_format)
 }

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use vrrpd_config::Severity;
+use vrrpd_config::{FileSource, Severity};
 
 use super::checker::ConfigChecker;
 use super::report::Report;
@@ -23,7 +23,8 @@ fn output(files: &[(&str, &str)]) -> String {
         fs::write(&file, text).unwrap();
         paths.push(file.into());
     }
-    let report = ConfigChecker::new(&options(&[])).check_cluster(&name_nodes(&paths).unwrap());
+    let report =
+        ConfigChecker::new(&options(&[]), &FileSource::default()).check_cluster(&name_nodes(&paths).unwrap());
     let has_error = report.problems().any(|problem| problem.severity == Severity::Error);
     assert_eq!(
         report.status().code(),
@@ -122,7 +123,8 @@ fn split_brain_fails_the_check_unless_it_is_allowed() {
             fs::write(&file, instance("web", priority, &lines, "10.0.0.100")).unwrap();
             file.into()
         });
-        let report = ConfigChecker::new(&options(arguments)).check_cluster(&name_nodes(&nodes).unwrap());
+        let report = ConfigChecker::new(&options(arguments), &FileSource::default())
+            .check_cluster(&name_nodes(&nodes).unwrap());
         assert_eq!(report.roles(), "web (VRID 51): two nodes can be MASTER at the same time\n");
         (report.status().code(), render(&report, MessageFormat::Short))
     };

@@ -50,10 +50,10 @@ impl Report {
         Self { policy, ..Self::default() }
     }
 
-    /// Adds the result of one node. `status` is its exit status before `--deny` is applied.
+    /// Adds the result of one node.
     pub(super) fn add_node(&mut self, name: Option<&str>, status: Exit, problems: Vec<Problem>) {
         self.nodes_checked += 1;
-        self.node_status = self.node_status.max(self.status_with(status, &problems));
+        self.node_status = self.node_status.max(status);
         for problem in problems {
             self.add(problem, name);
         }
@@ -92,7 +92,11 @@ impl Report {
     }
 
     /// Returns 5 if `status` is 0 although one of `problems` fails the check, else `status`.
-    fn status_with<'p>(&self, status: Exit, problems: impl IntoIterator<Item = &'p Problem>) -> Exit {
+    pub(super) fn status_with<'p>(
+        &self,
+        status: Exit,
+        problems: impl IntoIterator<Item = &'p Problem>,
+    ) -> Exit {
         let fails = problems.into_iter().any(|problem| self.policy.fails(problem));
         if status == Exit::Success && fails { Exit::Reported } else { status }
     }

@@ -3,6 +3,8 @@
 use std::ffi::OsString;
 use std::fs;
 
+use vrrpd_config::FileSource;
+
 use super::checker::ConfigChecker;
 use crate::cli::{Options, ProgramName, parse};
 use crate::exit::Exit;
@@ -23,7 +25,8 @@ fn check(text: &str, allowed: &str, denied: &str) -> (Vec<String>, u8) {
     fs::write(&file, text).unwrap();
     let mut arguments = vec![["--allow", allowed], ["--deny", denied]];
     arguments.retain(|[_, code]| !code.is_empty());
-    let report = ConfigChecker::new(&options(&arguments.concat())).check_files(&[file]);
+    let report =
+        ConfigChecker::new(&options(&arguments.concat()), &FileSource::default()).check_files(&[file]);
     let places =
         report.problems().map(|problem| format!("{}:{}:{}", problem.line, problem.column, problem.code));
     (places.collect(), report.status().code())
@@ -82,7 +85,7 @@ fn a_rejected_file_is_not_read_for_its_comments() {
     // Opening the FIFO would block forever, because it has no writer.
     nix::unistd::mkfifo(&pipe, nix::sys::stat::Mode::S_IRUSR).unwrap();
     fs::write(&main, "include pipe\n").unwrap();
-    let report = ConfigChecker::new(&options(&[])).check_files(&[pipe, main]);
+    let report = ConfigChecker::new(&options(&[]), &FileSource::default()).check_files(&[pipe, main]);
     let codes: Vec<_> = report.problems().map(|problem| problem.code).collect();
     assert_eq!(codes, ["no-main-file", "include-unread", "nothing-to-run"]);
     assert_eq!(report.status(), Exit::Permission);
