@@ -51,7 +51,8 @@ impl<'a> Assessment<'a> {
         let mut findings: Vec<Finding> = cluster.unknown_nodes().collect();
         let mut overlaps = Overlaps::default();
         for &ContestedVip { vip, first, second } in comparison.contested_vips() {
-            let position = |(node, one): NodeInstance<'_>| table.position(known[node].0, &one.name);
+            let position =
+                |member: NodeInstance<'_>| table.position(known[member.node].0, &member.instance.name);
             if let (Some(first), Some(second)) = (position(first), position(second)) {
                 overlaps.add(&cluster, &table.routers, vip, [first, second]);
             }
@@ -152,7 +153,10 @@ impl<'a> Table<'a> {
         let mut matched = HashMap::new();
         for (number, router) in comparison.routers().enumerate() {
             matched.extend(
-                router.members().iter().map(|(node, one)| ((known[*node].0, one.name.as_str()), number)),
+                router
+                    .members()
+                    .iter()
+                    .map(|member| ((known[member.node].0, member.instance.name.as_str()), number)),
             );
         }
         let mut table = Self { routers: Vec::new(), positions: vec![HashMap::new(); views.len()] };

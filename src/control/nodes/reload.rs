@@ -111,5 +111,5 @@ fn compatible(reports: &[&NodeReport], local: usize) -> HashSet<String> {
     }
     let members =
         comparison.routers().map(|router| router.members()).filter(|members| members.len() > 1).flatten();
-    members.filter(|(node, _)| *node == local).map(|(_, instance)| instance.name.clone()).collect()
+    members.filter(|member| member.node == local).map(|member| member.instance.name.clone()).collect()
 }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use super::inconsistency::{Block, Inconsistency};
+use super::node_instance::InstanceId;
 use super::routers::Router;
 use super::settings::Node;
 
@@ -12,18 +13,38 @@ pub(super) fn mark(nodes: &[Node<'_>], routers: &[Vec<Router<'_>>], found: &mut 
     if nodes.iter().all(|node| node.settings.allowed_lints.is_empty()) {
         return;
     }
+
     let mut router_of = HashMap::new();
     for router in routers.iter().flatten() {
-        router_of.extend(router.members().iter().map(|(node, one)| ((*node, one.name.as_str()), router)));
+        for member in router.members() {
+            router_of.insert(member.id(), router);
+        }
     }
-    for one in found {
-        let router = router_of.get(&(one.node, one.name.as_str())).filter(|_| one.block == Block::Instance);
-        let allows = |node: usize| {
-            let counterpart = router.and_then(|router| router.members().iter().find(|(of, _)| *of == node));
-            let name = counterpart.map_or(&one.name, |(_, instance)| &instance.name);
-            let blocks = nodes[node].settings.allowed_lints.get(one.code);
-            blocks.is_some_and(|blocks| name.is_empty() || blocks.contains(name))
+
+    for inconsistency in found {
+        let router = if inconsistency.block == Block::Instance {
+            router_of.get(&InstanceId { node: inconsistency.node, name: &inconsistency.name }).copied()
+        } else {
+            None
         };
-        one.is_allowed = allows(one.node) || one.other.is_some_and(allows);
+        inconsistency.is_allowed = is_allowed_on(nodes, inconsistency.node, inconsistency, router)
+            || inconsistency.other.is_some_and(|other| is_allowed_on(nodes, other, inconsistency, router));
     }
+}
+
+/// Whether `node` has a comment that allows an inconsistency. `router` is the virtual router that it concerns, if any.
+fn is_allowed_on(
+    nodes: &[Node<'_>],
+    node: usize,
+    inconsistency: &Inconsistency,
+    router: Option<&Router<'_>>,
+) -> bool {
+    let Some(blocks) = nodes[node].settings.allowed_lints.get(inconsistency.code) else { return false };
+
+    // Each node may have its own name for the instance.
+    let name = match router.and_then(|router| router.instance_on(node)) {
+        Some(instance) => &instance.name,
+        None => &inconsistency.name,
+    };
+    name.is_empty() || blocks.contains(name)
 }

@@ -3,28 +3,50 @@
 use std::collections::BTreeSet;
 
 use super::inconsistency::{Inconsistency, list};
+use super::node_instance::NodeInstance;
 use super::routers::Router;
 use super::settings::Node;
 
 /// Limit on the names in a message.
 const MAX_LISTED: usize = 8;
 
+/// The names of the checks that an instance tracks.
+struct TrackedChecks<'s> {
+    member: NodeInstance<'s>,
+    names: BTreeSet<&'s String>,
+}
+
 /// Compares each instance of a virtual router with the one that tracks the most checks. Only their number must agree,
 /// because nodes may give the same check different names.
 pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<Inconsistency>) {
-    let known = router
-        .members()
-        .iter()
-        .filter_map(|&member| Some((member, member.1.checks.as_ref()?.iter().collect::<BTreeSet<_>>())));
-    let Some(((other, _), most)) = known.clone().max_by_key(|(_, checks)| checks.len()) else { return };
-    for (member, checks) in known.filter(|(_, checks)| checks.len() < most.len()) {
-        let (has, lacks) = (nodes[other].name, nodes[member.0].name);
-        let missing = list(most.difference(&checks).take(MAX_LISTED).map(|name| format!("`{name}`")));
+    let mut known = Vec::new();
+    for &member in router.members() {
+        if let Some(checks) = &member.instance.checks {
+            known.push(TrackedChecks { member, names: checks.iter().collect() });
+        }
+    }
+    let Some(most) = known.iter().max_by_key(|checks| checks.names.len()) else { return };
+
+    for checks in &known {
+        if checks.names.len() == most.names.len() {
+            continue;
+        }
+
+        let has = nodes[most.member.node].name;
+        let lacks = nodes[checks.member.node].name;
+        let missing = most.names.difference(&checks.names).take(MAX_LISTED);
+        let missing = list(missing.map(|name| format!("`{name}`")));
         let summary = format!("{has} tracks {missing} and {lacks} does not");
         let text = format!(
             "{summary}, so {lacks} keeps the VIPs when that fails; track the same checks on all nodes"
         );
-        let difference = Inconsistency::of_instance(member, other, "checks-differ", "track_script", text);
+        let difference = Inconsistency::of_instance(
+            checks.member,
+            most.member.node,
+            "checks-differ",
+            "track_script",
+            text,
+        );
         found.push(Inconsistency { summary: Some(summary), ..difference });
     }
 }
@@ -52,7 +74,10 @@ mod tests {
             let settings = [with(Some(vec!["haproxy".to_owned()])), with(checks)];
             let comparison =
                 Comparison::new(&settings.each_ref().map(|settings| Node { name: "", settings }));
-            assert_eq!(comparison.inconsistencies().iter().any(|one| one.code == "checks-differ"), differs);
+            assert_eq!(
+                comparison.inconsistencies().iter().any(|found| found.code == "checks-differ"),
+                differs
+            );
         }
     }
 }

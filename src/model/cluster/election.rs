@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 
 use super::inconsistency::{Effect, Inconsistency};
-use super::routers::{NodeInstance, Router};
-use super::settings::{InstanceSettings, Node};
+use super::node_instance::NodeInstance;
+use super::routers::Router;
+use super::settings::Node;
 use super::split_brain;
 use crate::text::seconds;
 use crate::units::master_down;
@@ -12,11 +13,14 @@ use crate::units::master_down;
 /// Returns the instances of a virtual router that can become MASTER, in the order of the election.
 pub(super) fn ranking<'s>(router: &Router<'s>) -> Vec<NodeInstance<'s>> {
     let mut ranks = router.members().to_vec();
-    ranks.retain(|(_, one)| !split_brain::stays_in_fault(one));
+    ranks.retain(|member| !split_brain::stays_in_fault(member.instance));
+
     // On equal priority the higher address wins, if all source addresses are configured.
-    let are_known = ranks.iter().all(|(_, one)| one.source.is_some());
-    let address = |one: &InstanceSettings| one.source.filter(|_| are_known);
-    ranks.sort_unstable_by_key(|(node, one)| (Reverse((one.priority, address(one))), *node));
+    let has_all_sources = ranks.iter().all(|member| member.instance.source.is_some());
+    ranks.sort_unstable_by_key(|member| {
+        let source = if has_all_sources { member.instance.source } else { None };
+        (Reverse(member.instance.priority), Reverse(source), member.node)
+    });
     ranks
 }
 
@@ -26,54 +30,78 @@ pub(super) fn check_priorities(
     ranks: &[NodeInstance<'_>],
     found: &mut Vec<Inconsistency>,
 ) {
-    let mut add = |member, other, code, keyword, text| {
-        let inconsistency = Inconsistency::of_instance(member, other, code, keyword, text);
-        found.push(Inconsistency { effect: Effect::PoorPriorities, ..inconsistency });
-    };
     for pair in ranks.windows(2) {
-        let ((one, before), (other, after)) = (pair[0], pair[1]);
-        if before.priority == after.priority {
-            let text = format!(
-                "{} and {} both have priority {}, so their start order and IP addresses decide the election; \
-                 give the preferred node a higher priority",
-                nodes[one].name, nodes[other].name, after.priority
-            );
-            add((other, after), one, "equal-priority", "priority", text);
-        }
+        found.extend(equal_priority(nodes, pair[0], pair[1]));
     }
-    if let [(first, best), (next, second), ..] = ranks[..]
-        && let Some(range) = best.priority_range
-    {
-        let most = second.priority_range.map_or(second.priority.get(), |range| range.max);
-        // A backup does not preempt a master with its own priority.
-        if range.min >= most {
-            let text = format!(
-                "failed checks cannot cause a failover: the priority of {} never falls below {}, and {} has at \
-                 most {most}; use a larger weight",
-                nodes[first].name, range.min, nodes[next].name
-            );
-            add((first, best), next, "weight-too-small", range.keyword.unwrap_or_default(), text);
-        }
+    if let [master, backup, ..] = *ranks {
+        found.extend(weight_too_small(nodes, master, backup));
     }
 }
 
-/// Names the MASTER and the backups that take over from it, with their failover times.
-pub(super) fn describe(
+fn equal_priority(
     nodes: &[Node<'_>],
-    (node, best): NodeInstance<'_>,
-    backups: &[NodeInstance<'_>],
-) -> String {
-    let is_tied = backups.iter().any(|(_, one)| one.priority == best.priority);
-    let backups = backups.iter().map(|(node, one)| {
-        let failover_time = master_down(one.priority, best.advert_interval, one.down_timer_adverts);
-        format!("{} ({}) after {}", nodes[*node].name, one.priority, seconds(failover_time))
-    });
-    let backups: Vec<String> = backups.collect();
-    let next = if backups.is_empty() {
+    first: NodeInstance<'_>,
+    second: NodeInstance<'_>,
+) -> Option<Inconsistency> {
+    if first.instance.priority != second.instance.priority {
+        return None;
+    }
+
+    let text = format!(
+        "{} and {} both have priority {}, so their start order and IP addresses decide the election; \
+         give the preferred node a higher priority",
+        nodes[first.node].name, nodes[second.node].name, second.instance.priority
+    );
+    let inconsistency = Inconsistency::of_instance(second, first.node, "equal-priority", "priority", text);
+    Some(Inconsistency { effect: Effect::PoorPriorities, ..inconsistency })
+}
+
+fn weight_too_small(
+    nodes: &[Node<'_>],
+    master: NodeInstance<'_>,
+    backup: NodeInstance<'_>,
+) -> Option<Inconsistency> {
+    let master_range = master.instance.priority_range?;
+    let backup_max = match backup.instance.priority_range {
+        Some(range) => range.max,
+        None => backup.instance.priority.get(),
+    };
+    // A backup does not preempt a master with its own priority.
+    if master_range.min < backup_max {
+        return None;
+    }
+
+    let text = format!(
+        "failed checks cannot cause a failover: the priority of {} never falls below {}, and {} has at \
+         most {backup_max}; use a larger weight",
+        nodes[master.node].name, master_range.min, nodes[backup.node].name
+    );
+    let keyword = master_range.keyword.unwrap_or_default();
+    let inconsistency = Inconsistency::of_instance(master, backup.node, "weight-too-small", keyword, text);
+    Some(Inconsistency { effect: Effect::PoorPriorities, ..inconsistency })
+}
+
+/// Names the MASTER and the backups that take over from it, with their failover times.
+pub(super) fn describe(nodes: &[Node<'_>], master: NodeInstance<'_>, backups: &[NodeInstance<'_>]) -> String {
+    let mut successors = Vec::new();
+    for &NodeInstance { node, instance } in backups {
+        let failover_time =
+            master_down(instance.priority, master.instance.advert_interval, instance.down_timer_adverts);
+        successors.push(format!(
+            "{} ({}) after {}",
+            nodes[node].name,
+            instance.priority,
+            seconds(failover_time)
+        ));
+    }
+    let next = if successors.is_empty() {
         "without a backup".to_owned()
     } else {
-        format!("then {}", backups.join(", "))
+        format!("then {}", successors.join(", "))
     };
+
+    let priority = master.instance.priority;
+    let is_tied = backups.iter().any(|backup| backup.instance.priority == priority);
     let tie = if is_tied { " if it starts first" } else { "" };
-    format!("{} is MASTER with priority {}{tie}, {next}", nodes[node].name, best.priority)
+    format!("{} is MASTER with priority {priority}{tie}, {next}", nodes[master.node].name)
 }

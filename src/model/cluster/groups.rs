@@ -3,23 +3,28 @@
 use std::collections::{BTreeSet, HashMap};
 
 use super::inconsistency::{Block, Inconsistency};
+use super::node_instance::InstanceId;
 use super::routers::Router;
-use super::settings::{Node, NodeSettings};
-use crate::units::{Family, Vrid};
+use super::settings::{GroupSettings, Node, NodeSettings, RouterId};
 
-/// Maps a node index and an instance name to the instance's sync group. Only split groups are listed: those in which
-/// different nodes win the elections of different members.
-pub(super) type SplitGroups<'s> = HashMap<(usize, &'s str), &'s str>;
+/// Maps an instance to the name of its sync group. Only split groups are listed: those in which different nodes win the
+/// elections of different members.
+pub(super) type SplitGroups<'s> = HashMap<InstanceId<'s>, &'s str>;
+
+/// Maps each instance that preempts to the nodes with the highest priority for its virtual router.
+type Winners<'s> = HashMap<InstanceId<'s>, BTreeSet<usize>>;
+
+/// The expected result of the election for one member of a sync group.
+struct Election<'a> {
+    member: &'a str,
+    winners: &'a BTreeSet<usize>,
+}
 
 /// Checks that all nodes have the same sync groups.
 pub(super) fn compare(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let groups_of = |settings: &NodeSettings| -> BTreeSet<BTreeSet<(Vrid, Family)>> {
-        let instances = settings.instances_by_name();
-        let vrid = |name: &String| instances.get(name.as_str()).map(|one| (one.vrid, one.family));
-        settings.sync_groups.iter().map(|group| group.members.iter().filter_map(vrid).collect()).collect()
-    };
     let Some(first) = nodes.first() else { return };
     let expected = groups_of(first.settings);
+
     for (node, Node { name, settings }) in nodes.iter().enumerate().skip(1) {
         if groups_of(settings) != expected {
             let text = format!(
@@ -33,6 +38,22 @@ pub(super) fn compare(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
     }
 }
 
+/// Returns the members of each sync group in a form that does not depend on the names that a node uses.
+fn groups_of(settings: &NodeSettings) -> BTreeSet<BTreeSet<RouterId>> {
+    let instances = settings.instances_by_name();
+    let mut groups = BTreeSet::new();
+    for group in &settings.sync_groups {
+        let mut members = BTreeSet::new();
+        for name in &group.members {
+            if let Some(instance) = instances.get(name.as_str()) {
+                members.insert(instance.router_id());
+            }
+        }
+        groups.insert(members);
+    }
+    groups
+}
+
 /// Finds sync groups in which no node has the highest priority for all members.
 pub(super) fn find_split<'s>(
     nodes: &[Node<'s>],
@@ -41,43 +62,75 @@ pub(super) fn find_split<'s>(
 ) -> SplitGroups<'s> {
     let winners = winners_of_preempting(routers);
     let mut split = SplitGroups::new();
-    for (node, Node { name, settings }) in nodes.iter().enumerate() {
+    for (node, Node { settings, .. }) in nodes.iter().enumerate() {
         for group in &settings.sync_groups {
-            let members = group.members.iter();
-            let elections: Vec<(&String, &BTreeSet<usize>)> =
-                members.filter_map(|member| Some((member, winners.get(&(node, member.as_str()))?))).collect();
-            let won = elections.iter().find(|(_, winners)| winners.contains(&node));
-            let lost = elections.iter().find(|(_, winners)| !winners.contains(&node));
-            let (Some((ours, _)), Some((theirs, others))) = (won, lost) else { continue };
-            let wins_all = |other: usize| elections.iter().all(|(_, winners)| winners.contains(&other));
-            if (0..nodes.len()).any(wins_all) {
-                continue;
+            let Some(inconsistency) = check_group(nodes, node, group, &winners) else { continue };
+            found.push(inconsistency);
+            for name in &group.members {
+                split.insert(InstanceId { node, name }, &group.name);
             }
-            let other = others.first().copied();
-            let text = format!(
-                "sync group `{}` flaps: {name} has the highest priority for `{ours}` and {} for `{theirs}`; give one \
-                 node the highest priority for all members",
-                group.name,
-                other.map_or("another node", |other| nodes[other].name)
-            );
-            let code = "never-master";
-            found.push(Inconsistency::new(node, other, code, Block::SyncGroup, &group.name, "group", text));
-            split.extend(group.members.iter().map(|member| ((node, member.as_str()), group.name.as_str())));
         }
     }
     split
 }
 
-/// Maps the node index and name of each instance that preempts to the nodes with the highest priority for its virtual router.
-fn winners_of_preempting<'s>(routers: &[Vec<Router<'s>>]) -> HashMap<(usize, &'s str), BTreeSet<usize>> {
-    let mut all = HashMap::new();
-    // An instance that only one node has is never preempted.
-    for members in routers.iter().flatten().map(Router::members).filter(|members| members.len() > 1) {
-        let highest = members.iter().map(|(_, one)| one.priority).max();
-        let winners = members.iter().filter(|(_, one)| Some(one.priority) == highest);
-        let winners: BTreeSet<usize> = winners.map(|(node, _)| *node).collect();
-        let preempting = members.iter().filter(|(_, one)| !one.nopreempt);
-        all.extend(preempting.map(|&(node, one)| ((node, one.name.as_str()), winners.clone())));
+/// Reports a sync group of `node` if that node wins some of the members' elections, and no node wins all of them.
+fn check_group<'s>(
+    nodes: &[Node<'s>],
+    node: usize,
+    group: &'s GroupSettings,
+    winners: &Winners<'s>,
+) -> Option<Inconsistency> {
+    let mut elections = Vec::new();
+    for name in &group.members {
+        if let Some(winners) = winners.get(&InstanceId { node, name }) {
+            elections.push(Election { member: name, winners });
+        }
+    }
+
+    let won = elections.iter().find(|election| election.winners.contains(&node))?;
+    let lost = elections.iter().find(|election| !election.winners.contains(&node))?;
+    for candidate in 0..nodes.len() {
+        if elections.iter().all(|election| election.winners.contains(&candidate)) {
+            return None;
+        }
+    }
+
+    let other = lost.winners.first().copied();
+    let other_name = other.map_or("another node", |other| nodes[other].name);
+    let text = format!(
+        "sync group `{}` flaps: {} has the highest priority for `{}` and {other_name} for `{}`; give one \
+         node the highest priority for all members",
+        group.name, nodes[node].name, won.member, lost.member
+    );
+    Some(Inconsistency::new(node, other, "never-master", Block::SyncGroup, &group.name, "group", text))
+}
+
+fn winners_of_preempting<'s>(routers: &[Vec<Router<'s>>]) -> Winners<'s> {
+    let mut all = Winners::new();
+    for router in routers.iter().flatten() {
+        // An instance that only one node has is never preempted.
+        if router.members().len() < 2 {
+            continue;
+        }
+
+        let winners = nodes_with_highest_priority(router);
+        for member in router.members() {
+            if member.instance.preempts() {
+                all.insert(member.id(), winners.clone());
+            }
+        }
     }
     all
+}
+
+fn nodes_with_highest_priority(router: &Router<'_>) -> BTreeSet<usize> {
+    let highest = router.members().iter().map(|member| member.instance.priority).max();
+    let mut nodes = BTreeSet::new();
+    for member in router.members() {
+        if Some(member.instance.priority) == highest {
+            nodes.insert(member.node);
+        }
+    }
+    nodes
 }

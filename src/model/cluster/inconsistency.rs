@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 
-use super::routers::NodeInstance;
+use super::node_instance::NodeInstance;
 
 /// Settings of two nodes that do not work together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,14 +103,43 @@ impl Inconsistency {
 
     /// Creates a difference between an instance and its counterpart on the node `other`.
     pub(super) fn of_instance(
-        (node, instance): NodeInstance<'_>,
+        member: NodeInstance<'_>,
         other: usize,
         code: &'static str,
         keyword: &'static str,
         text: String,
     ) -> Self {
-        Self::new(node, Some(other), code, Block::Instance, &instance.name, keyword, text)
+        Self::new(member.node, Some(other), code, Block::Instance, &member.instance.name, keyword, text)
     }
+}
+
+/// The addresses that one node lists and another does not.
+pub(super) struct Missing<'s, T> {
+    /// Name of the node that lists the addresses.
+    pub(super) has: &'s str,
+    /// Name of the node that does not list them.
+    pub(super) lacks: &'s str,
+    pub(super) addresses: BTreeSet<T>,
+}
+
+/// Compares the address lists of the nodes named `a` and `b`. Returns an entry for each node that lacks an address.
+pub(super) fn missing_addresses<'s, T: Ord + Copy>(
+    a: &'s str,
+    on_a: &[T],
+    b: &'s str,
+    on_b: &[T],
+) -> Vec<Missing<'s, T>> {
+    let on_a: BTreeSet<T> = on_a.iter().copied().collect();
+    let on_b: BTreeSet<T> = on_b.iter().copied().collect();
+
+    let mut missing = Vec::new();
+    if !on_a.is_subset(&on_b) {
+        missing.push(Missing { has: a, lacks: b, addresses: &on_a - &on_b });
+    }
+    if !on_b.is_subset(&on_a) {
+        missing.push(Missing { has: b, lacks: a, addresses: &on_b - &on_a });
+    }
+    missing
 }
 
 /// Formats addresses in ascending order, without duplicates.

@@ -2,29 +2,38 @@
 //! `vrrpd nodes` to the settings that running daemons report.
 
 mod allowed;
+mod authentication;
 mod checks;
 mod comparison;
+mod conflicts;
+mod contested;
 mod election;
 mod groups;
 mod inconsistency;
 mod leases;
+mod matching;
+mod mismatch;
+mod node_instance;
 mod node_wide;
 mod priority_range;
 mod routers;
 mod servers;
 mod settings;
 mod split_brain;
+mod takeover_settings;
 mod takeovers;
 mod tolerated;
 
 pub use comparison::Comparison;
+pub use contested::ContestedVip;
 pub use inconsistency::{Block, Effect, Inconsistency};
+pub use node_instance::NodeInstance;
 pub use priority_range::PriorityRange;
-pub use routers::{ContestedVip, NodeInstance, Router};
+pub use routers::Router;
 pub use servers::ServerSettings;
 pub use settings::{
     AuthSettings, GroupSettings, HmacSettings, InstanceSettings, LeaseSettings, Node, NodeSettings,
     SyncSettings,
 };
 pub use split_brain::incompatible_keyword;
-pub use takeovers::TakeoverSettings;
+pub use takeover_settings::TakeoverSettings;

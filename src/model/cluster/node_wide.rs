@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::inconsistency::{Block, Effect, Inconsistency, list};
+use super::inconsistency::{Block, Effect, Inconsistency, Missing, list, missing_addresses};
 use super::routers::Router;
 use super::servers::ServerSettings;
 use super::settings::Node;
@@ -13,78 +13,116 @@ pub(super) fn check_partners(
     routers: &[Vec<Router<'_>>],
     found: &mut Vec<Inconsistency>,
 ) {
-    let shared = routers.iter().flatten().map(Router::members).filter(|members| members.len() > 1);
-    let paired: BTreeSet<usize> = shared.flatten().map(|(node, _)| *node).collect();
-    for (node, Node { name, settings }) in nodes.iter().enumerate() {
-        if nodes.len() > 1 && !paired.contains(&node) {
-            let instance = settings.instances.first().map_or("", |one| &one.name);
-            let text = format!(
-                "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
-            );
-            found.push(Inconsistency {
-                effect: Effect::NoPartner,
-                ..Inconsistency::new(
-                    node,
-                    None,
-                    "alone",
-                    Block::Instance,
-                    instance,
-                    "virtual_ipaddress",
-                    text,
-                )
-            });
+    if nodes.len() < 2 {
+        return;
+    }
+
+    let mut paired = BTreeSet::new();
+    for router in routers.iter().flatten() {
+        if router.members().len() > 1 {
+            paired.extend(router.members().iter().map(|member| member.node));
         }
+    }
+
+    for (node, Node { name, settings }) in nodes.iter().enumerate() {
+        if paired.contains(&node) {
+            continue;
+        }
+
+        let instance = settings.instances.first().map_or("", |instance| &instance.name);
+        let text = format!(
+            "{name} has no failover partner: no other node has an instance with the same VRID and VIP"
+        );
+        let inconsistency =
+            Inconsistency::new(node, None, "alone", Block::Instance, instance, "virtual_ipaddress", text);
+        found.push(Inconsistency { effect: Effect::NoPartner, ..inconsistency });
+    }
+}
+
+/// The virtual servers of one node. Those that differ only in their protocol have the same name.
+struct NodeServers<'s> {
+    node: usize,
+    by_name: BTreeMap<&'s str, Vec<&'s ServerSettings>>,
+}
+
+impl<'s> NodeServers<'s> {
+    /// Returns `None` if the node's virtual servers are not known.
+    fn of(nodes: &[Node<'s>], node: usize) -> Option<Self> {
+        let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for server in nodes[node].settings.virtual_servers.as_ref()? {
+            by_name.entry(server.name()).or_default().push(server);
+        }
+        Some(Self { node, by_name })
     }
 }
 
 /// Checks that all nodes have the same virtual servers, protocols, real servers and group entries.
 pub(super) fn compare_servers(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let mut known = nodes.iter().enumerate().filter_map(|(node, Node { settings, .. })| {
-        let mut by_name: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for server in settings.virtual_servers.as_ref()? {
-            by_name.entry(server.name()).or_default().push(server);
-        }
-        Some((node, by_name))
-    });
-    let Some((first, theirs)) = known.next() else { return };
-    for (node, ours) in known {
-        let (a, b) = (nodes[first].name, nodes[node].name);
-        let names: BTreeSet<&str> = theirs.keys().chain(ours.keys()).copied().collect();
-        let lacks = |has, lacks| {
-            (format!("is defined on {has} but not on {lacks}"), format!("{has} has it and {lacks} does not"))
-        };
-        let differs = |what| {
-            (format!("has different {what} on {a} and {b}"), format!("{a} and {b} have different {what}"))
-        };
-        for name in names.into_iter().filter(|name| theirs.get(name) != ours.get(name)) {
-            let (text, summary) = match (theirs.get(name), ours.get(name)) {
-                (_, None) => lacks(a, b),
-                (None, _) => lacks(b, a),
-                (Some(one), Some(other)) => match ServerSettings::difference(one, other) {
-                    Some(what) => differs(what),
-                    None => continue,
-                },
-            };
-            let code = "servers-differ";
-            let text = format!("virtual server {name} {text}");
-            found.push(Inconsistency {
-                summary: Some(summary),
-                ..Inconsistency::new(node, Some(first), code, Block::VirtualServer, name, "real_server", text)
-            });
+    let mut known = (0..nodes.len()).filter_map(|node| NodeServers::of(nodes, node));
+    let Some(first) = known.next() else { return };
+
+    for second in known {
+        let names: BTreeSet<&str> = first.by_name.keys().chain(second.by_name.keys()).copied().collect();
+        for name in names {
+            found.extend(compare_server(nodes, name, &first, &second));
         }
     }
 }
 
+/// Compares the virtual server `name`, which at least one of the two nodes has.
+fn compare_server(
+    nodes: &[Node<'_>],
+    name: &str,
+    first: &NodeServers<'_>,
+    second: &NodeServers<'_>,
+) -> Option<Inconsistency> {
+    let on_first = first.by_name.get(name);
+    let on_second = second.by_name.get(name);
+    if on_first == on_second {
+        return None;
+    }
+
+    let a = nodes[first.node].name;
+    let b = nodes[second.node].name;
+    let text;
+    let summary;
+    if let (Some(on_first), Some(on_second)) = (on_first, on_second) {
+        let what = ServerSettings::difference(on_first, on_second)?;
+        text = format!("virtual server {name} has different {what} on {a} and {b}");
+        summary = format!("{a} and {b} have different {what}");
+    } else {
+        let (has, lacks) = if on_first.is_some() { (a, b) } else { (b, a) };
+        text = format!("virtual server {name} is defined on {has} but not on {lacks}");
+        summary = format!("{has} has it and {lacks} does not");
+    }
+
+    let inconsistency = Inconsistency::new(
+        second.node,
+        Some(first.node),
+        "servers-differ",
+        Block::VirtualServer,
+        name,
+        "real_server",
+        text,
+    );
+    Some(Inconsistency { summary: Some(summary), ..inconsistency })
+}
+
 /// Checks that the nodes that have an IPVS sync daemon receive each other's connections.
 pub(super) fn compare_sync_daemons(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let mut daemons =
-        nodes.iter().enumerate().filter_map(|(node, one)| Some((node, one.settings.sync_daemon?)));
-    let Some((first, theirs)) = daemons.next() else { return };
-    for (node, ours) in daemons.filter(|(_, ours)| *ours != theirs) {
-        let (a, b) = (nodes[first].name, nodes[node].name);
+    let Some(first) = nodes.iter().position(|node| node.settings.sync_daemon.is_some()) else { return };
+    let Some(expected) = nodes[first].settings.sync_daemon else { return };
+
+    for (node, Node { name, settings }) in nodes.iter().enumerate().skip(first + 1) {
+        let Some(daemon) = settings.sync_daemon else { continue };
+        if daemon == expected {
+            continue;
+        }
+
         let text = format!(
-            "`lvs_sync_daemon` has `{theirs}` on {a} but `{ours}` on {b}, so a failover can break established \
-             connections"
+            "`lvs_sync_daemon` has `{expected}` on {} but `{daemon}` on {name}, so a failover can break established \
+             connections",
+            nodes[first].name
         );
         let code = "sync-daemon-differs";
         found.push(Inconsistency::new(node, Some(first), code, Block::Global, "", "lvs_sync_daemon", text));
@@ -93,16 +131,17 @@ pub(super) fn compare_sync_daemons(nodes: &[Node<'_>], found: &mut Vec<Inconsist
 
 /// Checks that the nodes that have a `nodes` line list the same addresses in it.
 pub(super) fn compare_node_lists(nodes: &[Node<'_>], found: &mut Vec<Inconsistency>) {
-    let lists = nodes.iter().map(|node| node.settings.nodes.iter().collect::<BTreeSet<_>>());
-    let mut lists = lists.enumerate().filter(|(_, addresses)| !addresses.is_empty());
-    let Some((first, theirs)) = lists.next() else { return };
-    for (node, ours) in lists {
-        let (a, b) = (nodes[first].name, nodes[node].name);
-        for (has, lacks, missing) in [(a, b, &theirs - &ours), (b, a, &ours - &theirs)] {
-            if missing.is_empty() {
-                continue;
-            }
-            let missing = list(missing);
+    let Some(first) = nodes.iter().position(|node| !node.settings.nodes.is_empty()) else { return };
+    let expected = &nodes[first].settings.nodes;
+
+    for (node, Node { name, settings }) in nodes.iter().enumerate().skip(first + 1) {
+        if settings.nodes.is_empty() {
+            continue;
+        }
+
+        let differences = missing_addresses(nodes[first].name, expected, name, &settings.nodes);
+        for Missing { has, lacks, addresses } in differences {
+            let missing = list(addresses);
             let text = format!(
                 "`nodes` lists {missing} on {has} but not on {lacks}; use the same line on all nodes"
             );

@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::config::VrrpInstance;
-use crate::units::Priority;
+use crate::units::{Priority, Weight};
 
 /// The range of effective priorities that an instance's weights allow.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,23 +21,51 @@ pub struct PriorityRange {
 impl PriorityRange {
     /// Returns the priority range of an instance, or `None` if it has no weights.
     pub fn of(instance: &VrrpInstance) -> Option<Self> {
-        let scripts = instance.track_scripts.iter().map(|one| (one.weight, one.reverse, "track_script"));
-        let interfaces =
-            instance.track_interfaces.iter().map(|one| (one.weight, one.reverse, "track_interface"));
-        let processes = instance.track_processes.iter().map(|one| (one.weight, one.reverse, "track_process"));
-        let sessions = instance.track_bfds.iter().map(|one| (one.weight, one.reverse, "track_bfd"));
-        let all = scripts.chain(interfaces).chain(processes).chain(sessions);
-        let weights: Vec<(i64, &str)> = all
-            .filter(|(weight, ..)| !weight.is_fault())
-            .map(|(weight, reverse, keyword)| {
-                let weight = i64::from(weight.get());
-                (if reverse { -weight } else { weight }, keyword)
-            })
-            .collect();
-        let (_, keyword) = *weights.first()?;
-        let with = |sum: i64| Priority::clamped(i64::from(instance.priority.get()) + sum).get();
-        let min = with(weights.iter().map(|(weight, _)| (*weight).min(0)).sum());
-        let max = with(weights.iter().map(|(weight, _)| (*weight).max(0)).sum());
-        Some(Self { min, max, keyword: Some(keyword) })
+        let mut sums = WeightSums::default();
+        for script in &instance.track_scripts {
+            sums.add(script.weight, script.reverse, "track_script");
+        }
+        for interface in &instance.track_interfaces {
+            sums.add(interface.weight, interface.reverse, "track_interface");
+        }
+        for process in &instance.track_processes {
+            sums.add(process.weight, process.reverse, "track_process");
+        }
+        for session in &instance.track_bfds {
+            sums.add(session.weight, session.reverse, "track_bfd");
+        }
+
+        let keyword = sums.first_keyword?;
+        let priority = i64::from(instance.priority.get());
+        Some(Self {
+            min: Priority::clamped(priority + sums.negative).get(),
+            max: Priority::clamped(priority + sums.positive).get(),
+            keyword: Some(keyword),
+        })
+    }
+}
+
+/// The sums of the weights that lower an instance's priority, and of those that raise it.
+#[derive(Default)]
+struct WeightSums {
+    negative: i64,
+    positive: i64,
+    first_keyword: Option<&'static str>,
+}
+
+impl WeightSums {
+    fn add(&mut self, weight: Weight, reverse: bool, keyword: &'static str) {
+        if weight.is_fault() {
+            return;
+        }
+
+        let weight = i64::from(weight.get());
+        let change = if reverse { -weight } else { weight };
+        if change < 0 {
+            self.negative += change;
+        } else {
+            self.positive += change;
+        }
+        self.first_keyword.get_or_insert(keyword);
     }
 }

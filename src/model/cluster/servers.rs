@@ -2,7 +2,7 @@
 
 use std::borrow::Borrow;
 use std::cell::LazyCell;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::net::SocketAddr;
 
 use serde::{Deserialize, Serialize};
@@ -33,28 +33,25 @@ impl ServerSettings {
         servers: impl Iterator<Item = impl Borrow<VirtualServer>>,
         model: &Model,
     ) -> impl Iterator<Item = Self> {
-        let groups: LazyCell<HashMap<_, _>, _> = LazyCell::new(|| {
-            // Of two groups with one name, the first applies.
-            let groups = model.virtual_server_groups.iter().rev();
-            groups.map(|group| (group.name.as_str(), group.entries.as_slice())).collect()
-        });
+        let groups = LazyCell::new(|| entries_by_group(model));
         servers.map(move |server| Self::of(server.borrow(), &groups))
     }
 
     fn of(server: &VirtualServer, groups: &HashMap<&str, &[GroupEntry]>) -> Self {
-        let real_servers: BTreeSet<SocketAddr> =
-            server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
         let group = match &server.service {
             Service::Group(name) => groups.get(name.as_str()).copied().unwrap_or_default(),
             Service::Address { .. } | Service::Fwmark(_) => &[],
         };
         let has_address = matches!(server.service, Service::Address { .. })
             || group.iter().any(|entry| entry.address_count() > 0);
+        let protocol = if has_address { Some(server.effective_protocol()) } else { None };
+        let entries: BTreeSet<String> = group.iter().flat_map(service_names).collect();
+
         Self {
             name: server.service.block_name(),
-            real_servers: stable_hash(real_servers.iter().flat_map(|real| format!("{real} ").into_bytes())),
-            entries: Vec::from_iter(group.iter().flat_map(service_names).collect::<BTreeSet<_>>()),
-            protocol: has_address.then(|| server.effective_protocol()),
+            real_servers: hash_real_servers(server),
+            entries: entries.into_iter().collect(),
+            protocol,
         }
     }
 
@@ -70,7 +67,8 @@ impl ServerSettings {
 
     /// Iterates over the entries of its group, written like [`Self::name`]. Without any, it yields that name.
     pub fn services(&self) -> impl Iterator<Item = &str> {
-        self.entries.iter().map(String::as_str).chain(self.entries.is_empty().then(|| self.name()))
+        let names = if self.entries.is_empty() { std::slice::from_ref(&self.name) } else { &self.entries };
+        names.iter().map(String::as_str)
     }
 
     pub(super) fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
@@ -79,23 +77,50 @@ impl ServerSettings {
 
     /// Names what differs between two nodes' virtual servers of one name, of which there is one for each protocol.
     pub(super) fn difference(ours: &[&Self], theirs: &[&Self]) -> Option<&'static str> {
-        let all = || ours.iter().chain(theirs);
-        let has_protocols = all().all(|one| one.protocol.is_some());
-        let protocol = |one: &&Self| one.protocol.filter(|_| has_protocols);
-        let protocols = |servers: &[&Self]| BTreeSet::from_iter(servers.iter().map(protocol));
-        let real_servers = |servers: &[&Self]| {
-            BTreeSet::from_iter(servers.iter().map(|one| (protocol(one), one.real_servers)))
-        };
-        if protocols(ours) != protocols(theirs) {
-            Some("protocols")
-        } else if real_servers(ours) != real_servers(theirs) {
-            Some("real servers")
-        } else {
-            let has_entries = all().all(|one| !one.entries.is_empty());
-            (has_entries && ours.first()?.entries != theirs.first()?.entries)
-                .then_some("`virtual_server_group` entries")
+        let has_protocols = ours.iter().chain(theirs).all(|server| server.protocol.is_some());
+        let our_hashes = hashes_by_protocol(ours, has_protocols);
+        let their_hashes = hashes_by_protocol(theirs, has_protocols);
+        if !our_hashes.keys().eq(their_hashes.keys()) {
+            return Some("protocols");
         }
+        if our_hashes != their_hashes {
+            return Some("real servers");
+        }
+
+        let has_entries = ours.iter().chain(theirs).all(|server| !server.entries.is_empty());
+        if has_entries && ours.first()?.entries != theirs.first()?.entries {
+            return Some("`virtual_server_group` entries");
+        }
+        None
     }
+}
+
+/// Groups the hashes of the real servers by protocol. Without `has_protocols`, all hashes are listed under `None`.
+fn hashes_by_protocol(
+    servers: &[&ServerSettings],
+    has_protocols: bool,
+) -> BTreeMap<Option<Protocol>, BTreeSet<u64>> {
+    let mut hashes: BTreeMap<_, BTreeSet<u64>> = BTreeMap::new();
+    for server in servers {
+        let protocol = if has_protocols { server.protocol } else { None };
+        hashes.entry(protocol).or_default().insert(server.real_servers);
+    }
+    hashes
+}
+
+fn hash_real_servers(server: &VirtualServer) -> u64 {
+    let sorted: BTreeSet<SocketAddr> =
+        server.real_servers.iter().map(|real| SocketAddr::new(real.address, real.port)).collect();
+    stable_hash(sorted.iter().flat_map(|real| format!("{real} ").into_bytes()))
+}
+
+fn entries_by_group(model: &Model) -> HashMap<&str, &[GroupEntry]> {
+    let mut entries = HashMap::new();
+    for group in &model.virtual_server_groups {
+        // Of two groups with one name, the first applies.
+        entries.entry(group.name.as_str()).or_insert(group.entries.as_slice());
+    }
+    entries
 }
 
 fn service_names(entry: &GroupEntry) -> Vec<String> {

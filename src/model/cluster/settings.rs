@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::priority_range::PriorityRange;
 use super::servers::ServerSettings;
-use super::takeovers::TakeoverSettings;
+use super::takeover_settings::TakeoverSettings;
 use crate::config::{
     AllowedLints, Authentication, HmacMode, Model, OwnKind, Preemption, StoreLoss, SyncDaemon, Transport,
     VirtualAddress, VrrpInstance,
@@ -93,6 +93,13 @@ pub struct InstanceSettings {
     pub secrets: Authentication,
 }
 
+/// Identifies a virtual router on one link.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct RouterId {
+    vrid: Vrid,
+    family: Family,
+}
+
 /// The address of an instance's VMAC, and whether adverts use the parent interface instead (`vmac_xmit_base`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct VmacSettings {
@@ -162,23 +169,20 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl NodeSettings {
     /// Extracts the settings from a configuration. The result contains no secret.
     pub fn of(model: &Model) -> Self {
-        let mut leases = HashMap::new();
-        for takeover in &model.takeovers {
-            let Some(lease) = &takeover.lease else { continue };
-            for member in &takeover.members {
-                leases.entry(member).or_insert_with(|| LeaseSettings {
-                    name: takeover.name.clone(),
-                    is_strict: lease.on_loss != StoreLoss::Vrrp,
-                });
-            }
+        let mut leases = leases_by_instance(model);
+        let mut instances = Vec::with_capacity(model.instances.len());
+        for instance in &model.instances {
+            instances.push(InstanceSettings::of(instance, leases.remove(instance.name.as_str())));
         }
-        let instances = model.instances.iter().map(|one| InstanceSettings::of(one, leases.remove(&one.name)));
-        let groups = model.sync_groups.iter();
+
+        let mut sync_groups = Vec::with_capacity(model.sync_groups.len());
+        for group in &model.sync_groups {
+            sync_groups.push(GroupSettings { name: group.name.clone(), members: group.members.clone() });
+        }
+
         Self {
-            instances: instances.collect(),
-            sync_groups: groups
-                .map(|group| GroupSettings { name: group.name.clone(), members: group.members.clone() })
-                .collect(),
+            instances,
+            sync_groups,
             virtual_servers: Some(ServerSettings::of_each(model.virtual_servers.iter(), model).collect()),
             takeovers: Some(model.takeovers.iter().map(TakeoverSettings::of).collect()),
             sync_daemon: model.global.balancing.sync_daemon.as_ref().map(SyncSettings::of),
@@ -189,27 +193,20 @@ impl NodeSettings {
 
     /// Iterates over all free text, so that the text received from another node can be bounded and escaped.
     pub fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let instances = self.instances.iter_mut().flat_map(|one| {
-            let lease = one.lease.as_mut().map(|lease| &mut lease.name);
-            std::iter::once(&mut one.name).chain(lease).chain(one.checks.iter_mut().flatten())
-        });
-        let groups = self.sync_groups.iter_mut();
-        let groups = groups.flat_map(|group| std::iter::once(&mut group.name).chain(&mut group.members));
+        let instances = self.instances.iter_mut().flat_map(InstanceSettings::texts_mut);
+        let groups = self.sync_groups.iter_mut().flat_map(GroupSettings::texts_mut);
         let servers = self.virtual_servers.iter_mut().flatten().flat_map(ServerSettings::texts_mut);
         let takeovers = self.takeovers.iter_mut().flatten().flat_map(TakeoverSettings::texts_mut);
         instances.chain(groups).chain(servers).chain(takeovers)
     }
 
     pub(super) fn instances_by_name(&self) -> HashMap<&str, &InstanceSettings> {
-        self.instances.iter().map(|one| (one.name.as_str(), one)).collect()
+        self.instances.iter().map(|instance| (instance.name.as_str(), instance)).collect()
     }
 }
 
 impl InstanceSettings {
     pub(super) fn of(instance: &VrrpInstance, lease: Option<LeaseSettings>) -> Self {
-        let addresses = |vips: &[VirtualAddress]| vips.iter().map(|vip| vip.prefix.address()).collect();
-        let scripts = instance.track_scripts.iter().map(|one| &one.name);
-        let others = instance.track_processes.iter().chain(&instance.track_files).map(|one| &one.name);
         Self {
             name: instance.name.clone(),
             vrid: instance.vrid,
@@ -221,28 +218,16 @@ impl InstanceSettings {
             down_timer_adverts: instance.down_timer_adverts,
             nopreempt: instance.preemption == Preemption::Never,
             transport: instance.transport.clone(),
-            vmac: instance.own_interface.as_ref().and_then(|own| match own.kind {
-                OwnKind::Vmac(mac) => Some(VmacSettings { mac, xmit_base: instance.xmit_base }),
-                OwnKind::Ipvlan { .. } => None,
-            }),
+            vmac: VmacSettings::of(instance),
             source: instance.source,
-            authentication: match &instance.authentication {
-                Authentication::None => AuthSettings::None,
-                Authentication::Pass(_) => AuthSettings::Pass,
-                Authentication::Ah(_) => AuthSettings::Ah,
-                Authentication::Hmac(hmac) => AuthSettings::Hmac(HmacSettings {
-                    mode: hmac.mode,
-                    active: hmac.active,
-                    key_ids: hmac.keys.iter().map(|key| key.id).collect(),
-                }),
-            },
+            authentication: AuthSettings::of(&instance.authentication),
             authentication_unusable: instance.authentication_unusable,
             v3_checksum_as_v2: instance.v3_checksum_as_v2,
             owner_ignore_adverts: instance.owner_ignore_adverts,
             addresses: addresses(&instance.addresses),
             excluded: addresses(&instance.excluded),
             lease,
-            checks: Some(scripts.chain(others).cloned().collect()),
+            checks: Some(check_names(instance)),
             secrets: Authentication::None,
         }
     }
@@ -257,12 +242,52 @@ impl InstanceSettings {
         !self.nopreempt
     }
 
+    pub(super) fn router_id(&self) -> RouterId {
+        RouterId { vrid: self.vrid, family: self.family }
+    }
+
     pub(super) fn version(&self) -> Version {
         self.advert_interval.version()
     }
 
     pub(super) fn is_multicast(&self) -> bool {
         matches!(self.transport, Transport::Multicast { .. })
+    }
+
+    fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let lease = self.lease.as_mut().map(|lease| &mut lease.name);
+        let checks = self.checks.iter_mut().flatten();
+        std::iter::once(&mut self.name).chain(lease).chain(checks)
+    }
+}
+
+impl VmacSettings {
+    fn of(instance: &VrrpInstance) -> Option<Self> {
+        match instance.own_interface.as_ref()?.kind {
+            OwnKind::Vmac(mac) => Some(Self { mac, xmit_base: instance.xmit_base }),
+            OwnKind::Ipvlan { .. } => None,
+        }
+    }
+}
+
+impl AuthSettings {
+    fn of(authentication: &Authentication) -> Self {
+        match authentication {
+            Authentication::None => Self::None,
+            Authentication::Pass(_) => Self::Pass,
+            Authentication::Ah(_) => Self::Ah,
+            Authentication::Hmac(hmac) => Self::Hmac(HmacSettings {
+                mode: hmac.mode,
+                active: hmac.active,
+                key_ids: hmac.keys.iter().map(|key| key.id).collect(),
+            }),
+        }
+    }
+}
+
+impl GroupSettings {
+    fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        std::iter::once(&mut self.name).chain(&mut self.members)
     }
 }
 
@@ -281,4 +306,29 @@ impl fmt::Display for SyncSettings {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "id {} port {} group {}", self.id, self.port, self.group)
     }
+}
+
+fn leases_by_instance(model: &Model) -> HashMap<&str, LeaseSettings> {
+    let mut leases = HashMap::new();
+    for takeover in &model.takeovers {
+        let Some(lease) = &takeover.lease else { continue };
+        for member in &takeover.members {
+            leases.entry(member.as_str()).or_insert_with(|| LeaseSettings {
+                name: takeover.name.clone(),
+                is_strict: lease.on_loss != StoreLoss::Vrrp,
+            });
+        }
+    }
+    leases
+}
+
+fn addresses(vips: &[VirtualAddress]) -> Vec<IpAddr> {
+    vips.iter().map(|vip| vip.prefix.address()).collect()
+}
+
+fn check_names(instance: &VrrpInstance) -> Vec<String> {
+    let scripts = instance.track_scripts.iter().map(|script| &script.name);
+    let processes = instance.track_processes.iter().map(|process| &process.name);
+    let files = instance.track_files.iter().map(|file| &file.name);
+    scripts.chain(processes).chain(files).cloned().collect()
 }

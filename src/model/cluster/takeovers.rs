@@ -1,149 +1,150 @@
 //! Compares the services and the `fence` blocks of the instances of a virtual router.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
-
-use serde::{Deserialize, Serialize};
+use std::collections::{HashMap, HashSet};
 
 use super::inconsistency::{Inconsistency, list};
-use super::routers::{NodeInstance, Router};
+use super::node_instance::{InstanceId, NodeInstance};
+use super::routers::Router;
 use super::settings::Node;
-use crate::config::{FenceNode, VrrpTakeover};
-use crate::units::stable_hash;
+use super::takeover_settings::TakeoverSettings;
 
 /// Limit on the names in a message.
 const MAX_LISTED: usize = 8;
-/// The standard parameters with which fence agents address a machine. Any other parameter may be a secret.
-const DEVICE_PARAMS: [&str; 7] = ["ip", "ipaddr", "ipport", "nodename", "plug", "port", "uuid"];
-
-/// The services and the fencing of a `vrrp_takeover` block.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TakeoverSettings {
-    members: Vec<String>,
-    services: Vec<String>,
-    fences: Vec<FenceSettings>,
-}
-
-/// A `fence` block.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-struct FenceSettings {
-    node: String,
-    /// A hash of the agent's file name and the [`DEVICE_PARAMS`].
-    device: u64,
-    /// A hash that also covers the credentials, or 0. Never serialized, because a password could be guessed from it.
-    #[serde(skip)]
-    secrets: u64,
-}
-
-impl TakeoverSettings {
-    pub(super) fn of(takeover: &VrrpTakeover) -> Self {
-        let fences = takeover.fence.iter().flat_map(|fences| &fences.nodes).map(|fence| FenceSettings {
-            node: fence.name.clone(),
-            device: hash(fence, |name| DEVICE_PARAMS.contains(&name)),
-            secrets: 0,
-        });
-        Self {
-            members: takeover.members.clone(),
-            services: takeover.services().map(|service| service.name.clone()).collect(),
-            fences: fences.collect(),
-        }
-    }
-
-    /// Extracts settings that also compare the fence agents' credentials. All nodes of a comparison must have them.
-    pub fn with_secrets(takeover: &VrrpTakeover) -> Self {
-        let mut settings = Self::of(takeover);
-        let blocks = takeover.fence.iter().flat_map(|fences| &fences.nodes);
-        for (compared, fence) in settings.fences.iter_mut().zip(blocks) {
-            // `delay` often differs on purpose.
-            compared.secrets = hash(fence, |name| name != "delay");
-        }
-        settings
-    }
-
-    pub(super) fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
-        let fenced = self.fences.iter_mut().map(|fence| &mut fence.node);
-        self.members.iter_mut().chain(&mut self.services).chain(fenced)
-    }
-
-    fn service_names(&self) -> BTreeSet<&String> {
-        self.services.iter().collect()
-    }
-
-    fn fences_by_node(&self) -> BTreeMap<&String, &FenceSettings> {
-        self.fences.iter().map(|fence| (&fence.node, fence)).collect()
-    }
-}
-
-/// Hashes the file name of a fence agent and the selected parameters, regardless of their order.
-fn hash(fence: &FenceNode, is_selected: impl Fn(&str) -> bool) -> u64 {
-    let params: BTreeSet<_> = fence.params.iter().filter(|(name, _)| is_selected(name.as_str())).collect();
-    let params = params.into_iter().flat_map(|(name, value)| [name.as_str(), value.as_str()]);
-    stable_hash(fence.agent.rsplit('/').take(1).chain(params).flat_map(|word| word.bytes().chain([0])))
-}
 
 /// Compares the `vrrp_takeover` block of each instance with that of the first instance of its virtual router.
 pub(super) fn compare(nodes: &[Node<'_>], routers: &[Vec<Router<'_>>], found: &mut Vec<Inconsistency>) {
-    let mut blocks = vec![HashMap::new(); nodes.len()];
-    for (node, Node { settings, .. }) in nodes.iter().enumerate() {
-        for (index, block) in settings.takeovers.iter().flatten().enumerate() {
-            for member in &block.members {
-                blocks[node].insert(member.as_str(), (index, block));
-            }
-        }
-    }
     let empty = TakeoverSettings::default();
-    let mut compared = HashSet::new();
-    // The members of a sync group share a block, which is compared with each other node only once.
-    let mut take_block = |(node, instance): NodeInstance<'_>, other: usize| {
-        let Some(&(index, block)) = blocks[node].get(instance.name.as_str()) else { return Some(&empty) };
-        compared.insert((node, index, other)).then_some(block)
-    };
+    let mut blocks = Blocks::new(nodes, &empty);
+
     for router in routers.iter().flatten() {
-        let mut known = router.members().iter().filter(|(node, _)| nodes[*node].settings.takeovers.is_some());
+        let mut known =
+            router.members().iter().filter(|member| nodes[member.node].settings.takeovers.is_some());
         let Some(&first) = known.next() else { continue };
         for &second in known {
-            if let (Some(one), Some(other)) = (take_block(first, second.0), take_block(second, first.0)) {
-                compare_blocks(nodes, (first, one), (second, other), found);
-            }
+            let on_first = blocks.take(first, second.node);
+            let on_second = blocks.take(second, first.node);
+            let (Some(on_first), Some(on_second)) = (on_first, on_second) else { continue };
+
+            found.extend(missing_services(on_second, on_first));
+            found.extend(missing_fences(on_second, on_first));
+            // This difference is symmetric, so it is reported only for the later node.
+            found.extend(unequal_fences(on_second, on_first));
+            found.extend(missing_services(on_first, on_second));
+            found.extend(missing_fences(on_first, on_second));
         }
     }
 }
 
 /// An instance with its `vrrp_takeover` block.
-type Side<'s> = (NodeInstance<'s>, &'s TakeoverSettings);
+#[derive(Clone, Copy)]
+struct Takeover<'s> {
+    node_name: &'s str,
+    member: NodeInstance<'s>,
+    block: &'s TakeoverSettings,
+}
 
-fn compare_blocks<'s>(nodes: &[Node<'_>], first: Side<'s>, second: Side<'s>, found: &mut Vec<Inconsistency>) {
-    for (((other, _), theirs), (member, ours)) in [(first, second), (second, first)] {
-        let (has, lacks) = (nodes[other].name, nodes[member.0].name);
-        let mut add = |code: &'static str, summary: String, consequence: &str| {
-            let text = format!("{summary}, so {consequence}; use the same vrrp_takeover block on all nodes");
-            let difference = Inconsistency::of_instance(member, other, code, "virtual_ipaddress", text);
-            found.push(Inconsistency { summary: Some(summary), ..difference });
+/// The `vrrp_takeover` blocks of all nodes. The members of a sync group share a block, which is compared with each other
+/// node only once.
+struct Blocks<'s> {
+    nodes: &'s [Node<'s>],
+    all: Vec<SharedBlock<'s>>,
+    /// The position in `all` of each instance's block.
+    positions: HashMap<InstanceId<'s>, usize>,
+    /// The settings of an instance that has no block.
+    empty: &'s TakeoverSettings,
+}
+
+struct SharedBlock<'s> {
+    settings: &'s TakeoverSettings,
+    compared_nodes: HashSet<usize>,
+}
+
+impl<'s> Blocks<'s> {
+    fn new(nodes: &'s [Node<'s>], empty: &'s TakeoverSettings) -> Self {
+        let mut all = Vec::new();
+        let mut positions = HashMap::new();
+        for (node, Node { settings, .. }) in nodes.iter().enumerate() {
+            for block in settings.takeovers.iter().flatten() {
+                for name in block.members() {
+                    positions.insert(InstanceId { node, name }, all.len());
+                }
+                all.push(SharedBlock { settings: block, compared_nodes: HashSet::new() });
+            }
+        }
+        Self { nodes, all, positions, empty }
+    }
+
+    /// Returns the block of `member` for a comparison with `other_node`, or `None` if it was already taken for that node.
+    fn take(&mut self, member: NodeInstance<'s>, other_node: usize) -> Option<Takeover<'s>> {
+        let node_name = self.nodes[member.node].name;
+        let Some(&position) = self.positions.get(&member.id()) else {
+            return Some(Takeover { node_name, member, block: self.empty });
         };
-        if let Some(names) = quote("", &theirs.service_names() - &ours.service_names()) {
-            let summary = format!("{has} lists {names} in `services` and {lacks} does not");
-            add("services-differ", summary, "a failover changes which services run");
+
+        let block = &mut self.all[position];
+        if !block.compared_nodes.insert(other_node) {
+            return None;
         }
-        let (theirs, ours) = (theirs.fences_by_node(), ours.fences_by_node());
-        if let Some(names) = quote("fence ", theirs.keys().copied().filter(|node| !ours.contains_key(node))) {
-            let consequence = if ours.is_empty() {
-                "the services can run on both nodes after a crash"
-            } else {
-                "the services can stay down after a crash"
-            };
-            add("fencing-differs", format!("{has} has {names} and {lacks} does not"), consequence);
-        }
-        let unequal = ours.values().filter(|one| theirs.get(&one.node).is_some_and(|their| their != *one));
-        // This difference is symmetric, so it is reported only for the later node.
-        if let Some(names) = quote("fence ", unequal.map(|one| &one.node)).filter(|_| other < member.0) {
-            let summary = format!("{has} and {lacks} have a different `agent` or `params` in {names}");
-            add("fencing-differs", summary, "fencing can fail or power off the wrong machine");
+        Some(Takeover { node_name, member, block: block.settings })
+    }
+}
+
+fn missing_services(ours: Takeover<'_>, theirs: Takeover<'_>) -> Option<Inconsistency> {
+    let names = quote("", &theirs.block.service_names() - &ours.block.service_names())?;
+    let summary = format!("{} lists {names} in `services` and {} does not", theirs.node_name, ours.node_name);
+    Some(difference(ours, theirs, "services-differ", summary, "a failover changes which services run"))
+}
+
+fn missing_fences(ours: Takeover<'_>, theirs: Takeover<'_>) -> Option<Inconsistency> {
+    let our_fences = ours.block.fences_by_node();
+    let missing = theirs.block.fences_by_node().into_keys().filter(|node| !our_fences.contains_key(node));
+    let names = quote("fence ", missing)?;
+
+    let summary = format!("{} has {names} and {} does not", theirs.node_name, ours.node_name);
+    let consequence = if our_fences.is_empty() {
+        "the services can run on both nodes after a crash"
+    } else {
+        "the services can stay down after a crash"
+    };
+    Some(difference(ours, theirs, "fencing-differs", summary, consequence))
+}
+
+fn unequal_fences(ours: Takeover<'_>, theirs: Takeover<'_>) -> Option<Inconsistency> {
+    let their_fences = theirs.block.fences_by_node();
+    let mut unequal = Vec::new();
+    for (node, our_fence) in ours.block.fences_by_node() {
+        if let Some(&their_fence) = their_fences.get(node)
+            && their_fence != our_fence
+        {
+            unequal.push(node);
         }
     }
+    let names = quote("fence ", unequal)?;
+
+    let summary = format!(
+        "{} and {} have a different `agent` or `params` in {names}",
+        theirs.node_name, ours.node_name
+    );
+    let consequence = "fencing can fail or power off the wrong machine";
+    Some(difference(ours, theirs, "fencing-differs", summary, consequence))
+}
+
+/// Creates a difference that is to be corrected in `ours`.
+fn difference(
+    ours: Takeover<'_>,
+    theirs: Takeover<'_>,
+    code: &'static str,
+    summary: String,
+    consequence: &str,
+) -> Inconsistency {
+    let text = format!("{summary}, so {consequence}; use the same vrrp_takeover block on all nodes");
+    let difference =
+        Inconsistency::of_instance(ours.member, theirs.member.node, code, "virtual_ipaddress", text);
+    Inconsistency { summary: Some(summary), ..difference }
 }
 
 /// Formats the first few names, each after `prefix`. Returns `None` if there are none.
 fn quote<'s>(prefix: &str, names: impl IntoIterator<Item = &'s String>) -> Option<String> {
     let text = list(names.into_iter().take(MAX_LISTED).map(|name| format!("`{prefix}{name}`")));
-    (!text.is_empty()).then_some(text)
+    if text.is_empty() { None } else { Some(text) }
 }

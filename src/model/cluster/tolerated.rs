@@ -1,9 +1,9 @@
 //! Finds the differences between instances that do not keep them from holding a common election.
 
-use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use super::inconsistency::{Inconsistency, list};
+use super::inconsistency::{Inconsistency, Missing, list, missing_addresses};
+use super::node_instance::NodeInstance;
 use super::routers::Router;
 use super::settings::{InstanceSettings, Node};
 use super::{leases, split_brain};
@@ -17,72 +17,122 @@ const MAX_RIVALS: usize = 16;
 
 /// Reports distinct multicast virtual routers among `routers`, which all have the same VRID.
 pub(super) fn shared_vrid(nodes: &[Node<'_>], routers: &[Router<'_>], found: &mut Vec<Inconsistency>) {
-    let mut multicast_routers =
-        routers.iter().filter(|router| router.members().iter().any(|(_, one)| one.is_multicast()));
+    let mut multicast_routers = routers.iter().filter(|router| uses_multicast(router));
     let Some(earliest) = multicast_routers.next() else { return };
-    let Some(&(first, one)) = earliest.members().first() else { return };
+    let Some(&first) = earliest.members().first() else { return };
+
     let rivals = multicast_routers.filter(|router| !router.shares_node_with(earliest));
-    let vips = |instance: &InstanceSettings| {
-        let listed = list(instance.vips().take(MAX_LISTED_VIPS));
-        if listed.is_empty() { "no VIP".to_owned() } else { listed }
-    };
-    for &rival @ (node, other) in rivals.filter_map(|router| router.members().first()).take(MAX_RIVALS) {
+    for router in rivals.take(MAX_RIVALS) {
+        let Some(&rival) = router.members().first() else { continue };
         let text = format!(
             "VRID {} is used for {} on {} and for {} on {}, so on one LAN only one of them is MASTER; use separate \
              VRIDs, or the same VIPs",
-            one.vrid,
-            vips(one),
-            nodes[first].name,
-            vips(other),
-            nodes[node].name
+            first.instance.vrid,
+            describe_vips(first.instance),
+            nodes[first.node].name,
+            describe_vips(rival.instance),
+            nodes[rival.node].name
         );
-        found.push(Inconsistency::of_instance(rival, first, "number-shared", "virtual_router_id", text));
+        found.push(Inconsistency::of_instance(rival, first.node, "number-shared", "virtual_router_id", text));
     }
+}
+
+fn uses_multicast(router: &Router<'_>) -> bool {
+    router.members().iter().any(|member| member.instance.is_multicast())
+}
+
+fn describe_vips(instance: &InstanceSettings) -> String {
+    let listed = list(instance.vips().take(MAX_LISTED_VIPS));
+    if listed.is_empty() { "no VIP".to_owned() } else { listed }
 }
 
 /// Compares each instance of a virtual router with the first.
 pub(super) fn compare(nodes: &[Node<'_>], router: &Router<'_>, found: &mut Vec<Inconsistency>) {
-    let Some((&(first, one), others)) = router.members().split_first() else { return };
-    for &member @ (node, other) in others {
-        let (a, b) = (nodes[first].name, nodes[node].name);
-        let difference = |code, keyword, text| Inconsistency::of_instance(member, first, code, keyword, text);
-        let are_v3 = one.version() == Version::V3 && other.version() == Version::V3;
-        if are_v3 && other.advert_interval != one.advert_interval {
-            let text = format!(
-                "`advert_int` is {} on {a} and {} on {b}, so the failover time depends on which node is MASTER",
-                seconds(one.advert_interval.duration()),
-                seconds(other.advert_interval.duration())
-            );
-            found.push(difference("interval-differs", "advert_int", text));
-        }
-        if other.is_multicast()
-            && let Some(address) = split_brain::shared_source(one, other)
-        {
-            let text = format!(
-                "{a} and {b} both have `mcast_src_ip {address}`, and a node that has this address drops the other's \
-                 adverts; use each node's own address"
-            );
-            found.push(difference("peers-one-sided", "mcast_src_ip", text));
-        }
-        for (keyword, noun, theirs, ours) in [
-            ("virtual_ipaddress", "address", &one.addresses, &other.addresses),
-            ("virtual_ipaddress_excluded", "excluded address", &one.excluded, &other.excluded),
-        ] {
-            let [theirs, ours] =
-                [theirs, ours].map(|vips| vips.iter().copied().collect::<BTreeSet<IpAddr>>());
-            for (has, lacks, missing) in [(a, b, &theirs - &ours), (b, a, &ours - &theirs)] {
-                if missing.is_empty() {
-                    continue;
-                }
-                let plural = if missing.len() == 1 { "" } else { "es" };
-                let missing = list(missing);
-                let text = format!(
-                    "`{keyword}` lists {missing} on {has} but not on {lacks}; use the same VIPs on all nodes"
-                );
-                let summary = Some(format!("{has} has the {noun}{plural} {missing} and {lacks} does not"));
-                found.push(Inconsistency { summary, ..difference("addresses-differ", keyword, text) });
-            }
-        }
+    let Some((&first, others)) = router.members().split_first() else { return };
+    for &second in others {
+        found.extend(v3_interval(nodes, first, second));
+        found.extend(multicast_source(nodes, first, second));
+        compare_vips(nodes, first, second, found);
     }
     leases::compare(nodes, router.members(), found);
+}
+
+fn v3_interval(
+    nodes: &[Node<'_>],
+    first: NodeInstance<'_>,
+    second: NodeInstance<'_>,
+) -> Option<Inconsistency> {
+    let are_v3 = first.instance.version() == Version::V3 && second.instance.version() == Version::V3;
+    if !are_v3 || first.instance.advert_interval == second.instance.advert_interval {
+        return None;
+    }
+
+    let text = format!(
+        "`advert_int` is {} on {} and {} on {}, so the failover time depends on which node is MASTER",
+        seconds(first.instance.advert_interval.duration()),
+        nodes[first.node].name,
+        seconds(second.instance.advert_interval.duration()),
+        nodes[second.node].name
+    );
+    Some(Inconsistency::of_instance(second, first.node, "interval-differs", "advert_int", text))
+}
+
+fn multicast_source(
+    nodes: &[Node<'_>],
+    first: NodeInstance<'_>,
+    second: NodeInstance<'_>,
+) -> Option<Inconsistency> {
+    if !second.instance.is_multicast() {
+        return None;
+    }
+
+    let address = split_brain::shared_source(first.instance, second.instance)?;
+    let text = format!(
+        "{} and {} both have `mcast_src_ip {address}`, and a node that has this address drops the other's \
+         adverts; use each node's own address",
+        nodes[first.node].name, nodes[second.node].name
+    );
+    Some(Inconsistency::of_instance(second, first.node, "peers-one-sided", "mcast_src_ip", text))
+}
+
+fn compare_vips(
+    nodes: &[Node<'_>],
+    first: NodeInstance<'_>,
+    second: NodeInstance<'_>,
+    found: &mut Vec<Inconsistency>,
+) {
+    let a = nodes[first.node].name;
+    let b = nodes[second.node].name;
+    for missing in missing_addresses(a, &first.instance.addresses, b, &second.instance.addresses) {
+        found.push(missing_vips(second, first.node, "virtual_ipaddress", "address", missing));
+    }
+    for missing in missing_addresses(a, &first.instance.excluded, b, &second.instance.excluded) {
+        found.push(missing_vips(
+            second,
+            first.node,
+            "virtual_ipaddress_excluded",
+            "excluded address",
+            missing,
+        ));
+    }
+}
+
+/// Reports a difference in the block `keyword` between `member` and its counterpart on the node `other`.
+fn missing_vips(
+    member: NodeInstance<'_>,
+    other: usize,
+    keyword: &'static str,
+    noun: &str,
+    missing: Missing<'_, IpAddr>,
+) -> Inconsistency {
+    let Missing { has, lacks, addresses } = missing;
+    let plural = if addresses.len() == 1 { "" } else { "es" };
+    let vips = list(addresses);
+
+    let text =
+        format!("`{keyword}` lists {vips} on {has} but not on {lacks}; use the same VIPs on all nodes");
+    Inconsistency {
+        summary: Some(format!("{has} has the {noun}{plural} {vips} and {lacks} does not")),
+        ..Inconsistency::of_instance(member, other, "addresses-differ", keyword, text)
+    }
 }
