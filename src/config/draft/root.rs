@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rustc_hash::FxHashMap;
 use vrrpd_model::config::{
-    BfdInstance, GarpGroup, Linkbeat, Route, Rule, TrackFile, TrackProcess, UpDownDelay, VirtualAddress,
-    VirtualServerGroup, VrrpScript,
+    BfdInstance, GarpGroup, Linkbeat, RoleChecks, Route, Rule, TrackFile, TrackProcess, UpDownDelay,
+    VirtualAddress, VirtualServerGroup, VrrpScript,
 };
 use vrrpd_model::units::IfName;
 
@@ -27,6 +27,7 @@ pub(crate) struct Draft {
     pub(crate) scripts: Vec<Located<VrrpScript>>,
     /// The names of the `vrrp_script` blocks that have a `probe` but no `script`.
     pub(crate) checks_without_script: BTreeSet<String>,
+    pub(crate) role_checks: RoleChecks,
     pub(crate) link_delays: Vec<Located<UpDownDelay>>,
     pub(crate) linkbeats: Vec<(IfName, Linkbeat)>,
     /// Top-level `linkbeat_use_polling`: poll the link state of every instance's interface.

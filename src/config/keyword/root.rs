@@ -179,6 +179,9 @@ fn vrrp_script(draft: &mut Draft, statement: &Statement, context: &mut Context<'
     if script.has_only_probes() {
         draft.checks_without_script.insert(name.to_string());
     }
+    if script.selects_role() {
+        draft.role_checks.scripts.insert(name.to_string());
+    }
     let Some(script) = script.finish(name.to_string()) else {
         return context
             .defined
@@ -235,6 +238,9 @@ fn track_file(draft: &mut Draft, statement: &Statement, context: &mut Context<'_
     let Some(name) = statement.words.get(1) else { return };
     let mut file = FileDraft::default();
     TRACK_FILE.parse(statement, &mut file, context);
+    if file.selects_role() {
+        draft.role_checks.files.insert(name.to_string());
+    }
     match file.finish(name, context) {
         Ok(_) if context.defined.files.contains_key(&**name) => {}
         Ok((file, known)) => {

@@ -26,6 +26,7 @@ pub(super) static TRACK_FILE: Table<FileDraft> = Table::new(
         Row::words("weight", "<-254..254> [reverse]", |d, l| weight(&mut d.weight, DEFAULT_FILE_WEIGHT, l))
             .bare_is_error(),
         Row::words("init_file", "[<number>] [overwrite]", init_file).bare_is_allowed(),
+        Row::boolean("selects_role", |d, yes| d.selects_role = yes),
     ],
 );
 
@@ -37,6 +38,7 @@ pub(super) struct FileDraft {
     path: Option<(String, Position)>,
     weight: WeightDraft,
     initial: Option<InitialContent>,
+    selects_role: bool,
 }
 
 /// The parsed `weight` keyword of a `track_file` or `vrrp_track_process` block.
@@ -55,6 +57,10 @@ impl WeightDraft {
 }
 
 impl FileDraft {
+    pub(super) fn selects_role(&self) -> bool {
+        self.selects_role
+    }
+
     /// Returns the tracked file's settings and the default weight of entries that refer to it, or the reason
     /// why the file cannot be watched.
     pub(super) fn finish(
@@ -62,7 +68,7 @@ impl FileDraft {
         name: &str,
         context: &Context<'_>,
     ) -> Result<(TrackFile, TrackDefaults), (Option<Position>, String)> {
-        let Self { path, weight, initial } = self;
+        let Self { path, weight, initial, selects_role: _ } = self;
         let Some((path, position)) = path else {
             return Err((None, "has no `file` and is ignored".to_owned()));
         };

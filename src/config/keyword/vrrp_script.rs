@@ -47,6 +47,7 @@ pub(super) static VRRP_SCRIPT: Table<ScriptDraft> = Table::new(
         }),
         Row::words("user", "<user> [<group>]", user),
         Row::flag("init_fail", |d| d.init_fail = true),
+        Row::boolean("selects_role", |d, yes| d.selects_role = yes),
     ],
 );
 
@@ -67,6 +68,7 @@ pub(super) struct ScriptDraft {
     account: Option<Account>,
     unknown_user: bool,
     init_fail: bool,
+    selects_role: bool,
     has_shell_syntax: bool,
     /// Whether the `script` line is too long for keepalived, which then drops the health check.
     is_too_long: bool,
@@ -103,6 +105,10 @@ impl ScriptDraft {
         self.probes.is_some() && !self.has_fallback_script
     }
 
+    pub(super) fn selects_role(&self) -> bool {
+        self.selects_role
+    }
+
     /// Builds the script. Returns `None` if it has no command or its user does not exist.
     pub(super) fn finish(self, name: String) -> Option<VrrpScript> {
         const DEFAULT_INTERVAL: Duration = Duration::from_secs(1);
@@ -121,6 +127,7 @@ impl ScriptDraft {
             is_too_long,
             has_fallback_script: _,
             has_shell_syntax: _,
+            selects_role: _,
         } = self;
         let test = match probes.map(Test::Probes).or(test)? {
             Test::Run(command) => Test::Run(Command { account, ..command }),

@@ -59,7 +59,9 @@ pub use sync_group::SyncGroup;
 pub use takeover::{
     Agent, HostPort, LeaseStore, OnFail, StoreAccess, StoreLoss, StoreUser, VrrpService, VrrpTakeover,
 };
-pub use track::{InitialContent, Linkbeat, ParameterMatch, TrackFile, TrackProcess, Tracked, UpDownDelay};
+pub use track::{
+    InitialContent, Linkbeat, ParameterMatch, RoleChecks, TrackFile, TrackProcess, Tracked, UpDownDelay,
+};
 pub use virtual_server::{VirtualServer, VirtualServerGroup};
 pub use vrrp_instance::{
     AnnounceSchedule, ExtraAnnouncements, InitialState, InstanceKey, OldChecksum, Preemption, TrackInterface,

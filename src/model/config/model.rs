@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, Route, Rule, SyncGroup,
-    Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup,
+    AnnounceLimits, BfdInstance, GlobalDefs, Linkbeat, OmittedScript, OwnInterface, RoleChecks, Route, Rule,
+    SyncGroup, Test, TrackFile, TrackProcess, UpDownDelay, VirtualAddress, VirtualServer, VirtualServerGroup,
     VrrpInstance, VrrpScript, VrrpTakeover,
 };
 use crate::units::IfName;
@@ -32,6 +32,8 @@ pub struct Model {
     /// The names of the `vrrp_script` blocks that have a `probe` but no `script`, which keepalived drops. This is not
     /// a field of [`VrrpScript`], so that adding or removing the unused `script` does not restart the check.
     pub checks_without_script: BTreeSet<String>,
+    /// The blocks with `selects_role`. They are listed here, so that adding the keyword does not restart a check.
+    pub role_checks: RoleChecks,
     /// `track_file` blocks, in file order; names are unique.
     pub track_files: Vec<TrackFile>,
     /// `vrrp_track_process` blocks, in file order; names are unique.

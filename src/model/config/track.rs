@@ -1,5 +1,6 @@
 //! Tracked files, processes and BFD sessions, and the settings for tracking link state.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -32,6 +33,15 @@ pub struct TrackFile {
     pub path: String,
     /// `init_file`: the value to write to the tracked file at startup.
     pub initial: Option<InitialContent>,
+}
+
+/// The blocks with `selects_role`, whose failure is normal on a node that has another role.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct RoleChecks {
+    /// Names of `vrrp_script` blocks.
+    pub scripts: BTreeSet<String>,
+    /// Names of `track_file` blocks.
+    pub files: BTreeSet<String>,
 }
 
 /// `init_file`: the initial content of a tracked file.

@@ -157,7 +157,8 @@ pub(super) fn real_server(old: &RealServer, new: &RealServer) -> Vec<String> {
 pub(super) fn global(old: &Model, new: &Model) -> Vec<String> {
     let top_level = differing!(Model, old, new, {
         link_delays: "interface_up_down_delays", linkbeats: "linkbeat_interfaces", announce_limits: "garp_group",
-        bfd_interfaces: "interfaces of BFD sessions", allowed_lints: "`vrrpd: allow` comments"
+        bfd_interfaces: "interfaces of BFD sessions", allowed_lints: "`vrrpd: allow` comments",
+        role_checks: "selects_role"
     } except {
         global, scripts, omitted_scripts, formerly_ignored_checks, checks_without_script, track_files, track_processes,
         instances, sync_groups, takeovers, statics, bfd_instances, virtual_server_groups, virtual_servers

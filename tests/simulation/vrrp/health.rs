@@ -9,6 +9,7 @@ use vrrpd_model::units::{IfName, Instant};
 use vrrpd_proto::engine::{CommandInfo, Engine, OperatorAction, OperatorCommand, ServiceAction};
 use vrrpd_proto::health::{Problem, merge};
 use vrrpd_proto::takeover::services::Task;
+use vrrpd_proto::vrrp::State;
 use vrrpd_simulate::lan::{AgentBehavior, HostState, Lan, Random, wire};
 
 use super::harness::conf::{ms, secs};
@@ -462,4 +463,25 @@ fn ordinary_failovers_raise_no_problem() {
             assert_stays_healthy(&mut lan, secs(30), &context);
         }
     }
+}
+
+#[test]
+fn a_failing_role_check_is_a_problem_only_on_a_master_without_any_role() {
+    let checks = ["writer", "reader"]
+        .map(|name| format!("vrrp_script {name} {{\n script /bin/true\n selects_role\n}}\n"));
+    let mut lan = pair(&checks.concat(), "track_script {\n writer weight 5\n reader weight 10\n }");
+    for (host, check) in [(0, "reader"), (1, "reader"), (1, "writer")] {
+        lan.set_check(host, check, false).unwrap();
+    }
+    assert_stays_healthy(&mut lan, DETECTION, "the master has one role");
+
+    lan.set_check(0, "writer", false).unwrap();
+    lan.run_for(DETECTION);
+    assert_eq!(names(&problems(&lan, 0)), ["warning check_failed reader", "warning check_failed writer"]);
+
+    let mut lan = pair(&checks[0], "track_script {\n writer\n }");
+    lan.set_check(0, "writer", false).unwrap();
+    assert_stays_healthy(&mut lan, DETECTION, "a FAULT from a role check");
+    let in_fault = lan.hosts()[0].engine().unwrap().view().snapshot().instances[0].state;
+    assert_eq!(in_fault, State::Fault);
 }

@@ -1,6 +1,7 @@
 //! Records since when each instance has had each of its faults and priority penalties.
 
 use rustc_hash::FxHashMap;
+use vrrpd_model::config::RoleChecks;
 use vrrpd_model::units::Instant;
 
 use crate::engine::assess::{Contribution, Tracked};
@@ -23,6 +24,16 @@ pub(super) struct Impairment {
     pub(super) since: Instant,
     /// Whether the instance has had the impairment ever since it was started or reconfigured.
     pub(super) is_initial: bool,
+}
+
+impl Impairment {
+    pub(super) fn is_role_check(&self, roles: &RoleChecks) -> bool {
+        match &self.source {
+            Source::Tracked(Tracked::Script(name)) => roles.scripts.contains(name),
+            Source::Tracked(Tracked::File(name)) => roles.files.contains(name),
+            Source::Tracked(_) | Source::Instance(_) => false,
+        }
+    }
 }
 
 /// The impairments of all instances. A healthy instance has no entry.

@@ -78,6 +78,10 @@ impl ProblemView<'_> {
             let (tracking, interfaces) = (self.engine.tracking, self.engine.host.interfaces());
             let (settings, tracks) = (&*self.engine.model.instances[slot], tracking.tracks(slot));
             let view = TrackedView { settings, impairments, tracks, tracking, interfaces };
+            let is_master = self.engine.instances[slot].is_master();
+            if view.shows_other_role(impairment, &self.engine.model.role_checks, is_master) {
+                continue;
+            }
             let Some(problem) = view.problem(self.now, impairment) else { continue };
             let group = self.group_in_fault(slot, impairment);
             out.push(problem.affecting([self.name(slot)]).affecting(self.names(group)));

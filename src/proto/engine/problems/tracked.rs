@@ -1,6 +1,6 @@
 //! Describes the faults and priority penalties of one instance as health problems of their root causes.
 
-use vrrpd_model::config::VrrpInstance;
+use vrrpd_model::config::{RoleChecks, VrrpInstance};
 use vrrpd_model::units::{Family, IfName, Instant};
 
 use super::impairments::{Impairment, Source};
@@ -66,6 +66,23 @@ impl TrackedView<'_> {
         }
         // Only the BFD process knows why a session is down.
         Some(if code == Code::BfdDown { problem.with_provisional_cause() } else { problem })
+    }
+
+    /// Whether `impairment` is the normal failure of a check with `selects_role`. It is not normal for all of them to
+    /// fail on the master, which then has none of the roles.
+    pub(super) fn shows_other_role(
+        &self,
+        impairment: &Impairment,
+        roles: &RoleChecks,
+        is_master: bool,
+    ) -> bool {
+        if !impairment.is_role_check(roles) {
+            return false;
+        }
+        let scripts = self.tracks.scripts.iter().filter(|track| roles.scripts.contains(&track.name));
+        let files = self.tracks.files.iter().filter(|track| roles.files.contains(&track.name));
+        let failing = self.impairments.iter().filter(|other| other.is_role_check(roles));
+        !is_master || failing.count() < scripts.count() + files.count()
     }
 
     /// Whether a healthy instance has this impairment for a moment after it starts.

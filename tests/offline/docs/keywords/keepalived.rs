@@ -60,6 +60,8 @@ fn the_tables_add_only_these_keywords_to_keepalived_s_blocks() {
         ("vrrp_instance", "notify_alert"),
         ("vrrp_instance", "reset_connections"),
         ("vrrp_script", "probe"),
+        ("vrrp_script", "selects_role"),
+        ("track_file", "selects_role"),
     ];
     assert_eq!(added, BTreeSet::from(expected));
 }
