@@ -11,7 +11,13 @@ use crate::api::{ClusterStatus, Timestamp};
 
 /// The last overview of the cluster, and the inputs from which it was built.
 #[derive(Debug, Default)]
-pub(crate) struct OverviewCache(RefCell<Option<(Vec<Input>, Arc<ClusterStatus>)>>);
+pub(crate) struct OverviewCache(RefCell<Option<Entry>>);
+
+#[derive(Debug)]
+struct Entry {
+    inputs: Vec<Input>,
+    status: Arc<ClusterStatus>,
+}
 
 /// What identifies the state of one node.
 #[derive(Debug, PartialEq, Eq)]
@@ -26,13 +32,17 @@ impl OverviewCache {
     /// Returns the overview of `views`, which is built again only after a poll or a change on this node. Returns `None`
     /// if there are no views, as without a `nodes` line.
     pub(crate) fn get(&self, views: &[NodeView]) -> Option<Arc<ClusterStatus>> {
-        let inputs: Vec<Input> = views.iter().map(Input::of).collect();
-        let last = self.0.take().filter(|(last_inputs, _)| *last_inputs == inputs);
+        let last = self.0.take();
         if views.is_empty() {
             return None;
         }
-        let status = last.map_or_else(|| Arc::new(overview(views)), |(_, status)| status);
-        self.0.replace(Some((inputs, Arc::clone(&status))));
+
+        let inputs: Vec<Input> = views.iter().map(Input::of).collect();
+        let status = match last.filter(|last| last.inputs == inputs) {
+            Some(last) => last.status,
+            None => Arc::new(overview(views)),
+        };
+        self.0.replace(Some(Entry { inputs, status: Arc::clone(&status) }));
         Some(status)
     }
 }
@@ -43,7 +53,8 @@ impl Input {
         match &mut view.contact {
             Contact::Seen { at, .. } => return Self::Reply(view.address, *at),
             Contact::Local(report) => {
-                let (report, epoch) = (Arc::make_mut(report), Timestamp::from_unix(Duration::ZERO));
+                let report = Arc::make_mut(report);
+                let epoch = Timestamp::from_unix(Duration::ZERO);
                 report.at = epoch;
                 for instance in &mut report.instances {
                     instance.since = epoch;
