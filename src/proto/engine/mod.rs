@@ -44,6 +44,7 @@ pub use causes::MAX_CAUSE_LEN;
 pub use commands::{
     Abort, AdminOverride, CommandInfo, CurrentMaster, DegradedPeer, Failback, MoveMethod, OperatorAction,
     OperatorCommand, OperatorReply, ServiceAction, ServiceOutcome, ServiceReply, TargetOutcome, Unmanaged,
+    YieldConditions,
 };
 pub use engine::Engine;
 pub use event::{Event, FailedVirtualServers, IpvsStatus};

@@ -15,6 +15,7 @@ mod services;
 mod switchover;
 mod view;
 mod weights;
+mod yielding;
 
 pub(super) use admin::AdminStates;
 pub(super) use commands::Commands;
@@ -25,3 +26,4 @@ pub use message::{
 };
 pub(super) use services::ServiceCommands;
 pub(super) use view::{CommandEffect, CommandView};
+pub use yielding::YieldConditions;

@@ -13,6 +13,7 @@ use super::reclaim::Reclaim;
 use super::service_move::ServiceMove;
 use super::view::{CommandEffect, CommandView, Unit};
 use super::weights::degraded_priorities;
+use super::yielding::YieldConditions;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{
@@ -130,16 +131,21 @@ impl Switchover {
                 refuses: if accepts_any { DegradedPriorities::default() } else { degraded },
             }
         }));
-        self.stage = if takeovers.has_services() {
+        let conditions = YieldConditions {
+            release,
+            preempts: unit.preempts(),
+            has_owner: unit.has_owner(),
+            has_takeover: !takeovers.is_empty(),
+        };
+        self.stage = if conditions.can_yield() {
+            out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
+            Stage::Yielding
+        } else if takeovers.has_services() {
             out.push(CommandEffect::RefreshClaimFilter);
             Stage::Services(ServiceMove::away(self.since, unit, self.final_state.clone(), force, release))
         } else if !takeovers.is_empty() {
             self.until = self.until + takeovers.time_to_stop();
             Stage::Stopping
-        } else if !release && unit.preempts() && !unit.has_owner() {
-            // Peers with `nopreempt` would ignore a lowered priority, and an address owner cannot lower its priority.
-            out.push(unit.set_state(self.final_state.with(AdminState::Yielding)));
-            Stage::Yielding
         } else if !release && unit.can_offer_vips(self.since) {
             out.extend(unit.offer(self.since, self.final_state.with(AdminState::Hold)));
             Stage::Offered
