@@ -1,6 +1,6 @@
 //! The plans for edits that the simulations with random edits do not make.
 
-use vrrpd_proto::plan::{Facts, Peers, Plan, Standby, changed_probes, plan};
+use vrrpd_proto::plan::{Facts, Peers, Plan, changed_probes, plan};
 use vrrpd_proto::vrrp::State;
 
 use crate::balance::harness;
@@ -184,14 +184,13 @@ fn a_vip_that_moves_to_an_instance_with_another_master_is_a_split_brain() {
 fn an_untried_check_is_rejected_on_the_last_node_if_it_fails_on_a_peer() {
     let faulty = |object: &str| Peers {
         obstacles: vec![format!("lb2 is in FAULT ({object})")],
-        faults: vec![object.to_owned()],
+        faults: vec![object.to_owned().into()],
         ..Peers::default()
     };
-    let standbys = vec![Standby { node: "lb3".to_owned(), priority: 50, preempts: true }];
     for (peers, warning, needs_force) in [
         (faulty("check check"), "lb2 is in FAULT", true),
         (faulty("interface eth1"), "lb2 is in FAULT", false),
-        (Peers { standbys, ..faulty("check check") }, "may move to another node", false),
+        (Peers { has_standby: true, ..faulty("check check") }, "may move to another node", false),
     ] {
         for is_forced in [false, true] {
             let mut facts = Facts { is_forced, ..Facts::default() };

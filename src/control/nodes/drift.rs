@@ -1,65 +1,144 @@
 //! Turns the inconsistencies that `vrrpd check --cluster` would report into findings.
 
+use std::collections::HashSet;
+
 use vrrpd_model::cluster::{Block, Effect, Inconsistency};
 use vrrpd_model::text::visible_within;
 use vrrpd_proto::vrrp::State;
 
 use super::cluster::Cluster;
 use super::finding::{Finding, FindingKind};
-use super::router::VirtualRouter;
+use super::router::{Incompatibility, VirtualRouter};
+use super::router_table::RouterTable;
 
 /// Limit on the description of a difference, which may list any number of addresses.
 const MAX_TEXT_LEN: usize = 600;
 
-/// Returns the finding for an inconsistency between two nodes of `cluster`, unless it is allowed or is not a
-/// difference. `router` is the virtual router that it concerns, if any.
-pub(super) fn finding(
+/// Returns the findings for `inconsistencies`, and records in `table` those that separate an election. `compared` has
+/// the index in `cluster` of each node that was compared.
+pub(super) fn record(
     cluster: &Cluster<'_>,
-    found: &Inconsistency,
-    (node, other): (usize, Option<usize>),
-    router: Option<&VirtualRouter<'_>>,
-) -> Option<Finding> {
-    match found.effect {
-        _ if found.is_allowed => return None,
-        Effect::PoorPriorities => return None,
-        // The partner may be the node that does not answer.
-        Effect::NoPartner if !cluster.is_complete() => return None,
-        Effect::NoPartner | Effect::SplitBrain | Effect::SplitBrainWithoutLease | Effect::Difference => {}
+    inconsistencies: &[Inconsistency],
+    compared: &[usize],
+    table: &mut RouterTable<'_>,
+) -> Vec<Finding> {
+    let mut differences = Vec::new();
+    let mut behind_nat = HashSet::new();
+    for found in inconsistencies {
+        let difference = Difference::locate(found, compared, cluster, table);
+        if let Some(position) = difference.position
+            && difference.shows_nat(&table.routers()[position])
+        {
+            behind_nat.insert(position);
+        }
+        differences.push(difference);
     }
-    let subject = match (found.block, router) {
-        (Block::Instance, Some(router)) => router.name.to_owned(),
-        (Block::SyncGroup, _) if !found.name.is_empty() => format!("sync group {}", found.name),
-        (Block::VirtualServer, _) => format!("virtual server {}", found.name),
-        _ => "the configuration".to_owned(),
-    };
-    let compared = || std::iter::once(node).chain(other);
-    let difference = visible_within(found.summary.as_ref().unwrap_or(&found.text), MAX_TEXT_LEN);
-    let instance = router.and_then(|router| cluster.local_name(router.members()));
-    // Each node is compared only with the first, so a difference between two others concerns this node as well.
-    let alerts = instance.is_some() || router.is_none() || compared().any(|node| cluster.is_local(node));
-    let text = format!("{subject} differs: {difference}");
-    Some(Finding {
-        kind: FindingKind::ConfigDrift,
-        subject,
-        instance,
-        peer: cluster.peer(compared()),
-        alerts,
-        text,
-    })
+
+    differences.retain(|difference| difference.is_drift(cluster, &behind_nat));
+    // A different VRID or VIP already explains why a node has no partner.
+    let of_instances =
+        differences.iter().filter(|difference| difference.position.is_some() && difference.other.is_some());
+    let explained: HashSet<usize> = of_instances.flat_map(Difference::nodes).collect();
+    differences.retain(|difference| {
+        difference.found.effect != Effect::NoPartner || !explained.contains(&difference.node)
+    });
+
+    let mut findings = Vec::new();
+    for difference in differences {
+        let router = difference.position.map(|position| &table.routers()[position]);
+        let finding = difference.finding(cluster, router);
+        if difference.found.effect == Effect::SplitBrain
+            && let Some(position) = difference.position
+            && let Some(other) = difference.other
+        {
+            let description = finding.text.clone();
+            let nodes = [difference.node, other];
+            table.router_mut(position).add_incompatibility(Incompatibility { nodes, description });
+        }
+        findings.push(finding);
+    }
+    findings
 }
 
-/// Whether `found` predicts that a backup receives no adverts from the master, although it evidently does. The
-/// configured unicast addresses of `router` are then not those in the packets.
-pub(super) fn shows_nat(
-    found: &Inconsistency,
-    (node, other): (usize, Option<usize>),
-    router: &VirtualRouter<'_>,
-) -> bool {
-    let is = |node: Option<usize>, state| {
-        node.and_then(|node| router.instances[node]).is_some_and(|one| one.is(state))
-    };
-    let follows = |master, backup| is(master, State::Master) && is(backup, State::Backup);
-    // A missing peer affects only the adverts of `node`, and a shared source address those of both nodes.
-    found.may_be_nat
-        && (follows(Some(node), other) || found.keyword == "unicast_src_ip" && follows(other, Some(node)))
+/// An inconsistency, with its nodes as indexes into the cluster.
+struct Difference<'a> {
+    found: &'a Inconsistency,
+    node: usize,
+    other: Option<usize>,
+    /// The virtual router that it concerns. Of two with different VRIDs, this node's is preferred.
+    position: Option<usize>,
+}
+
+impl<'a> Difference<'a> {
+    fn locate(
+        found: &'a Inconsistency,
+        compared: &[usize],
+        cluster: &Cluster<'_>,
+        table: &RouterTable<'_>,
+    ) -> Self {
+        let node = compared[found.node];
+        let other = found.other.map(|other| compared[other]);
+        let position = match (other, &found.rival) {
+            (Some(other), Some(rival)) if cluster.is_local(other) => table.position(other, rival),
+            _ if found.block == Block::Instance => table.position(node, &found.name),
+            _ => None,
+        };
+        Self { found, node, other, position }
+    }
+
+    fn nodes(&self) -> impl Iterator<Item = usize> {
+        std::iter::once(self.node).chain(self.other)
+    }
+
+    /// Whether this predicts that a backup receives no adverts from the master, although it evidently does. The
+    /// configured unicast addresses of `router` are then not those in the packets.
+    fn shows_nat(&self, router: &VirtualRouter<'_>) -> bool {
+        let Some(own) = router.member(self.node) else { return false };
+        let Some(other) = self.other.and_then(|other| router.member(other)) else { return false };
+
+        // A missing peer affects only the adverts of `node`, and a shared source address those of both nodes.
+        let affects_both = self.found.keyword == "unicast_src_ip";
+        let other_follows = own.is_master() && other.report.is(State::Backup);
+        let own_follows = other.is_master() && own.report.is(State::Backup);
+        self.found.may_be_nat && (other_follows || affects_both && own_follows)
+    }
+
+    fn is_drift(&self, cluster: &Cluster<'_>, behind_nat: &HashSet<usize>) -> bool {
+        let is_nat =
+            self.found.may_be_nat && self.position.is_some_and(|position| behind_nat.contains(&position));
+        if self.found.is_allowed || is_nat {
+            return false;
+        }
+        match self.found.effect {
+            Effect::PoorPriorities => false,
+            // The partner may be the node that does not answer.
+            Effect::NoPartner => cluster.is_complete(),
+            Effect::SplitBrain | Effect::SplitBrainWithoutLease | Effect::Difference => true,
+        }
+    }
+
+    fn finding(&self, cluster: &Cluster<'_>, router: Option<&VirtualRouter<'_>>) -> Finding {
+        let found = self.found;
+        let subject = match (found.block, router) {
+            (Block::Instance, Some(router)) => router.name().to_owned(),
+            (Block::SyncGroup, _) if !found.name.is_empty() => format!("sync group {}", found.name),
+            (Block::VirtualServer, _) => format!("virtual server {}", found.name),
+            _ => "the configuration".to_owned(),
+        };
+        let difference = visible_within(found.summary.as_ref().unwrap_or(&found.text), MAX_TEXT_LEN);
+        let text = format!("{subject} differs: {difference}");
+
+        let instance = router.and_then(|router| cluster.local_name(router.members()));
+        // Each node is compared only with the first, so a difference between two others concerns this node as well.
+        let alerts =
+            instance.is_some() || router.is_none() || self.nodes().any(|node| cluster.is_local(node));
+        Finding {
+            kind: FindingKind::ConfigDrift,
+            subject,
+            instance,
+            peer: cluster.peer(self.nodes()),
+            alerts,
+            text,
+        }
+    }
 }

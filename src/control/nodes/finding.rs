@@ -38,7 +38,7 @@ pub enum FindingKind {
     ConfigDrift,
     /// A node does not answer.
     UnknownNode,
-    /// A node could not take over, but it is not known to be the last one.
+    /// A switchover to a node would be refused, but a standby is not known to be missing.
     NodeDegraded,
     /// A node is in maintenance.
     Maintenance,

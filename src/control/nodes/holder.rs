@@ -3,10 +3,12 @@
 
 use std::net::IpAddr;
 
-use vrrpd_proto::vrrp::State;
-
-use super::cluster::{Cluster, Member};
-use super::router::VirtualRouter;
+use super::cluster::Cluster;
+use super::obstacle::Obstacle;
+use super::purpose::Purpose;
+use super::readiness::obstacles;
+use super::router::{Member, VirtualRouter};
+use super::topology::Topology;
 
 /// The holder of a virtual router's VIPs.
 #[derive(Clone, Copy)]
@@ -20,28 +22,78 @@ pub(super) enum Holder<'a> {
 
 impl<'a> Holder<'a> {
     pub(super) fn of(router: &VirtualRouter<'a>, cluster: &Cluster<'_>) -> Self {
-        let local = router.members().find(|(node, _)| cluster.is_local(*node));
-        if let Some(local) = local.filter(|(_, instance)| instance.is(State::Master)) {
+        let local = cluster.local_member(router);
+        if let Some(local) = local
+            && local.is_master()
+        {
             return Self::Node(local);
         }
-        let sender = |address| router.members().find(|member| cluster.source(*member) == address);
-        let received = local.and_then(|(_, instance)| instance.master);
-        // A node advertises without the VIPs while its services start or stop.
-        let withholds =
-            |(_, one): &Member<'_>| !one.is(State::Master) && (one.no_master || one.waits_for.is_some());
-        let advertising = received.and_then(sender).filter(|member| !withholds(member));
-        if let Some(member) = advertising.or_else(|| router.masters().next()) {
-            return Self::Node(member);
-        }
-        let of_peers = router.members().filter_map(|(_, instance)| instance.master);
-        if let Some(address) = received.into_iter().chain(of_peers).find(|address| sender(*address).is_none())
+
+        if let Some(local) = local
+            && let Some(address) = local.report.master
+            && let Some(sender) = sender(router, cluster, address)
+            && !withholds_vips(sender)
         {
-            return Self::Address(address);
+            return Self::Node(sender);
         }
+        if let Some(master) = router.masters().next().or_else(|| with_other_vrid(router, local)) {
+            return Self::Node(master);
+        }
+
+        for member in local.into_iter().chain(router.members()) {
+            if let Some(address) = member.report.master
+                && sender(router, cluster, address).is_none()
+            {
+                return Self::Address(address);
+            }
+        }
+
         // The partner of a single member may be a node that is not listed.
         let has_all_reports = cluster.is_complete() && router.members().count() > 1;
-        let is_on_none = router.members().any(|(_, instance)| instance.no_master)
+        let is_on_none = router.members().any(|member| member.report.no_master)
             || has_all_reports && cluster.are_simultaneous(router.members());
         if is_on_none { Self::None } else { Self::Unknown }
     }
+}
+
+fn sender<'a>(router: &VirtualRouter<'a>, cluster: &Cluster<'_>, address: IpAddr) -> Option<Member<'a>> {
+    router.members().find(|member| cluster.source(*member) == address)
+}
+
+/// Whether a node advertises without the VIPs, as it does while its services start or stop.
+fn withholds_vips(member: Member<'_>) -> bool {
+    !member.is_master() && (member.report.no_master || member.report.waits_for.is_some())
+}
+
+/// Returns a master that has a VIP of `router` under another VRID.
+fn with_other_vrid<'a>(router: &VirtualRouter<'a>, local: Option<Member<'_>>) -> Option<Member<'a>> {
+    for overlap in router.overlaps() {
+        // The holder of another node's VIP must not hide that this node's own VIPs have no master.
+        if let Some(master) = overlap.members.iter().copied().find(Member::is_master)
+            && master.has_vip(overlap.vip)
+            && local.is_none_or(|local| local.has_vip(overlap.vip))
+        {
+            return Some(master);
+        }
+    }
+    None
+}
+
+/// Describes the state of each of `members`, none of which is MASTER.
+pub(super) fn why_not_master<'m>(
+    topology: &Topology<'_>,
+    router: &VirtualRouter<'_>,
+    members: impl IntoIterator<Item = Member<'m>>,
+) -> Vec<String> {
+    let mut reasons = Vec::new();
+    for member in members {
+        let label = topology.cluster().label(member.node);
+        let obstacle = Purpose::Standby.blocker(&obstacles(topology, &[router], None, member.node));
+        reasons.push(match (&member.report.waits_for, obstacle) {
+            (Some(what), _) => format!("{label} is waiting for {what}"),
+            (None, None | Some(Obstacle::NoAdverts(_))) => format!("{label} is BACKUP"),
+            (None, Some(obstacle)) => obstacle.describe(label),
+        });
+    }
+    reasons
 }

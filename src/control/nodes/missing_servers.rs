@@ -6,6 +6,9 @@ use std::net::IpAddr;
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::virtual_server::Protocol;
 
+/// Limit on the ranges, marks and groups with which each missing service is compared, so that the time stays linear.
+const MAX_REPLACEMENTS: usize = 64;
+
 /// The virtual servers and group entries that are lost when VIPs move from one node to another, by their address.
 #[derive(Debug)]
 pub(super) struct MissingServers(HashMap<Option<IpAddr>, Vec<String>>);
@@ -14,17 +17,20 @@ impl MissingServers {
     /// Compares two nodes, apart from the differences that either allows. Returns `None` if their virtual servers are
     /// equal or cannot be compared.
     pub(super) fn between(from: &NodeSettings, to: &NodeSettings) -> Option<Self> {
-        let (wanted, held) = (from.virtual_servers.as_ref()?, to.virtual_servers.as_ref()?);
-        // Another firewall mark, range or group may have replaced them.
-        if wanted == held || only_in(held, wanted).any(|(_, service)| address(service).is_none()) {
+        let wanted = from.virtual_servers.as_ref()?;
+        let held = to.virtual_servers.as_ref()?;
+        if wanted == held {
             return None;
         }
-        let allowed = [from, to].map(|settings| settings.allowed_lints.get("servers-differ"));
+        let mut replacements = only_in(held, wanted);
+        replacements.retain(|service| service.address().is_none());
+        replacements.truncate(MAX_REPLACEMENTS);
+
         let mut names: HashMap<_, Vec<_>> = HashMap::new();
-        for (server, service) in only_in(wanted, held) {
-            if !allowed.iter().flatten().any(|blocks| blocks.contains(server.name())) {
-                let protocol = server.protocol().map(|one| format!(" ({})", one.name())).unwrap_or_default();
-                names.entry(address(service)).or_default().push(format!("{service}{protocol}"));
+        for service in only_in(wanted, held) {
+            let is_replaced = replacements.iter().any(|other| other.covers(&service));
+            if !is_replaced && !service.is_allowed_by(from) && !service.is_allowed_by(to) {
+                names.entry(service.address()).or_default().push(service.describe());
             }
         }
         Some(Self(names))
@@ -37,24 +43,106 @@ impl MissingServers {
     }
 }
 
-/// Iterates over the services of `these` that `others` lack, each after its virtual server.
-fn only_in<'a>(
-    these: &'a [ServerSettings],
-    others: &[ServerSettings],
-) -> impl Iterator<Item = (&'a ServerSettings, &'a str)> {
-    let (mut blocks, mut services) = (Names::default(), Names::default());
+/// A virtual server, or one entry of its group.
+struct Service<'a> {
+    server: &'a ServerSettings,
+    /// The address and port, range, mark or group, in the syntax of the configuration.
+    name: &'a str,
+    traffic: Option<Traffic>,
+}
+
+/// The traffic that a service receives.
+#[derive(Clone, Copy)]
+enum Traffic {
+    Addresses {
+        first: IpAddr,
+        last: IpAddr,
+        port: u16,
+    },
+    FirewallMark,
+    /// A group whose entries are not reported, as by 0.1.0.
+    Group,
+}
+
+impl Traffic {
+    fn parse(name: &str) -> Option<Self> {
+        match name.split_once(' ')? {
+            ("fwmark", _) => Some(Self::FirewallMark),
+            ("group", _) => Some(Self::Group),
+            (addresses, port) => {
+                let (first, last) = addresses.split_once('-').unwrap_or((addresses, addresses));
+                Some(Self::Addresses {
+                    first: first.parse().ok()?,
+                    last: last.parse().ok()?,
+                    port: port.parse().ok()?,
+                })
+            }
+        }
+    }
+}
+
+impl Service<'_> {
+    /// Returns the only address; `None` for a firewall mark, a range or a whole group.
+    fn address(&self) -> Option<IpAddr> {
+        match self.traffic? {
+            Traffic::Addresses { first, last, .. } if first == last => Some(first),
+            _ => None,
+        }
+    }
+
+    /// Whether this service receives the traffic of `other`, or the reports cannot show that it does not.
+    fn covers(&self, other: &Self) -> bool {
+        match (self.traffic, other.traffic) {
+            (Some(Traffic::Group), _) => true,
+            // The number of a mark is local to a node's firewall.
+            (Some(Traffic::FirewallMark), Some(Traffic::FirewallMark)) => true,
+            (
+                Some(Traffic::Addresses { first, last, port }),
+                Some(Traffic::Addresses { first: other_first, last: other_last, port: other_port }),
+            ) => {
+                let has_protocol =
+                    other.server.protocol().is_none() || self.server.protocol() == other.server.protocol();
+                has_protocol && port == other_port && first <= other_first && other_last <= last
+            }
+            _ => false,
+        }
+    }
+
+    fn is_allowed_by(&self, settings: &NodeSettings) -> bool {
+        settings.allowed_lints.get("servers-differ").is_some_and(|blocks| blocks.contains(self.server.name()))
+    }
+
+    fn describe(&self) -> String {
+        match self.server.protocol() {
+            Some(protocol) => format!("{} ({})", self.name, protocol.name()),
+            None => self.name.to_owned(),
+        }
+    }
+}
+
+/// Returns the services of `these` that `others` lack.
+fn only_in<'a>(these: &'a [ServerSettings], others: &[ServerSettings]) -> Vec<Service<'a>> {
+    let mut blocks = Names::default();
+    let mut services = Names::default();
     for server in others {
         blocks.insert(server.name(), server.protocol());
         for service in server.services() {
             services.insert(service, server.protocol());
         }
     }
-    let all = these.iter().flat_map(|server| server.services().map(move |service| (server, service)));
-    // If either node does not report the entries of a group, its name stands for all of them.
-    all.filter(move |(server, service)| {
-        let has = |names: &Names<'_>, name| names.contains(name, server.protocol());
-        !(has(&services, service) || has(&services, server.name()) || has(&blocks, service))
-    })
+
+    let mut missing = Vec::new();
+    for server in these {
+        let protocol = server.protocol();
+        for name in server.services() {
+            // If either node does not report the entries of a group, its name stands for all of them.
+            let has_group = services.contains(server.name(), protocol) || blocks.contains(name, protocol);
+            if !has_group && !services.contains(name, protocol) {
+                missing.push(Service { server, name, traffic: Traffic::parse(name) });
+            }
+        }
+    }
+    missing
 }
 
 /// The names of virtual servers or services with their protocols. An unknown protocol matches any.
@@ -71,9 +159,4 @@ impl<'a> Names<'a> {
             .get(name)
             .is_some_and(|known| protocol.is_none() || known.contains(&protocol) || known.contains(&None))
     }
-}
-
-/// Returns the address of a service; `None` for a firewall mark, a range or a whole group.
-fn address(service: &str) -> Option<IpAddr> {
-    service.split_once(' ')?.0.parse().ok()
 }

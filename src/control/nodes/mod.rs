@@ -1,33 +1,47 @@
 //! The view of the whole cluster: what each node reports about itself, and what follows from all reports together.
 //!
+//! `topology` matches the instances of the nodes. `readiness` lists the obstacles to moving VIPs to a node, and
+//! `purpose` has the table of those that each view and command tolerates.
+//!
 //! Nothing here does I/O, and nothing here affects an election.
 
 mod assessment;
+mod backups;
 mod cluster;
 mod drift;
 mod finding;
+mod forecast;
 mod handover;
 mod holder;
 mod missing_servers;
+mod node_config;
+mod obstacle;
 mod overview;
 mod overview_cache;
+mod progress;
+mod purpose;
+mod readiness;
+mod rejoin;
 mod reload;
 mod report;
 mod router;
+mod router_table;
+mod split_brain;
 mod succession;
 #[cfg(test)]
 mod tests;
+mod topology;
 mod verdict;
 mod view;
 
 pub use assessment::Assessment;
+pub(crate) use assessment::local_verdicts;
 pub use finding::{Finding, FindingKind};
-pub use handover::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
+pub use handover::{HandoverAnswer, HandoverQuery, PeerNames};
 pub(crate) use overview_cache::OverviewCache;
+pub use progress::Progress;
 pub use reload::ReloadQuery;
 pub(crate) use report::escape;
 pub use report::{CheckReport, InstanceReport, NodeReport, ServiceReport};
-pub use router::VirtualRouter;
 pub(crate) use succession::SPLIT_BRAIN_REMEDY;
-pub(crate) use verdict::local_verdicts;
 pub use view::{Contact, NodeView};

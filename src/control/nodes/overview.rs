@@ -3,11 +3,14 @@
 use std::collections::HashSet;
 
 use super::assessment::Assessment;
+use super::backups::count_standbys;
+use super::cluster::Cluster;
 use super::finding::Finding;
 use super::router::VirtualRouter;
+use super::topology::Topology;
 use super::view::{Contact, NodeView};
 use crate::api::{
-    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode, VipStatus,
+    ClusterFinding, ClusterInstance, ClusterNode, ClusterStatus, NodeInstance, SCHEMA, UnknownNode,
 };
 
 /// Limit on the virtual routers that only other nodes have. Their replies could otherwise add hundreds of thousands.
@@ -17,54 +20,60 @@ const MAX_EXTRA_FINDINGS: usize = 1000;
 
 /// Assesses the nodes and describes the result.
 pub(super) fn overview(views: &[NodeView]) -> ClusterStatus {
-    let Assessment { mut routers, vips, findings: all_findings, .. } = Assessment::of(views);
-    let total = routers.len() + all_findings.len();
-    let own =
-        routers.iter().filter(|router| router.members().any(|(node, _)| views[node].is_local())).count();
-    routers.truncate(own + MAX_FOREIGN_ROUTERS);
-    let kinds = all_findings.chunk_by(|one, next| one.kind == next.kind);
-    let findings: Vec<ClusterFinding> =
-        kinds.flat_map(|kind| kind.iter().take(own + MAX_EXTRA_FINDINGS)).map(finding).collect();
-    let omitted = total - routers.len() - findings.len();
-    let instances = instances(&routers, views);
-    let nodes = views.iter().enumerate().map(|(index, view)| {
-        let states = routers.iter().zip(&instances).filter_map(|(router, instance)| {
-            let report = router.instances[index]?;
-            Some(NodeInstance {
+    let cluster = Cluster::new(views);
+    let topology = Topology::new(&cluster);
+    let Assessment { mut vips, findings: all_findings } = Assessment::of_topology(&topology);
+
+    let all_routers = topology.routers();
+    let own = all_routers.iter().filter(|router| cluster.local_member(router).is_some()).count();
+    let routers = all_routers.get(..own + MAX_FOREIGN_ROUTERS).unwrap_or(all_routers);
+    let mut findings = Vec::new();
+    for same_kind in all_findings.chunk_by(|first, next| first.kind == next.kind) {
+        findings.extend(same_kind.iter().take(own + MAX_EXTRA_FINDINGS).map(finding));
+    }
+    let omitted = (all_routers.len() - routers.len()) + (all_findings.len() - findings.len());
+
+    let instances = instances(&topology, routers);
+    vips.truncate(instances.len());
+    for (vip, instance) in vips.iter_mut().zip(&instances) {
+        vip.name.clone_from(&instance.name);
+    }
+
+    let mut nodes: Vec<ClusterNode> = views.iter().map(node).collect();
+    for (router, instance) in routers.iter().zip(&instances) {
+        for member in router.members() {
+            nodes[member.node].instances.push(NodeInstance {
                 name: instance.name.clone(),
-                state: report.state.clone(),
-                priority: report.priority,
-                maintenance: report.maintenance,
-                waits_for: report.waits_for.clone(),
-            })
-        });
-        node(view, states.collect())
-    });
-    let nodes = nodes.collect();
+                state: member.report.state.clone(),
+                priority: member.report.priority,
+                maintenance: member.report.maintenance,
+                waits_for: member.report.waits_for.clone(),
+            });
+        }
+    }
+
     let verdict = findings.iter().map(|finding| finding.severity).max().unwrap_or_default();
-    let vips = vips
-        .into_iter()
-        .zip(&instances)
-        .map(|(vip, one)| VipStatus { name: one.name.clone(), ..vip })
-        .collect();
     ClusterStatus { schema: SCHEMA, verdict, vips, nodes, instances, findings, omitted }
 }
 
 /// Names the virtual routers. If a name is taken, as after a change of the VRID on one node, that of the node is appended.
-fn instances(routers: &[VirtualRouter<'_>], views: &[NodeView]) -> Vec<ClusterInstance> {
+fn instances(topology: &Topology<'_>, routers: &[VirtualRouter<'_>]) -> Vec<ClusterInstance> {
     let mut taken = HashSet::new();
-    let instance = |router: &VirtualRouter<'_>| {
-        let is_new = taken.insert(router.name.to_owned());
-        let name = match router.members().next() {
-            Some((node, _)) if !is_new => format!("{} ({})", router.name, views[node].label(views)),
-            _ => router.name.to_owned(),
-        };
-        ClusterInstance { name, standbys: router.standbys() }
-    };
-    routers.iter().map(instance).collect()
+    let mut instances = Vec::new();
+    for router in routers {
+        let mut name = router.name().to_owned();
+        if !taken.insert(router.name())
+            && let Some(first) = router.members().next()
+        {
+            name += &format!(" ({})", topology.cluster().label(first.node));
+        }
+        instances.push(ClusterInstance { name, standbys: count_standbys(topology, router) });
+    }
+    instances
 }
 
-fn node(view: &NodeView, instances: Vec<NodeInstance>) -> ClusterNode {
+/// Describes a node without its instances.
+fn node(view: &NodeView) -> ClusterNode {
     let (last_seen, unknown) = match &view.contact {
         Contact::Local(_) => (None, None),
         Contact::Seen { at, .. } => (Some(*at), None),
@@ -79,7 +88,7 @@ fn node(view: &NodeView, instances: Vec<NodeInstance>) -> ClusterNode {
         version: view.report().map(|report| report.version.clone()),
         last_seen,
         unknown,
-        instances,
+        instances: Vec::new(),
     }
 }
 

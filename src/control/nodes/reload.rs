@@ -1,17 +1,19 @@
 //! Compares a configuration that is about to be loaded with the other nodes' reports.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{Comparison, Effect, Node, NodeSettings};
-use vrrpd_proto::plan::{ClusterFacts, Peers, Standby};
+use vrrpd_proto::plan::{Backup, ClusterFacts, Peers};
 use vrrpd_proto::vrrp::State;
 
-use super::assessment::Assessment;
-use super::finding::FindingKind;
-use super::report::{InstanceReport, NodeReport};
-use super::router::{Obstacle, VirtualRouter};
+use super::cluster::Cluster;
+use super::purpose::Purpose;
+use super::readiness::obstacles;
+use super::report::NodeReport;
+use super::router::VirtualRouter;
+use super::topology::Topology;
 use super::view::{Contact, NodeView};
 
 /// What the plan of a reload needs to know about the other nodes.
@@ -30,86 +32,114 @@ impl ReloadQuery {
 
     /// Answers the query from the latest reports.
     pub(crate) fn answer(&self, views: &[NodeView]) -> ClusterFacts {
-        let local = views.iter().position(NodeView::is_local);
-        let Some((local, report)) = local.and_then(|local| Some((local, views[local].report()?))) else {
-            return ClusterFacts::unavailable();
-        };
-        let mut after = views.to_vec();
-        after[local].contact = Contact::Local(Arc::new(
-            NodeReport { settings: self.settings.clone(), ..report.clone() }.escaped(),
-        ));
-        let Assessment { routers, cluster, .. } = Assessment::of(views);
-        let drift =
-            Assessment::of(&after).findings.into_iter().filter(|one| one.kind == FindingKind::ConfigDrift);
-        let disagreements = drift.chain(cluster.unknown_nodes()).map(|finding| finding.text).collect();
+        let cluster = Cluster::new(views);
+        let Some(local) = cluster.local() else { return ClusterFacts::unavailable() };
+        let after = self.views_after_reload(views);
+        let cluster_after = Cluster::new(&after);
+        let edited = Topology::new(&cluster_after);
+        let disagreements = disagreements(&edited);
         let Some(reports) = after.iter().map(NodeView::report).collect::<Option<Vec<_>>>() else {
             return ClusterFacts { disagreements, ..ClusterFacts::default() };
         };
-        let nodes = reports.iter().enumerate().map(|(node, report)| self.peer(cluster.label(node), report));
-        let nodes: Vec<_> = nodes.collect();
-        let peers =
-            routers.iter().filter_map(|router| Some((router.name.to_owned(), peers(router, &nodes, local)?)));
-        ClusterFacts { peers: peers.collect(), disagreements, compatible: compatible(&reports, local) }
-    }
 
-    fn peer<'a>(&self, label: &'a str, report: &'a NodeReport) -> Peer<'a> {
-        let pending = report
-            .checks
-            .iter()
-            .find(|one| one.state == "pending" && self.changed_checks.contains(&one.name));
-        Peer {
-            label,
-            preempts: report.settings.instances.iter().map(|one| (&*one.name, one.preempts())).collect(),
-            pending_check: pending.map(|check| &*check.name),
+        let pending_checks: Vec<_> = reports.iter().map(|report| self.pending_check(report)).collect();
+        let mut peers = BTreeMap::new();
+        // A backup need not have what the edit removes. The running settings apply if the edit separates the instances.
+        for topology in [&Topology::new(&cluster), &edited] {
+            for router in topology.routers() {
+                if let Some(found) = peers_of(topology, router, &pending_checks) {
+                    peers.insert(router.name().to_owned(), found);
+                }
+            }
         }
+        ClusterFacts { peers, disagreements, compatible: compatible(&reports, local) }
+    }
+
+    fn views_after_reload(&self, views: &[NodeView]) -> Vec<NodeView> {
+        let mut after = views.to_vec();
+        for view in &mut after {
+            if let Contact::Local(report) = &mut view.contact {
+                *report = Arc::new(
+                    NodeReport { settings: self.settings.clone(), ..NodeReport::clone(report) }.escaped(),
+                );
+            }
+        }
+        after
+    }
+
+    /// Returns a changed check without a result. The node has probably just been given the same edit.
+    fn pending_check<'a>(&self, report: &'a NodeReport) -> Option<&'a str> {
+        let mut checks = report.checks.iter();
+        let pending = checks.find(|check| check.is_pending() && self.changed_checks.contains(&check.name))?;
+        Some(&pending.name)
     }
 }
 
-struct Peer<'a> {
-    label: &'a str,
-    preempts: HashMap<&'a str, bool>,
-    /// A changed check without a result. The node has probably just been given the same edit.
-    pending_check: Option<&'a str>,
-}
-
-impl Peer<'_> {
-    /// Returns why the node cannot be relied on to hold the VIPs. A lower priority is no reason.
-    fn obstacle(&self, instance: &InstanceReport) -> Option<String> {
-        let obstacle = Obstacle::of(instance, Some(instance)).filter(|_| !instance.is(State::Master));
-        let pending = || Some(format!("check {} has not passed on {} yet", self.pending_check?, self.label));
-        obstacle.map(|obstacle| obstacle.describe(self.label)).or_else(pending)
-    }
+/// Describes the differences between the nodes, and the nodes that cannot be compared.
+fn disagreements(topology: &Topology<'_>) -> Vec<String> {
+    let mut findings = topology.drift().to_vec();
+    findings.extend(topology.cluster().unknown_node_findings());
+    findings.into_iter().map(|finding| finding.text).collect()
 }
 
 /// Returns `None` if no other listed node has the instance, because its partner may be one that is not listed.
-fn peers(router: &VirtualRouter<'_>, nodes: &[Peer<'_>], local: usize) -> Option<Peers> {
-    let mut peers = Peers { own_priority: router.instances[local]?.priority, ..Peers::default() };
-    for (node, instance) in router.members().filter(|(node, _)| *node != local) {
-        let (node, priority) = (&nodes[node], instance.priority);
-        if let Some(obstacle) = node.obstacle(instance) {
-            peers.obstacles.push(obstacle);
-            if instance.is(State::Fault) && !instance.maintenance {
-                peers.faults.extend_from_slice(&instance.failing);
-            }
-        } else if instance.is(State::Master) {
-            peers.master_priority = Some(priority);
+fn peers_of(
+    topology: &Topology<'_>,
+    router: &VirtualRouter<'_>,
+    pending_checks: &[Option<&str>],
+) -> Option<Peers> {
+    let own = topology.cluster().local_member(router)?;
+    if router.members().count() == 1 {
+        return None;
+    }
+
+    let mut peers = Peers { own_priority: own.report.priority, ..Peers::default() };
+    for member in router.members().filter(|member| member.node != own.node) {
+        let label = topology.cluster().label(member.node);
+        let report = member.report;
+        let pending_check = pending_checks[member.node];
+        if member.is_master() && pending_check.is_none() {
+            peers.master_priority = Some(report.priority);
+            continue;
+        }
+
+        let found = obstacles(topology, &[router], Some(own.node), member.node);
+        if let Some(obstacle) = Purpose::Reload.blocker(&found) {
+            peers.obstacles.push(obstacle.describe(label));
+        } else if let Some(check) = pending_check {
+            peers.obstacles.push(format!("check {check} has not passed on {label} yet"));
         } else {
-            let preempts = node.preempts.get(&*instance.name) != Some(&false);
-            peers.standbys.push(Standby { node: node.label.to_owned(), priority, preempts });
+            peers.has_standby = true;
+        }
+
+        if report.is_electable() && member.preempts() {
+            peers.preempting.push(Backup { node: label.to_owned(), priority: report.priority });
+        }
+        if report.is(State::Fault) && !report.maintenance {
+            peers.faults.extend(report.unexpected_failures().cloned());
         }
     }
-    (router.members().count() > 1).then_some(peers)
+    Some(peers)
 }
 
 /// Returns the local instances that have a peer, unless any two nodes would reject each other's adverts.
 fn compatible(reports: &[&NodeReport], local: usize) -> HashSet<String> {
     let nodes: Vec<_> = reports.iter().map(|report| Node { name: "", settings: &report.settings }).collect();
     let comparison = Comparison::new(&nodes);
-    let mut effects = comparison.inconsistencies().iter().map(|found| found.effect);
-    if effects.any(|effect| matches!(effect, Effect::SplitBrain | Effect::SplitBrainWithoutLease)) {
-        return HashSet::new();
+    let mut names = HashSet::new();
+    let mut inconsistencies = comparison.inconsistencies().iter();
+    if inconsistencies
+        .any(|found| matches!(found.effect, Effect::SplitBrain | Effect::SplitBrainWithoutLease))
+    {
+        return names;
     }
-    let members =
-        comparison.routers().map(|router| router.members()).filter(|members| members.len() > 1).flatten();
-    members.filter(|member| member.node == local).map(|member| member.instance.name.clone()).collect()
+
+    for router in comparison.routers() {
+        if router.members().len() > 1
+            && let Some(own) = router.members().iter().find(|member| member.node == local)
+        {
+            names.insert(own.instance.name.clone());
+        }
+    }
+    names
 }

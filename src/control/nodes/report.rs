@@ -1,23 +1,24 @@
 //! The JSON of `GET /v1/node`. Nodes of different versions read each other's reports, so fields are only added and have a
 //! default, and states are strings.
 
+use std::collections::HashSet;
 use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_model::text::visible_within;
+use vrrpd_proto::health::Failure;
 use vrrpd_proto::takeover::services::ServiceState;
 use vrrpd_proto::vrrp::State;
 
-use crate::api::{Timestamp, service_state_name, state_name};
+use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 
 /// Limit on a name or description in a report, in bytes.
 const MAX_TEXT_LEN: usize = 200;
 /// Limit on the failures of one instance. Comparing them with those of another takes quadratic time.
 const MAX_FAILURES: usize = 64;
-/// Precedes the name of a virtual server in [`InstanceReport::failing`].
-const LOST_QUORUM_PREFIX: &str = "virtual server ";
-const BROKEN_TABLE_PREFIX: &str = "IPVS service ";
+/// The values of [`Check::state`](crate::api::Check::state).
+const CHECK_STATES: [&str; 5] = ["passing", "failing", "pending", "disabled", "unused"];
 
 /// What a node tells the other nodes about itself. It has no password, password digest or command line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,7 +85,10 @@ pub struct InstanceReport {
     pub service_down: bool,
     /// What is failing, with or without a weight, such as `check haproxy` or `service db`. Nodes compare these strings.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub failing: Vec<String>,
+    pub failing: Vec<Failure>,
+    /// The entries of `failing` that are normal, because their checks have `selects_role`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub role_checks: Vec<Failure>,
     /// What the instance is waiting for in a takeover, such as `service db to start`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub waits_for: Option<String>,
@@ -113,14 +117,40 @@ impl NodeReport {
     /// # Errors
     /// The reply is not a report. The error may quote the reply, and is not escaped.
     pub fn parse(json: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(json).map(Self::escaped)
+        let mut report: Self = serde_json::from_slice(json)?;
+        report.record_invalid_values();
+        Ok(report.escaped())
+    }
+
+    /// Records unknown and contradictory values as failures, so that no instance with one counts as healthy.
+    fn record_invalid_values(&mut self) {
+        let of_node = self.invalid_value().map(|value| escape(&value));
+        for instance in &mut self.instances {
+            if let Some(value) = instance.invalid_value().or(of_node.clone()) {
+                instance.failing.insert(0, Failure::Other(value));
+            }
+        }
+    }
+
+    fn invalid_value(&self) -> Option<String> {
+        if self.schema != SCHEMA {
+            return Some(format!("schema {}", self.schema));
+        }
+        let mut names = HashSet::new();
+        if let Some(repeated) = self.instances.iter().find(|instance| !names.insert(&instance.name)) {
+            return Some(format!("a second instance {}", repeated.name));
+        }
+        let check = self.checks.iter().find(|check| !CHECK_STATES.contains(&check.state.as_str()))?;
+        Some(format!("state \"{}\" of check {}", check.state, check.name))
     }
 
     /// Bounds and escapes all text.
     pub(crate) fn escaped(mut self) -> Self {
         for instance in &mut self.instances {
             instance.failing.truncate(MAX_FAILURES);
+            instance.role_checks.truncate(MAX_FAILURES);
         }
+
         let own = [&mut self.node, &mut self.version, &mut self.daemon_id].into_iter();
         let instances = self.instances.iter_mut().flat_map(InstanceReport::texts_mut);
         let checks = self.checks.iter_mut().flat_map(|check| [&mut check.name, &mut check.state]);
@@ -137,23 +167,44 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 impl InstanceReport {
-    /// Returns the entry in `failing` for a virtual server without quorum.
-    pub(crate) fn lost_quorum(server: &str) -> String {
-        format!("{LOST_QUORUM_PREFIX}{server}")
+    fn invalid_value(&self) -> Option<String> {
+        if self.known_state().is_none() {
+            return Some(format!("state \"{}\"", self.state));
+        }
+        if self.priority == 0 {
+            return Some("priority 0".to_owned());
+        }
+        if self.holds_vip && !self.is(State::Master) {
+            return Some(format!("the VIP in state {}", self.state));
+        }
+        let is_check = |failure: &Failure| matches!(failure, Failure::Check(_) | Failure::TrackedFile(_));
+        if !self.role_checks.iter().all(is_check) {
+            return Some("an unknown kind of role check".to_owned());
+        }
+        let service = self.services.iter().find(|service| !service.has_known_state())?;
+        Some(format!("state \"{}\" of service {}", service.state, service.name))
     }
 
-    /// Returns the entry in `failing` for a virtual server that the kernel's table cannot serve.
-    pub(crate) fn broken_table(server: &str) -> String {
-        format!("{BROKEN_TABLE_PREFIX}{server}")
+    /// Iterates over the failures that `selects_role` does not declare to be normal.
+    pub(super) fn unexpected_failures(&self) -> impl Iterator<Item = &Failure> {
+        self.failing.iter().filter(|failure| !self.role_checks.contains(failure))
+    }
+
+    pub(super) fn fails_only_role_checks(&self) -> bool {
+        !self.failing.is_empty() && self.unexpected_failures().next().is_none()
     }
 
     pub(super) fn has_broken_table(&self) -> bool {
-        self.failing.iter().any(|failure| failure.starts_with(BROKEN_TABLE_PREFIX))
+        self.failing.iter().any(|failure| matches!(failure, Failure::IpvsService(_)))
     }
 
     /// Whether anything is failing besides real servers, which all nodes share.
     pub(super) fn has_local_failure(&self) -> bool {
-        self.failing.iter().any(|failure| !failure.starts_with(LOST_QUORUM_PREFIX))
+        self.unexpected_failures().any(|failure| !matches!(failure, Failure::Quorum(_)))
+    }
+
+    pub(super) fn known_state(&self) -> Option<State> {
+        [State::Master, State::Backup, State::Fault, State::Init].into_iter().find(|state| self.is(*state))
     }
 
     pub fn is(&self, state: State) -> bool {
@@ -174,14 +225,28 @@ impl InstanceReport {
         let services = self.services.iter_mut().flat_map(|service| [&mut service.name, &mut service.state]);
         [&mut self.name, &mut self.state]
             .into_iter()
-            .chain(&mut self.failing)
+            .chain(self.failing.iter_mut().chain(&mut self.role_checks).filter_map(Failure::text_mut))
             .chain(&mut self.waits_for)
             .chain(&mut self.second_holder)
             .chain(services)
     }
 }
 
+impl CheckReport {
+    pub(super) fn is_pending(&self) -> bool {
+        self.state == "pending"
+    }
+}
+
 impl ServiceReport {
+    fn has_known_state(&self) -> bool {
+        use ServiceState::*;
+
+        [Unknown, Stopped, Starting, Running, Stopping, Failed, Retrying, StopFailed]
+            .into_iter()
+            .any(|state| self.is(state))
+    }
+
     pub fn is(&self, state: ServiceState) -> bool {
         self.state == service_state_name(state)
     }

@@ -1,107 +1,146 @@
-//! One virtual router on all nodes, and which of them could take it over.
+//! One virtual router on all nodes.
 
+use std::net::IpAddr;
+
+use vrrpd_model::cluster::InstanceSettings;
+use vrrpd_proto::health::Failure;
 use vrrpd_proto::vrrp::State;
 
 use super::report::InstanceReport;
 
-/// Limit on the failures or VIPs that a sentence names for one node.
-const MAX_ITEMS_SHOWN: usize = 3;
+/// An instance on one node.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Member<'a> {
+    /// The index of the node's view.
+    pub(super) node: usize,
+    pub(super) report: &'a InstanceReport,
+    /// `None` without `nodes`, where there is nothing to compare.
+    pub(super) settings: Option<&'a InstanceSettings>,
+}
 
-/// The instances of all nodes that have the same VRID and VIPs.
-#[derive(Clone, Debug)]
-pub struct VirtualRouter<'a> {
-    /// This node's name for the instance, or else that of the first node that has it.
-    pub name: &'a str,
-    /// The instance of each node, in the order of the views. `None` if the node is unknown or does not have it.
-    pub instances: Vec<Option<&'a InstanceReport>>,
+impl Member<'_> {
+    pub(super) fn is_master(&self) -> bool {
+        self.report.is(State::Master)
+    }
+
+    pub(super) fn preempts(&self) -> bool {
+        self.settings.is_none_or(InstanceSettings::preempts)
+    }
+
+    pub(super) fn has_lease(&self) -> bool {
+        self.settings.is_some_and(InstanceSettings::has_lease)
+    }
+
+    /// Whether the instance takes part in an election, and could acquire the lease that it needs.
+    pub(super) fn can_win(&self) -> bool {
+        let needs_etcd = self.settings.is_some_and(InstanceSettings::has_strict_lease);
+        self.report.is_electable() && !(needs_etcd && self.report.failing.contains(&Failure::Etcd))
+    }
+
+    pub(super) fn vips(&self) -> impl Iterator<Item = IpAddr> {
+        self.settings.into_iter().flat_map(InstanceSettings::vips)
+    }
+
+    pub(super) fn has_vip(&self, vip: IpAddr) -> bool {
+        self.vips().any(|own| own == vip)
+    }
+}
+
+/// A VIP that another virtual router has too, as after a change of the VRID on one node.
+#[derive(Debug)]
+pub(super) struct Overlap<'a> {
+    pub(super) vip: IpAddr,
+    /// The members of the other virtual router.
+    pub(super) members: Vec<Member<'a>>,
+}
+
+/// A difference in the configuration with which two nodes hold separate elections.
+#[derive(Debug)]
+pub(super) struct Incompatibility {
+    pub(super) nodes: [usize; 2],
+    pub(super) description: String,
+}
+
+/// The instances of all nodes that have the same VRID and VIPs, and those that have only one of the two.
+#[derive(Debug)]
+pub(super) struct VirtualRouter<'a> {
+    name: &'a str,
+    /// At most one instance of each node, in the order of the views.
+    members: Vec<Member<'a>>,
+    /// The instances of further nodes that share no VIP with the members, but take part in their election.
+    election_peers: Vec<Member<'a>>,
+    overlaps: Vec<Overlap<'a>>,
+    incompatibilities: Vec<Incompatibility>,
 }
 
 impl<'a> VirtualRouter<'a> {
-    /// Iterates over the instances, each with the index of its node.
-    pub fn members(&self) -> impl Iterator<Item = (usize, &'a InstanceReport)> {
-        self.instances.iter().enumerate().filter_map(|(node, instance)| Some((node, (*instance)?)))
-    }
-
-    /// Iterates over the instances that are MASTER.
-    pub fn masters(&self) -> impl Iterator<Item = (usize, &'a InstanceReport)> {
-        self.members().filter(|(_, instance)| instance.is(State::Master))
-    }
-
-    /// Counts the nodes that could take over from the master.
-    pub fn standbys(&self) -> usize {
-        let master = self.masters().next().map(|(_, instance)| instance);
-        self.members().filter(|(_, instance)| Obstacle::of(instance, master).is_none()).count()
-    }
-}
-
-/// Why an instance is not a standby.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Obstacle<'a> {
-    Maintenance,
-    /// The instance is not BACKUP.
-    State(&'a InstanceReport),
-    Abstains(&'a InstanceReport),
-    /// The instance is cut off from the master, and stays BACKUP only because of its sync group.
-    NoAdverts(&'a InstanceReport),
-    /// The instance has these failures, and the master does not.
-    Failing(Vec<&'a str>),
-}
-
-impl<'a> Obstacle<'a> {
-    /// Returns why `instance` could not take over from `master`, or `None` if it could.
-    pub(super) fn of(instance: &'a InstanceReport, master: Option<&InstanceReport>) -> Option<Self> {
-        if instance.maintenance {
-            return Some(Self::Maintenance);
-        }
-        if !instance.is(State::Backup) {
-            return Some(Self::State(instance));
-        }
-        if instance.abstains {
-            return Some(Self::Abstains(instance));
-        }
-        Self::impairment(instance, master)
-    }
-
-    /// Returns what `instance` would lack as MASTER compared with `master`, whether or not it may take over.
-    pub(super) fn impairment(instance: &'a InstanceReport, master: Option<&InstanceReport>) -> Option<Self> {
-        let shared = master.map_or(&[][..], |master| &master.failing);
-        let failing = instance.failing.iter();
-        let own: Vec<&str> = failing.filter(|one| !shared.contains(one)).map(String::as_str).collect();
-        if !own.is_empty() {
-            return Some(Self::Failing(own));
-        }
-        (instance.no_master && instance.waits_for.is_none()).then_some(Self::NoAdverts(instance))
-    }
-
-    /// Describes the obstacle in a clause, such as `lb2 is in FAULT (check haproxy)`.
-    pub(super) fn describe(&self, node: &str) -> String {
-        let cause = |instance: &InstanceReport| match &instance.failing[..] {
-            [] => String::new(),
-            failing => format!(" ({})", shorten(failing)),
-        };
-        match self {
-            Self::Maintenance => format!("{node} is in maintenance"),
-            Self::State(instance) => {
-                format!("{node} is in {}{}", instance.state.to_ascii_uppercase(), cause(instance))
-            }
-            Self::Abstains(instance) => format!("{node} stays out of the election{}", cause(instance)),
-            Self::NoAdverts(instance) => format!(
-                "{node} receives no adverts for {}, so its link or that of the master may be broken",
-                instance.name
-            ),
-            Self::Failing(failing) => {
-                let verb = if failing.len() == 1 { "is" } else { "are" };
-                format!("{} {verb} failing on {node}", shorten(failing))
-            }
+    pub(super) fn new(first: Member<'a>) -> Self {
+        Self {
+            name: &first.report.name,
+            members: vec![first],
+            election_peers: Vec::new(),
+            overlaps: Vec::new(),
+            incompatibilities: Vec::new(),
         }
     }
-}
 
-/// Lists the first few of `items`, and counts the others.
-pub(super) fn shorten(items: &[impl AsRef<str>]) -> String {
-    let shown: Vec<&str> = items.iter().take(MAX_ITEMS_SHOWN).map(AsRef::as_ref).collect();
-    match items.len() - shown.len() {
-        0 => shown.join(", "),
-        more => format!("{} and {more} more", shown.join(", ")),
+    /// Returns this node's name for the instance, or else that of the first node that has it.
+    pub(super) fn name(&self) -> &'a str {
+        self.name
+    }
+
+    pub(super) fn add_member(&mut self, member: Member<'a>) {
+        self.members.retain(|other| other.node != member.node);
+        let position = self.members.partition_point(|other| other.node < member.node);
+        self.members.insert(position, member);
+    }
+
+    pub(super) fn add_election_peer(&mut self, peer: Member<'a>) {
+        if self.candidate(peer.node).is_none() {
+            self.election_peers.push(peer);
+        }
+    }
+
+    pub(super) fn add_overlap(&mut self, overlap: Overlap<'a>) {
+        self.overlaps.push(overlap);
+    }
+
+    pub(super) fn add_incompatibility(&mut self, incompatibility: Incompatibility) {
+        self.incompatibilities.push(incompatibility);
+    }
+
+    pub(super) fn members(&self) -> impl Iterator<Item = Member<'a>> {
+        self.members.iter().copied()
+    }
+
+    pub(super) fn member(&self, node: usize) -> Option<Member<'a>> {
+        self.members().find(|member| member.node == node)
+    }
+
+    pub(super) fn masters(&self) -> impl Iterator<Item = Member<'a>> {
+        self.members().filter(Member::is_master)
+    }
+
+    /// Iterates over the instances that can win the election, whatever their VIPs are.
+    pub(super) fn candidates(&self) -> impl Iterator<Item = Member<'a>> {
+        self.members().chain(self.election_peers.iter().copied())
+    }
+
+    pub(super) fn candidate(&self, node: usize) -> Option<Member<'a>> {
+        self.candidates().find(|candidate| candidate.node == node)
+    }
+
+    pub(super) fn overlaps(&self) -> &[Overlap<'a>] {
+        &self.overlaps
+    }
+
+    /// Iterates over the instances that have one of the VIPs under another VRID.
+    pub(super) fn with_other_vrid(&self) -> impl Iterator<Item = Member<'a>> {
+        self.overlaps.iter().flat_map(|overlap| &overlap.members).copied()
+    }
+
+    pub(super) fn incompatibility(&self, first: usize, second: usize) -> Option<&Incompatibility> {
+        let mut all = self.incompatibilities.iter();
+        all.find(|found| found.nodes == [first, second] || found.nodes == [second, first])
     }
 }

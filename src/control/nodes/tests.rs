@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use vrrpd_model::cluster::{NodeSettings, incompatible_keyword};
+use vrrpd_proto::health::Failure;
 
 use super::*;
 use crate::api::Timestamp;
@@ -25,7 +26,8 @@ fn block((name, vrid, vips): (&str, u8, &str), lines: &str) -> String {
 }
 
 /// Returns the report of node `number`. `state` applies to all instances: a VRRP state, followed by `maintenance` or
-/// by the names of failing checks. Words with `+` set the evidence for the verdict.
+/// by the names of failing checks, of which those that end in `_role` have `selects_role`. Words with `+`
+/// set the evidence for the verdict.
 fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
     let settings = NodeSettings::of(&model(configuration));
     let words: Vec<&str> = state.split(' ').collect();
@@ -33,7 +35,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         words[1..]
             .iter()
             .filter(|word| **word != "maintenance" && !word.starts_with('+'))
-            .map(|name| format!("check {name}"))
+            .map(|name| Failure::Check((*name).to_owned()))
     };
     let instances = settings.instances.iter().map(|one| InstanceReport {
         name: one.name.clone(),
@@ -54,6 +56,7 @@ fn report(number: usize, configuration: &str, state: &str) -> NodeReport {
         second_holder: words.contains(&"+duplicate").then(|| "192.0.2.9".to_owned()),
         service_down: words.contains(&"+lasting"),
         failing: checks().collect(),
+        role_checks: checks().filter(|check| check.to_string().ends_with("_role")).collect(),
         waits_for: words.contains(&"+waits").then(|| "service db to start".to_owned()),
         services: Vec::new(),
     });
@@ -115,7 +118,6 @@ fn each_combination_of_states_has_its_finding() {
             "master_failing web is held by a failing node: check a is failing on lb1\n\
              no_standby! web has no standby: check b is failing on lb2",
         ),
-        ("master, later", "no_standby! web has no standby: lb2 is in LATER"),
         ("master, backup maintenance", "maintenance web has no standby: lb2 is in maintenance"),
         (
             "master, backup maintenance, ?",
@@ -123,10 +125,7 @@ fn each_combination_of_states_has_its_finding() {
         ),
         ("master, fault a, backup", "node_degraded web cannot move to lb2: lb2 is in FAULT (check a)"),
         ("fault a, backup", "no_master web is on no node: lb1 is in FAULT (check a); lb2 is BACKUP"),
-        (
-            "master, backup, master",
-            "split_brain! web has a split brain: the VIP is on lb1 and lb3; run `vrrpd doctor` on these nodes",
-        ),
+        ("master, backup, master", "split_brain! web has a split brain: the VIP is on lb1 and lb3"),
     ] {
         assert_eq!(findings(&cluster(states)).join("\n"), expected, "{states}");
     }
@@ -175,7 +174,7 @@ fn the_verdict_combines_reports_and_adverts() {
 #[test]
 fn advice_depends_on_what_is_known_about_the_other_nodes() {
     for (states, expected) in [
-        ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1. Repair"),
+        ("master a +lasting, backup", "lb1. Run `vrrpd switchover --release web` on lb1, and then repair"),
         ("backup +silence, ?", "Add the instance on the node that is MASTER of its sync group"),
         ("fault a +silence, ?", "Repair what"),
         ("master a +lasting, backup a", "is failing on lb1. Repair"),
@@ -263,8 +262,8 @@ fn thousands_of_instances_with_one_vrid_fit_into_a_reply_and_are_matched() {
         instance.state = "backup".to_owned();
     }
     let views = views([Some(own), Some(other)]);
-    let Assessment { routers, findings, .. } = Assessment::of(&views);
-    assert_eq!((routers.len(), findings.first()), (4000, None));
+    let Assessment { vips, findings } = Assessment::of(&views);
+    assert_eq!((vips.len(), findings.first()), (4000, None));
 }
 
 #[test]
@@ -313,12 +312,9 @@ fn a_peer_cannot_make_the_overview_arbitrarily_large() {
     let status = overview::overview(&views);
     assert_eq!(status.instances.len(), 1 + overview::MAX_FOREIGN_ROUTERS);
     assert_eq!(status.instances[0].name, "web");
-    let Assessment { routers, findings, .. } = Assessment::of(&views);
+    let Assessment { vips, findings } = Assessment::of(&views);
     assert!(status.findings.len() < findings.len());
-    assert_eq!(
-        status.instances.len() + status.findings.len() + status.omitted,
-        routers.len() + findings.len()
-    );
+    assert_eq!(status.instances.len() + status.findings.len() + status.omitted, vips.len() + findings.len());
 }
 
 #[test]
@@ -421,7 +417,7 @@ fn a_sync_group_needs_one_node_that_can_take_all_its_members() {
     let text = text + "vrrp_sync_group both {\ngroup {\nweb\ndb\n}\n}\n";
     let backup = |number: usize| {
         let mut report = report(number, &text, "backup");
-        report.instances[number - 2].failing.push("check a".to_owned());
+        report.instances[number - 2].failing.push(Failure::Check("a".to_owned()));
         Some(report)
     };
     let views = views([Some(report(1, &text, "master")), backup(2), backup(3)]);
@@ -602,7 +598,7 @@ fn leaving_maintenance_is_refused_if_it_would_cause_a_split_brain_or_drop_a_vip(
 fn failed_real_servers_are_no_reason_for_a_switchover() {
     let [mut master, backup] =
         [(1, "master +lasting"), (2, "backup")].map(|(number, state)| report(number, &block(WEB, ""), state));
-    master.instances[0].failing.push(InstanceReport::lost_quorum("192.0.2.100:80/tcp"));
+    master.instances[0].failing.push(Failure::Quorum("192.0.2.100:80/tcp".to_owned()));
     let views = views([Some(master), Some(backup)]);
     let vip = Assessment::of(&views).vips.remove(0);
     assert_eq!(vip.remedy.unwrap(), "Repair what `vrrpd status` reports on lb1.");
@@ -677,7 +673,8 @@ fn a_node_that_lacks_a_virtual_server_of_the_vip_is_unfit_as_master() {
         (&[http, https][..], &[http][..], "lb2 lacks virtual server 192.0.2.100 443 (TCP)\n"),
         (&["fwmark 3"], &[], "lb2 lacks virtual server fwmark 3\n"),
         (&[http], &[http, https], "Verified"),
-        (&[http], &["fwmark 3"], "Verified"),
+        (&[http], &["fwmark 3"], "lb2 lacks virtual server 192.0.2.100 80 (TCP)\n"),
+        (&["fwmark 4"], &["fwmark 3"], "Verified"),
         (&["192.0.2.7 80"], &[], "Verified"),
     ] {
         let mut views = views([node(1, ours, "master"), node(2, theirs, "backup")]);
@@ -708,7 +705,7 @@ fn a_node_does_not_return_to_preempt_while_only_its_virtual_server_fails() {
     ] {
         let [mut own, mut master] =
             [(1, own), (2, "master")].map(|(number, state)| report(number, &block(WEB, ""), state));
-        let failure = InstanceReport::lost_quorum("192.0.2.100:80/tcp");
+        let failure = Failure::Quorum("192.0.2.100:80/tcp".to_owned());
         master.instances[0].failing.extend(masters.then(|| failure.clone()));
         own.instances[0].failing.push(failure);
         own.instances[0].priority = priority;
@@ -727,7 +724,7 @@ fn a_backup_ignores_the_masters_report_of_a_split_brain_with_itself() {
 #[test]
 fn the_remedy_for_a_changed_ipvs_table_is_a_reload() {
     let mut master = report(1, &block(WEB, ""), "master +lasting");
-    master.instances[0].failing.push(InstanceReport::broken_table("192.0.2.100:80/tcp"));
+    master.instances[0].failing.push(Failure::IpvsService("192.0.2.100:80/tcp".to_owned()));
     let vip = local_verdicts(&views([Some(master)])[0]).remove(0);
     assert!(vip.remedy.unwrap().contains("`vrrpd reload`"));
 }
@@ -891,6 +888,7 @@ fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them(
         ("192.0.2.100 82", "lb2 lacks virtual server 192.0.2.100 83 (TCP)\n", true),
         ("192.0.2.100 83\n192.0.2.100 82", "Verified", false),
         ("192.0.2.100 82\n192.0.2.100-200 83", "Verified", true),
+        ("192.0.2.100 82\n192.0.2.101-200 83", "lb2 lacks virtual server 192.0.2.100 83 (TCP)\n", true),
     ] {
         let backup = node(2, entries, "backup");
         let mixed = views([Some(master.clone()), as_older_version(&backup)]);
@@ -903,4 +901,85 @@ fn the_entries_of_a_virtual_server_group_are_compared_if_both_nodes_report_them(
             "{entries}"
         );
     }
+}
+
+#[test]
+fn status_switchover_and_reload_name_the_same_missing_vip() {
+    let views = with_vips(&[("100 101", "master"), ("100", "backup +from1")]);
+    let obstacle = "the configuration of lb2 lacks 192.0.2.101";
+    let status = overview::overview(&views);
+    assert_eq!(status.vips[0].message, format!("web is served by lb1, with lb2 as standby, but {obstacle}"));
+    assert_eq!(status.instances[0].standbys, 1);
+    assert!(findings(&views).contains(&format!("node_degraded web cannot move to lb2: {obstacle}")));
+    assert!(before(&views, &[], None, false).contains(obstacle));
+
+    let facts = ReloadQuery::new(views[0].report().unwrap().settings.clone(), Vec::new()).answer(&views);
+    assert_eq!(facts.peers["web"].obstacles, [obstacle]);
+    assert_eq!(facts.peers["web"].preempting.len(), 1);
+    let same_edit = ReloadQuery::new(views[1].report().unwrap().settings.clone(), Vec::new()).answer(&views);
+    assert!(same_edit.peers["web"].has_standby);
+}
+
+#[test]
+fn the_status_of_an_instance_names_the_obstacles_of_its_sync_group() {
+    let views = views([report(1, &grouped(), "master"), report(2, &block(WEB, ""), "backup")].map(Some));
+    let message = Assessment::of(&views).vips.remove(0).message;
+    assert!(message.ends_with("but the configuration of lb2 lacks db (192.0.2.101)"), "{message}");
+}
+
+#[test]
+fn an_unknown_or_contradictory_entry_makes_the_health_of_a_node_unknown() {
+    let edits: [fn(&mut NodeReport); 8] = [
+        |report| report.instances[0].state = "later".to_owned(),
+        |report| report.instances[0].priority = 0,
+        |report| report.instances[0].holds_vip = true,
+        |report| report.instances[0].failing.push(Failure::Other("the fan".to_owned())),
+        |report| report.instances[0].services.push(ServiceReport { name: "a".into(), state: "later".into() }),
+        |report| report.checks.push(CheckReport { name: "a".into(), state: "later".into() }),
+        |report| report.instances.push(report.instances[0].clone()),
+        |report| report.schema = 2,
+    ];
+    for edit in edits {
+        let mut peer = report(2, &block(WEB, ""), "backup +from1");
+        edit(&mut peer);
+        let peer = NodeReport::parse(&serde_json::to_vec(&peer).unwrap()).ok();
+        let views = views([Some(report(1, &block(WEB, ""), "master")), peer]);
+        let found = findings(&views).concat();
+        assert!(found.starts_with("no_standby! web has no standby: the health of lb2 is unknown"), "{found}");
+        assert!(before(&views, &[], None, false).contains("the health of lb2 is unknown"), "{found}");
+    }
+
+    let advertiser =
+        NodeReport::parse(&serde_json::to_vec(&report(2, &block(WEB, ""), "later")).unwrap()).ok();
+    let found = findings(&views([Some(report(1, &block(WEB, ""), "backup +from2")), advertiser])).concat();
+    assert!(found.contains("is held by lb2, but the health of lb2 is unknown"), "{found}");
+}
+
+#[test]
+fn a_failing_role_check_is_no_finding_but_an_obstacle_to_a_switchover() {
+    for (states, finding, answer) in [
+        (
+            "master, fault write_role",
+            "",
+            "lb2 does not have the role (check write_role)\nNothing was changed. Move the role",
+        ),
+        ("master write_role, backup read_role", "", "lb2 does not have the role (check read_role)"),
+        ("master write_role, backup write_role", "", "Verified"),
+        ("master, backup read_role, ?", "no_standby!", "lb2 does not have the role"),
+        ("master, backup read_role +silence", "no_standby!", "lb2 receives no adverts"),
+        ("master, fault write_role a", "no_standby!", "lb2 is in FAULT"),
+        ("master, backup read_role a", "no_standby!", "check a is failing on lb2"),
+        ("fault write_role, fault write_role", "no_master", "Unverified"),
+        ("master write_role, master read_role", "split_brain!", "split brain"),
+    ] {
+        let views = cluster(states);
+        assert_eq!(findings(&views).concat().split(' ').next(), Some(finding), "{states}");
+        assert!(before(&views, &[], None, false).contains(answer), "{states}");
+    }
+
+    let reader_returns = cluster("backup maintenance +from2 write_role, master read_role");
+    assert_eq!(
+        HandoverQuery::Rejoin { names: Vec::new() }.answer(&reader_returns),
+        HandoverAnswer::Unverified
+    );
 }

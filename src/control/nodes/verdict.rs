@@ -6,71 +6,53 @@ use vrrpd_proto::doctor::quote;
 use vrrpd_proto::health::Code;
 use vrrpd_proto::vrrp::State;
 
-use super::cluster::{Cluster, Member};
+use super::backups::{Backup, BackupClassifier};
+use super::cluster::{Cluster, UnavailableNode};
 use super::finding::{Finding, FindingKind};
-use super::holder::Holder;
+use super::holder::{Holder, why_not_master};
+use super::obstacle::Obstacle;
+use super::purpose::Purpose;
+use super::readiness::obstacles;
 use super::report::InstanceReport;
-use super::router::{Obstacle, VirtualRouter};
-use super::view::NodeView;
+use super::router::{Member, VirtualRouter};
+use super::split_brain;
+use super::topology::Topology;
 use crate::api::{Verdict, VipStatus, VipVerdict};
 
-/// What is known about another virtual router with one of the same VIPs, as after a change of the VRID on one node.
-#[derive(Clone)]
-pub(super) enum SharedVip<'a> {
-    HeldBy(Member<'a>),
-    SplitBrain(Finding),
+/// The verdict on one virtual router, and its findings.
+pub(super) struct RouterVerdict {
+    pub(super) status: VipStatus,
+    pub(super) findings: Vec<Finding>,
 }
 
-/// Returns the verdict on each instance of a node without a `nodes` line.
-pub(crate) fn local_verdicts(own: &NodeView) -> Vec<VipStatus> {
-    let cluster = Cluster::unlisted(own);
-    let judge = |instance: &InstanceReport| {
-        assess(&cluster, &VirtualRouter { name: &instance.name, instances: vec![Some(instance)] }, None).0
-    };
-    own.report().into_iter().flat_map(|report| &report.instances).map(judge).collect()
-}
-
-/// Returns the verdict on `router`, and its findings.
-pub(super) fn assess(
-    cluster: &Cluster<'_>,
-    router: &VirtualRouter<'_>,
-    shared: Option<&SharedVip<'_>>,
-) -> (VipStatus, Vec<Finding>) {
-    let (name, message) = (router.name.to_owned(), String::new());
-    let status = VipStatus {
-        name,
-        verdict: VipVerdict::Unknown,
-        severity: Verdict::Ok,
-        holder: None,
-        message,
-        remedy: None,
-    };
-    let mut builder = VerdictBuilder { cluster, router, status, findings: Vec::new() };
-    let masters: Vec<_> = router.masters().collect();
-    let split_brain = match shared {
-        Some(SharedVip::SplitBrain(finding)) => Some(finding.clone()),
-        _ => cluster.split_brain(router.name, &masters).or_else(|| builder.second_holder()),
-    };
-    if let Some(finding) = split_brain {
+pub(super) fn assess<'a>(
+    topology: &'a Topology<'a>,
+    router: &'a VirtualRouter<'a>,
+    classifier: &mut BackupClassifier<'a>,
+) -> RouterVerdict {
+    let cluster = topology.cluster();
+    let mut builder = VerdictBuilder::new(topology, router);
+    if let Some(finding) = split_brain::find(cluster, router) {
         builder.add(VipVerdict::SplitBrain, finding, Some(Code::SplitBrain.remedy().to_owned()));
     }
-    match (Holder::of(router, cluster), shared) {
-        (Holder::Node(member), _) | (_, Some(&SharedVip::HeldBy(member))) => {
-            builder.check_master(member);
-            if shared.is_none() {
-                builder.check_vips(member);
-            }
-            builder.check_standbys(cluster.label(member.0), Some(member));
+
+    match Holder::of(router, cluster) {
+        Holder::Node(master) => {
+            let backups = classifier.backups(router, Some(master));
+            builder.check_master(master, &backups);
+            builder.check_omissions(master);
+            builder.check_standbys(cluster.label(master.node), Some(master), &backups);
         }
-        (Holder::Address(address), _) => builder.check_advertiser(address),
-        (Holder::None, _) => builder.no_master(),
-        (Holder::Unknown, _) => builder.unknown(),
+        Holder::Address(address) => builder.check_advertiser(address, &classifier.backups(router, None)),
+        Holder::None => builder.no_master(),
+        Holder::Unknown => builder.unknown(&classifier.backups(router, None)),
     }
-    (builder.status, builder.findings)
+    RouterVerdict { status: builder.status, findings: builder.findings }
 }
 
 /// Collects the findings for one virtual router. The first of the most severe ones decides the verdict.
 struct VerdictBuilder<'a> {
+    topology: &'a Topology<'a>,
     cluster: &'a Cluster<'a>,
     router: &'a VirtualRouter<'a>,
     status: VipStatus,
@@ -78,6 +60,18 @@ struct VerdictBuilder<'a> {
 }
 
 impl<'a> VerdictBuilder<'a> {
+    fn new(topology: &'a Topology<'a>, router: &'a VirtualRouter<'a>) -> Self {
+        let status = VipStatus {
+            name: router.name().to_owned(),
+            verdict: VipVerdict::Unknown,
+            severity: Verdict::Ok,
+            holder: None,
+            message: String::new(),
+            remedy: None,
+        };
+        Self { topology, cluster: topology.cluster(), router, status, findings: Vec::new() }
+    }
+
     fn add(&mut self, verdict: VipVerdict, finding: Finding, remedy: Option<String>) {
         let severity = finding.kind.severity().into();
         if severity > self.status.severity {
@@ -93,85 +87,96 @@ impl<'a> VerdictBuilder<'a> {
     fn conclude(&mut self, verdict: VipVerdict, predicate: &str) {
         if self.status.severity == Verdict::Ok {
             self.status.verdict = verdict;
-            self.status.message = format!("{} {predicate}", self.router.name);
+            self.status.message = format!("{} {predicate}", self.router.name());
         }
     }
 
-    fn second_holder(&self) -> Option<Finding> {
-        let (node, other) =
-            self.router.masters().find_map(|(node, one)| Some((node, one.second_holder.as_ref()?)))?;
-        // The master's conflict outlasts the split brain by seconds, while this node knows that it has stepped down.
-        let has_yielded = |(node, one): Member<'_>| {
-            self.cluster.is_local(node)
-                && !one.is(State::Master)
-                && self.cluster.source((node, one)).to_string() == *other
-        };
-        if self.router.members().any(has_yielded) {
-            return None;
-        }
-        let text = format!("has a split brain: the VIP is on {} and {other}", self.cluster.label(node));
-        Some(self.finding(FindingKind::SplitBrain, [node], &text))
-    }
-
-    fn check_master(&mut self, (node, master): Member<'_>) {
-        let label = self.cluster.label(node);
-        let remedy = || {
-            let restore = if master.has_broken_table() {
-                " `vrrpd reload` there undoes changes by `ipvsadm`."
-            } else {
-                ""
-            };
-            format!("Repair what `vrrpd status` reports on {label}.{restore}")
-        };
-        if master.is(State::Master) && !master.holds_vip {
-            let text = format!("is MASTER on {label}, but a VIP or route is missing there");
-            self.add(
-                VipVerdict::NoMaster,
-                self.finding(FindingKind::NoMaster, [node], &text),
-                Some(remedy()),
-            );
-        }
+    fn check_master(&mut self, master: Member<'_>, backups: &[Backup<'_>]) {
         // A report from before the takeover may list failures that have ended since.
-        if master.is(State::Master) && !master.failing.is_empty() {
-            let failures = Obstacle::Failing(master.failing.iter().map(String::as_str).collect());
-            let text = format!("is held by a failing node: {}", failures.describe(label));
-            let kind =
-                if master.service_down { FindingKind::ServiceDown } else { FindingKind::MasterFailing };
+        if !master.is_master() && master.report.known_state().is_some() {
+            return;
+        }
+        let label = self.cluster.label(master.node);
+        if master.is_master() && !master.report.holds_vip {
+            let text = format!("is MASTER on {label}, but a VIP or route is missing there");
+            let finding = self.finding(FindingKind::NoMaster, [master.node], &text);
+            self.add(VipVerdict::NoMaster, finding, Some(repair_advice(master.report, label)));
+        }
+
+        // The master may have the VIP under another VRID.
+        let own_router = self.topology.router_of(master).unwrap_or(self.router);
+        let found = obstacles(self.topology, &[own_router], None, master.node);
+        let Some(obstacle) = Purpose::Serving.blocker(&found) else { return };
+        let text = match obstacle {
+            Obstacle::HealthUnknown(_) => format!("is held by {label}, but {}", obstacle.describe(label)),
+            _ => format!("is held by a failing node: {}", obstacle.describe(label)),
+        };
+        if master.report.service_down {
+            let finding = self.finding(FindingKind::ServiceDown, [master.node], &text);
             self.add(
                 VipVerdict::MasterFailing,
-                self.finding(kind, [node], &text),
-                master.service_down.then(remedy),
+                finding,
+                Some(self.outage_advice(master.report, label, backups)),
             );
+        } else {
+            self.add(
+                VipVerdict::MasterFailing,
+                self.finding(FindingKind::MasterFailing, [master.node], &text),
+                None,
+            );
+        }
+    }
+
+    /// Returns the advice for a master whose failure has lasted.
+    fn outage_advice(&self, master: &InstanceReport, label: &str, backups: &[Backup<'_>]) -> String {
+        // A standby may notice failed real servers a `delay_loop` later, and with `ha_suspend` not at all.
+        if !master.has_local_failure() || master.has_broken_table() {
+            return repair_advice(master, label);
+        }
+
+        let command = format!("`vrrpd switchover --release {}` on {label}", argument(master));
+        if backups.iter().any(Backup::is_healthy) {
+            format!("Run {command}, and then repair that node.")
+        } else if self.cluster.is_listed() {
+            repair_advice(master, label)
+        } else {
+            format!("If `vrrpd status` shows no problem on the other node, run {command}.")
         }
     }
 
     /// Reports the VIPs and virtual servers that only backups have. That is no outage if they are being added, backups
     /// first.
-    fn check_vips(&mut self, master: Member<'_>) {
-        let missing = self.router.members().find_map(|other| {
-            self.cluster.missing_vips(master, other).or_else(|| self.cluster.missing_servers(master.0, other))
-        });
-        if let Some(missing) = missing {
-            let text = format!("is only partly served by {}: {missing}", self.cluster.label(master.0));
-            let finding = self.finding(FindingKind::MasterFailing, [master.0], &text);
-            self.add(VipVerdict::MasterFailing, finding, None);
+    fn check_omissions(&mut self, master: Member<'_>) {
+        // Another virtual router may serve them.
+        let has_other_master = self.router.with_other_vrid().any(|other| other.is_master());
+        if has_other_master {
+            return;
+        }
+
+        let label = self.cluster.label(master.node);
+        for backup in self.router.members().filter(|member| member.node != master.node) {
+            let found = obstacles(self.topology, &[self.router], Some(backup.node), master.node);
+            if let Some(omission) = found.into_iter().find(Obstacle::is_omission) {
+                let text = format!("is only partly served by {label}: {}", omission.describe(label));
+                let finding = self.finding(FindingKind::MasterFailing, [master.node], &text);
+                return self.add(VipVerdict::MasterFailing, finding, None);
+            }
         }
     }
 
     /// Judges a master that is known only from its adverts, which come from `address`.
-    fn check_advertiser(&mut self, address: IpAddr) {
-        let router = self.router;
-        let unserved: Vec<Member<'_>> = router
-            .members()
-            .filter(|(_, one)| one.master == Some(address) && one.master_lacks_vips)
-            .collect();
+    fn check_advertiser(&mut self, address: IpAddr, backups: &[Backup<'_>]) {
+        let is_unserved =
+            |member: &Member<'_>| member.report.master == Some(address) && member.report.master_lacks_vips;
+        let unserved: Vec<Member<'_>> = self.router.members().filter(is_unserved).collect();
         if unserved.is_empty() {
-            return self.check_standbys(&address.to_string(), None);
+            return self.check_standbys(&address.to_string(), None, backups);
         }
-        let nodes = unserved.iter().map(|(node, _)| *node);
+
+        let nodes = unserved.iter().map(|member| member.node);
         let text = format!("is on no node: {address} is MASTER, but advertises none of its VIPs");
         // A node in maintenance may be the first to have been renumbered.
-        if unserved.iter().all(|(_, one)| one.maintenance) {
+        if unserved.iter().all(|member| member.report.maintenance) {
             self.add(VipVerdict::MasterFailing, self.finding(FindingKind::MasterFailing, nodes, &text), None);
         } else {
             let remedy = format!(
@@ -182,41 +187,21 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
-    /// `master` is the report of the node `holder`, if it gives one.
-    fn check_standbys(&mut self, holder: &str, master: Option<Member<'_>>) {
-        self.status.holder = (self.status.verdict != VipVerdict::SplitBrain).then(|| holder.to_owned());
+    /// `master` is the instance on the node `holder`, if that gives a report.
+    fn check_standbys(&mut self, holder: &str, master: Option<Member<'_>>, backups: &[Backup<'_>]) {
+        if self.status.verdict != VipVerdict::SplitBrain {
+            self.status.holder = Some(holder.to_owned());
+        }
         let served =
             format!("is served by {holder}{}", if master.is_none() { " (health unknown)" } else { "" });
-        let (node, report) = master.unzip();
-        let (mut standbys, mut obstacles) = (Vec::new(), Vec::new());
-        for member in self.router.members().filter(|member| Some(member.0) != node) {
-            match Obstacle::of(member.1, report) {
-                _ if member.1.is(State::Master) => {
-                    return self.conclude(
-                        VipVerdict::StandbyUnknown,
-                        &format!("{served}, which has just taken over"),
-                    );
-                }
-                Some(obstacle) => obstacles.push((member.0, obstacle)),
-                None => standbys.push(member),
-            }
-        }
-        // A standby may notice failed real servers a `delay_loop` later, and with `ha_suspend` not at all.
-        if let (VipVerdict::MasterFailing, Some(remedy), Some(report)) =
-            (self.status.verdict, &mut self.status.remedy, report)
-            && report.has_local_failure()
-            && standbys.iter().any(|(_, standby)| standby.failing.is_empty())
-        {
-            remedy.insert_str(
-                0,
-                &format!("Run `vrrpd switchover --release {}` on {holder}. ", argument(report)),
-            );
-        }
-        if let Some(standbys) = self.cluster.list(standbys.iter()) {
-            self.conclude(VipVerdict::Served, &format!("{served}, with {standbys} as standby"));
-            self.add_degraded(obstacles);
+
+        if backups.iter().any(|backup| backup.member.is_master()) {
+            self.conclude(VipVerdict::StandbyUnknown, &format!("{served}, which has just taken over"));
+        } else if let Some(standbys) = self.describe_standbys(backups) {
+            self.conclude(VipVerdict::Served, &(served + &standbys));
+            self.add_degraded(backups);
         } else if self.cluster.is_listed() {
-            self.no_standby(&obstacles, node);
+            self.no_standby(master, backups);
         } else {
             self.conclude(
                 VipVerdict::StandbyUnknown,
@@ -225,26 +210,65 @@ impl<'a> VerdictBuilder<'a> {
         }
     }
 
-    fn no_standby(&mut self, obstacles: &[(usize, Obstacle<'_>)], holder: Option<usize>) {
-        let known = obstacles.iter().map(|(node, obstacle)| {
-            let mut text = obstacle.describe(self.cluster.label(*node));
-            if self.router.instances[*node].is_some_and(|one| one.no_master && one.maintenance) {
-                text += " and receives no adverts from the master, so run `vrrpd doctor` there first";
+    /// Returns the end of the sentence for a VIP that is served, or `None` if a standby is missing.
+    fn describe_standbys(&self, backups: &[Backup<'_>]) -> Option<String> {
+        let mut standbys = Vec::new();
+        let mut reservations = Vec::new();
+        let mut roles = Vec::new();
+        for backup in backups {
+            if backup.is_standby {
+                standbys.push(backup.member);
+                reservations.extend(self.describe_obstacle(backup));
+            } else if backup.has_other_role() {
+                roles.extend(self.describe_obstacle(backup));
             }
-            (*node, text, *obstacle == Obstacle::Maintenance)
-        });
-        let (nodes, mut reasons, planned): (Vec<_>, Vec<_>, Vec<_>) =
-            known.chain(self.cluster.unknown()).collect();
-        let is_planned = !planned.is_empty() && !planned.contains(&false);
-        if reasons.is_empty() {
-            reasons.push("no other node has an instance with the same VRID and VIP".to_owned());
         }
+
+        if standbys.is_empty() {
+            let is_by_role = !roles.is_empty() && roles.len() == backups.len() && self.cluster.is_complete();
+            return if is_by_role { Some(format!("; {}", roles.join("; "))) } else { None };
+        }
+        let mut text = format!(", with {} as standby", self.cluster.list(&standbys));
+        if !reservations.is_empty() {
+            text += &format!(", but {}", reservations.join("; "));
+        }
+        Some(text)
+    }
+
+    fn describe_obstacle(&self, backup: &Backup<'_>) -> Option<String> {
+        Some(backup.obstacle.as_ref()?.describe(self.cluster.label(backup.member.node)))
+    }
+
+    fn no_standby(&mut self, master: Option<Member<'_>>, backups: &[Backup<'_>]) {
+        let unavailable = self.unavailable_nodes(backups);
+        let mut reasons: Vec<&str> = unavailable.iter().map(|node| node.description.as_str()).collect();
+        if reasons.is_empty() {
+            reasons.push("no other node has an instance with the same VRID and VIP");
+        }
+
+        let is_planned = !unavailable.is_empty() && unavailable.iter().all(|node| node.is_planned);
         let kind = if is_planned { FindingKind::Maintenance } else { FindingKind::NoStandby };
-        let finding = self.finding(kind, nodes, &format!("has no standby: {}", reasons.join("; ")));
-        let alerts = !is_planned
-            && finding.instance.is_some()
-            && holder.is_some_and(|node| self.cluster.is_local(node));
-        self.add(VipVerdict::NoStandby, Finding { alerts, ..finding }, None);
+        let nodes = unavailable.iter().map(|unavailable| unavailable.node);
+        let mut finding = self.finding(kind, nodes, &format!("has no standby: {}", reasons.join("; ")));
+        if let Some(master) = master {
+            finding.alerts = !is_planned && finding.instance.is_some() && self.cluster.is_local(master.node);
+        }
+        self.add(VipVerdict::NoStandby, finding, None);
+    }
+
+    fn unavailable_nodes(&self, backups: &[Backup<'_>]) -> Vec<UnavailableNode> {
+        let mut unavailable = Vec::new();
+        for backup in backups {
+            let Some(mut description) = self.describe_obstacle(backup) else { continue };
+            let Member { node, report, .. } = backup.member;
+            if report.no_master && report.maintenance {
+                description += " and receives no adverts from the master, so run `vrrpd doctor` there first";
+            }
+            let is_planned = report.maintenance || backup.has_other_role();
+            unavailable.push(UnavailableNode { node, description, is_planned });
+        }
+        unavailable.extend(self.cluster.unknown_nodes());
+        unavailable
     }
 
     fn no_master(&mut self) {
@@ -254,70 +278,72 @@ impl<'a> VerdictBuilder<'a> {
         if !is_certain {
             text += "; no adverts arrive from another node";
         }
-        let in_maintenance = self.router.members().find(|(_, one)| one.maintenance && one.is(State::Backup));
-        // Nothing but its sync group keeps such a backup from taking over.
-        let waits_for_group = self.router.members().any(|(_, one)| {
-            one.no_master && one.is_electable() && one.waits_for.is_none() && one.services.is_empty()
-        });
-        let remedy = match in_maintenance {
-            Some((node, instance)) => format!(
-                "Run `vrrpd maintenance off {}` on {}{}, or repair another node.",
-                argument(instance),
-                self.cluster.label(node),
-                if is_certain { "" } else { " if no other node has the VIP" }
-            ),
-            None if waits_for_group => {
-                "Add the instance on the node that is MASTER of its sync group. If that node already has it, run \
-                 `vrrpd doctor`."
-                    .to_owned()
-            }
-            None => "Repair what `vrrpd status` reports on any of the nodes.".to_owned(),
-        };
-        let finding = self.finding(FindingKind::NoMaster, self.router.members().map(|(node, _)| node), &text);
-        self.add(VipVerdict::NoMaster, finding, Some(remedy));
+
+        let finding =
+            self.finding(FindingKind::NoMaster, self.router.members().map(|member| member.node), &text);
+        self.add(VipVerdict::NoMaster, finding, Some(self.no_master_advice(is_certain)));
     }
 
-    fn unknown(&mut self) {
+    fn no_master_advice(&self, is_certain: bool) -> String {
+        let mut members = self.router.members();
+        if let Some(member) =
+            members.find(|member| member.report.maintenance && member.report.is(State::Backup))
+        {
+            return format!(
+                "Run `vrrpd maintenance off {}` on {}{}, or repair another node.",
+                argument(member.report),
+                self.cluster.label(member.node),
+                if is_certain { "" } else { " if no other node has the VIP" }
+            );
+        }
+
+        let advice = if self.router.members().any(|member| waits_for_sync_group(member.report)) {
+            "Add the instance on the node that is MASTER of its sync group. If that node already has it, run \
+             `vrrpd doctor`."
+        } else if self.router.members().all(|member| member.report.fails_only_role_checks()) {
+            "Give one node the role, so that its check with `selects_role` passes."
+        } else {
+            "Repair what `vrrpd status` reports on any of the nodes."
+        };
+        advice.to_owned()
+    }
+
+    fn unknown(&mut self, backups: &[Backup<'_>]) {
         self.conclude(VipVerdict::Unknown, &format!("has an unknown master: {}", self.describe_nodes()));
-        self.add_degraded(
-            self.router.members().filter_map(|(node, one)| Some((node, Obstacle::of(one, None)?))).collect(),
-        );
+        self.add_degraded(backups);
     }
 
     fn describe_nodes(&self) -> String {
-        let unknown = self.cluster.unknown().map(|(_, text, _)| text);
-        Vec::from_iter([self.cluster.why_no_master(self.router.members())].into_iter().chain(unknown))
-            .join("; ")
+        let mut clauses = why_not_master(self.topology, self.router, self.router.members());
+        clauses.extend(self.cluster.unknown_nodes().into_iter().map(|node| node.description));
+        clauses.join("; ")
     }
 
-    /// Adds a finding for each node that could not take over, although another node can or may.
-    fn add_degraded(&mut self, obstacles: Vec<(usize, Obstacle<'a>)>) {
-        for (node, obstacle) in obstacles {
-            let kind = if obstacle == Obstacle::Maintenance {
-                FindingKind::Maintenance
-            } else {
-                FindingKind::NodeDegraded
-            };
-            let label = self.cluster.label(node);
-            self.findings.push(self.finding(
-                kind,
-                [node],
-                &format!("cannot move to {label}: {}", obstacle.describe(label)),
-            ));
+    /// Adds a finding for each node to which a switchover would be refused.
+    fn add_degraded(&mut self, backups: &[Backup<'_>]) {
+        for backup in backups.iter().filter(|backup| !backup.has_other_role()) {
+            let Some(obstacle) = self.describe_obstacle(backup) else { continue };
+            let Member { node, report, .. } = backup.member;
+            let kind = if report.maintenance { FindingKind::Maintenance } else { FindingKind::NodeDegraded };
+            let text = format!("cannot move to {}: {obstacle}", self.cluster.label(node));
+            self.findings.push(self.finding(kind, [node], &text));
         }
     }
 
-    /// Creates a finding that raises no alert. Its sentence is the virtual router's name followed by `predicate`.
     fn finding(&self, kind: FindingKind, nodes: impl IntoIterator<Item = usize>, predicate: &str) -> Finding {
-        Finding {
-            kind,
-            subject: self.router.name.to_owned(),
-            instance: self.cluster.local_name(self.router.members()),
-            peer: self.cluster.peer(nodes),
-            alerts: false,
-            text: format!("{} {predicate}", self.router.name),
-        }
+        self.cluster.finding(kind, self.router, nodes, predicate)
     }
+}
+
+/// Whether nothing but its sync group keeps a backup from taking over.
+fn waits_for_sync_group(backup: &InstanceReport) -> bool {
+    backup.no_master && backup.is_electable() && backup.waits_for.is_none() && backup.services.is_empty()
+}
+
+fn repair_advice(master: &InstanceReport, label: &str) -> String {
+    let restore =
+        if master.has_broken_table() { " `vrrpd reload` there undoes changes by `ipvsadm`." } else { "" };
+    format!("Repair what `vrrpd status` reports on {label}.{restore}")
 }
 
 /// Returns the argument that selects `instance` in a command.

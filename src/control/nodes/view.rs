@@ -1,6 +1,6 @@
 //! What this node knows about each entry of the `nodes` line.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 use super::report::NodeReport;
@@ -54,6 +54,12 @@ impl NodeView {
 
     pub fn is_local(&self) -> bool {
         matches!(self.contact, Contact::Local(_))
+    }
+
+    /// Whether the node is polled at `address`, or advertises from it.
+    pub(super) fn has_address(&self, address: IpAddr) -> bool {
+        let mut instances = self.report().into_iter().flat_map(|report| &report.instances);
+        self.address.ip() == address || instances.any(|instance| instance.source == Some(address))
     }
 
     /// Converts a time in the node's report to this node's clock, so that the clocks need not be synchronized.

@@ -1,10 +1,11 @@
 //! Tests of the state cache.
 
 use vrrpd_model::units::Priority;
-use vrrpd_proto::health::{Code, ObjectKind, Severity};
-use vrrpd_proto::vrrp::Adverts;
+use vrrpd_proto::health::{Code, Failure, ObjectKind, Severity};
+use vrrpd_proto::vrrp::{Adverts, Fault};
 
 use super::*;
+use crate::nodes::InstanceReport;
 use crate::test_support::{at, cache_for, instance_status};
 
 const TWO: &str = "vrrp_instance web {\ninterface eth0\nvirtual_router_id 51\npriority 150\n\
@@ -84,6 +85,10 @@ fn a_worker_restart_keeps_the_time_and_reason_of_the_last_change() {
     }
 }
 
+fn failures(instance: &InstanceReport) -> String {
+    instance.failing.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
+}
+
 /// Returns a cache in which `web` is in `state`, and each of the virtual `servers` has the problem `code`.
 fn director(state: State, code: Code, servers: &[&str]) -> StateCache {
     let mut cache = cache_for(TWO);
@@ -104,7 +109,7 @@ fn masters_and_backups_report_the_failed_virtual_servers_of_their_vips() {
         ] {
             let servers = ["10.0.0.100:81/tcp", "10.0.0.100:80/tcp", "10.0.0.101:80/tcp"];
             let web = director(state, code, &servers).node_report().instances.remove(0);
-            assert_eq!(web.failing.join(", "), expected);
+            assert_eq!(failures(&web), expected);
             assert_eq!(web.service_down, state == State::Master && !expected.is_empty());
         }
     }
@@ -134,7 +139,7 @@ fn a_failed_firewall_mark_or_group_counts_against_every_instance_but_proves_no_o
             (Code::RealServerDown, "fwmark:3", ""),
         ] {
             let web = director(state, code, &[affected]).node_report().instances.remove(0);
-            assert_eq!(web.failing.join(", "), expected);
+            assert_eq!(failures(&web), expected);
             assert!(!web.service_down);
         }
     }
@@ -163,7 +168,7 @@ fn other_nodes_learn_of_a_master_that_cannot_be_fenced_and_a_backup_without_adve
         )]);
         cache.set_problems(vec![Problem::new(code, kind, "x", at(1), "").affecting(["web"])]);
         let web = cache.node_report().instances.remove(0);
-        assert_eq!((web.failing.join(", ").as_str(), web.service_down), (expected, false), "{code:?}");
+        assert_eq!((failures(&web).as_str(), web.service_down), (expected, false), "{code:?}");
     }
 }
 
@@ -175,8 +180,23 @@ fn a_deleted_or_emptied_ipvs_service_is_an_outage_only_on_the_master() {
             cache.problems().iter().map(|one| one.clone().with_severity(Severity::Critical)).collect(),
         );
         let web = cache.node_report().instances.remove(0);
-        assert_eq!(web.failing, ["IPVS service 10.0.0.100:80/tcp"]);
+        assert_eq!(failures(&web), "IPVS service 10.0.0.100:80/tcp");
         assert_eq!(web.service_down, state == State::Master);
         assert_eq!(cache.health(&[]).problems[0].severity, severity);
+    }
+}
+
+#[test]
+fn a_fault_from_a_role_check_is_reported_as_normal_for_the_whole_sync_group() {
+    let mut cache = cache_for(&format!("track_file leader {{\nfile /run/leader\nselects_role\n}}\n{TWO}"));
+    let in_fault = |fault| InstanceStatus { faults: vec![fault], ..instance_status(State::Fault) };
+    for (file, expected) in [("leader", vec![Failure::TrackedFile("leader".into())]), ("other", Vec::new())] {
+        cache.set_statuses(vec![
+            ("web".into(), in_fault(Fault::File(file.into())), Vec::new()),
+            ("db".into(), in_fault(Fault::SyncGroup("both".into())), Vec::new()),
+        ]);
+        for instance in cache.node_report().instances {
+            assert_eq!((instance.failing.len(), &instance.role_checks), (1, &expected), "{}", instance.name);
+        }
     }
 }

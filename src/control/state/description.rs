@@ -3,17 +3,20 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::net::SocketAddr;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use vrrpd_model::cluster::{NodeSettings, ServerSettings};
 use vrrpd_model::config::{
-    InitialState, MetricNames, Model, OwnInterface, Preemption, TableAtStop, Tracked, VrrpInstance,
+    InitialState, MetricNames, Model, OwnInterface, Preemption, RoleChecks, TableAtStop, Tracked,
+    VrrpInstance,
 };
 use vrrpd_model::units::Family;
 
 use super::identity::Identity;
 use crate::api::Selector;
 use crate::dbus;
+use crate::nodes::HandoverQuery;
 use crate::privacy::OutputPolicy;
 use crate::snmp::{self, Objects};
 
@@ -31,6 +34,9 @@ pub struct Description {
     /// The names of the `track_file` and `vrrp_track_process` blocks, in configuration order.
     pub(crate) track_files: Vec<String>,
     pub(crate) track_processes: Vec<String>,
+    pub(super) role_checks: RoleChecks,
+    /// See [`HandoverQuery::advert_timeout`].
+    pub(crate) advert_timeout: Duration,
     pub(crate) has_virtual_servers: bool,
     /// Whether real servers are removed one by one at shutdown, which `lvs_flush_on_stop` prevents.
     pub(crate) removes_real_servers_at_stop: bool,
@@ -153,6 +159,8 @@ impl Description {
             instances: instances.collect(),
             track_files: model.track_files.iter().map(|file| file.name.clone()).collect(),
             track_processes: model.track_processes.iter().map(|process| process.name.clone()).collect(),
+            role_checks: model.role_checks.clone(),
+            advert_timeout: HandoverQuery::advert_timeout(model),
             has_virtual_servers: !model.virtual_servers.is_empty(),
             removes_real_servers_at_stop: model.global.balancing.at_stop == TableAtStop::Emptied,
             objects: snmp::objects(model, node),

@@ -11,6 +11,7 @@ mod node_report;
 mod nodes;
 mod poll_round;
 mod replies;
+mod role_failures;
 mod server_failures;
 mod server_history;
 mod servers;

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use chrono::{DateTime, TimeDelta, Utc};
 use vrrpd_model::cluster::NodeSettings;
 use vrrpd_proto::engine::{InstanceStatus, Tracked};
-use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
+use vrrpd_proto::health::{Code, Failure, ObjectKind, Problem, Severity};
 use vrrpd_proto::takeover::fence::describe_wait;
 use vrrpd_proto::takeover::lease::BlockedBy;
 use vrrpd_proto::takeover::services::ServiceState;
@@ -15,6 +15,7 @@ use vrrpd_proto::vrrp::{AdminState, Adverts, Conflict, Difference, State};
 use super::cache::StateCache;
 use super::description::InstanceDescription;
 use super::monitors;
+use super::role_failures::RoleFailures;
 use super::server_failures::ServerFailures;
 use crate::api::{SCHEMA, Timestamp, service_state_name, state_name};
 use crate::nodes::{CheckReport, InstanceReport, NodeReport, ServiceReport};
@@ -26,7 +27,7 @@ const FAILOVER_GRACE: TimeDelta = TimeDelta::seconds(8);
 /// What is failing on this node, by the name of the instance that it affects.
 #[derive(Default)]
 struct Failures<'a> {
-    failing: HashMap<&'a str, Vec<String>>,
+    failing: HashMap<&'a str, Vec<Failure>>,
     lacks_vips: HashSet<&'a str>,
     cannot_fence: HashSet<&'a str>,
     lacks_lease: HashSet<&'a str>,
@@ -67,23 +68,25 @@ impl<'a> Failures<'a> {
         found
     }
 
-    /// Names what impairs the instance `name`, apart from its virtual servers.
-    fn names(&self, name: &str, status: &InstanceStatus) -> Vec<String> {
+    /// Names what impairs the instance `name`, apart from its virtual servers and the normal failures of role checks.
+    fn names(&self, name: &str, status: &InstanceStatus, roles: &RoleFailures<'_>) -> Vec<Failure> {
         let mut failing = self.failing.get(name).cloned().unwrap_or_default();
         if is_in_maintenance(status) && status.state == State::Backup {
             // In maintenance a failure raises no problem of its own, but it matters when the maintenance ends.
-            failing.extend(status.penalties.iter().map(tracked_name));
+            let penalties = status.penalties.iter().filter(|tracked| roles.role_check(tracked).is_none());
+            failing.extend(penalties.map(tracked_failure));
         }
         failing.dedup();
         if failing.is_empty() {
-            failing.extend(status.faults.iter().map(ToString::to_string));
+            let faults = status.faults.iter().filter(|fault| roles.causes_of(fault).is_empty());
+            failing.extend(faults.map(|fault| Failure::Other(fault.to_string())));
         }
         // No standby takes over from a crashed master that it cannot fence.
         if status.state == State::Master && self.cannot_fence.contains(name) {
-            failing.push("the fence device".to_owned());
+            failing.push(Failure::FenceDevice);
         }
         if self.lacks_lease.contains(name) && status.adverts == Adverts::Absent {
-            failing.push("the reception of adverts".to_owned());
+            failing.push(Failure::AdvertReception);
         }
         failing
     }
@@ -105,11 +108,16 @@ pub(crate) fn node_report<'a>(
 ) -> NodeReport {
     let now = Utc::now();
     let (failures, server_failures) = (Failures::new(cache, now), ServerFailures::new(cache));
+    let roles = RoleFailures::new(cache);
     let instances = instances.map(|(described, status)| {
         let name = described.name.as_str();
         let (is_master, master) = (status.state == State::Master, other_master(status));
-        let mut failing = failures.names(name, status);
+        let mut failing = failures.names(name, status, &roles);
         failing.extend(server_failures.names(described.vips(), status.state));
+        // A role check that has raised a problem is an ordinary failure.
+        let role_checks: Vec<Failure> =
+            roles.of(status).into_iter().filter(|check| !failing.contains(check)).collect();
+        failing.extend_from_slice(&role_checks);
         let services: Vec<_> = services(status).collect();
         InstanceReport {
             name: name.to_owned(),
@@ -132,6 +140,7 @@ pub(crate) fn node_report<'a>(
             service_down: failures.is_service_down(name, &services)
                 || (is_master && server_failures.is_outage(described.vips())),
             failing,
+            role_checks,
             waits_for: waits_for(status),
             services,
         }
@@ -185,30 +194,28 @@ fn other_holders(status: &InstanceStatus) -> impl Iterator<Item = Conflict> {
     status.conflicts.iter().map(|(_, one)| *one).filter(|one| one.shows_holder())
 }
 
-/// Names what is failing, if the problem would impair this node as MASTER. The cause is left out, because it can quote the
-/// output of a script.
-fn failure(problem: &Problem) -> Option<String> {
-    let name = &problem.object().name;
-    let tracked = match problem.code() {
-        Code::CheckFailed => Tracked::Script,
-        Code::InterfaceDown => Tracked::Interface,
-        Code::TrackFileFailed => Tracked::File,
-        Code::TrackProcessFailed => Tracked::Process,
-        Code::BfdDown => Tracked::Bfd,
-        Code::ServiceFailed | Code::ServiceStopFailed => return Some(format!("service {name}")),
-        Code::EtcdUnavailable => return Some("access to etcd".to_owned()),
+/// Returns what is failing, if the problem would impair this node as MASTER.
+fn failure(problem: &Problem) -> Option<Failure> {
+    let variant = match problem.code() {
+        Code::CheckFailed => Failure::Check,
+        Code::InterfaceDown => Failure::Interface,
+        Code::TrackFileFailed => Failure::TrackedFile,
+        Code::TrackProcessFailed => Failure::TrackedProcess,
+        Code::BfdDown => Failure::BfdSession,
+        Code::ServiceFailed | Code::ServiceStopFailed => Failure::Service,
+        Code::EtcdUnavailable => return Some(Failure::Etcd),
         _ => return None,
     };
-    Some(tracked_name(&tracked(name.to_owned())))
+    Some(variant(problem.object().name.clone()))
 }
 
-fn tracked_name(tracked: &Tracked) -> String {
-    match tracked {
-        Tracked::Script(name) => format!("check {name}"),
-        Tracked::Interface(name) => format!("interface {name}"),
-        Tracked::File(name) => format!("tracked file {name}"),
-        Tracked::Process(name) => format!("tracked process {name}"),
-        Tracked::Bfd(name) => format!("BFD session {name}"),
+fn tracked_failure(tracked: &Tracked) -> Failure {
+    match tracked.clone() {
+        Tracked::Script(name) => Failure::Check(name),
+        Tracked::Interface(name) => Failure::Interface(name),
+        Tracked::File(name) => Failure::TrackedFile(name),
+        Tracked::Process(name) => Failure::TrackedProcess(name),
+        Tracked::Bfd(name) => Failure::BfdSession(name),
     }
 }
 

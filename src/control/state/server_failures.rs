@@ -2,30 +2,29 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use vrrpd_proto::health::{Code, ObjectKind, Problem, Severity};
+use vrrpd_proto::health::{Code, Failure, ObjectKind, Problem, Severity};
 use vrrpd_proto::vrrp::State;
 
 use super::cache::StateCache;
 use super::servers::Unusable;
 use crate::api::split_server_name;
-use crate::nodes::InstanceReport;
 
 /// The failures of this node's virtual servers.
 #[derive(Default)]
 pub(super) struct ServerFailures {
-    by_vip: HashMap<String, Vec<Failure>>,
+    by_vip: HashMap<String, Vec<ServerFailure>>,
     /// The name of a firewall mark or group has no address, so its failures may concern any instance.
-    of_any_vip: Vec<Failure>,
+    of_any_vip: Vec<ServerFailure>,
 }
 
 #[derive(Clone)]
-struct Failure {
-    what: String,
+struct ServerFailure {
+    what: Failure,
     /// `None` for a health problem. The status of a virtual server also shows failures that raise no problem.
     reason: Option<Unusable>,
 }
 
-impl Failure {
+impl ServerFailure {
     fn impairs(&self, state: State) -> bool {
         match self.reason {
             None => true,
@@ -41,22 +40,22 @@ impl ServerFailures {
         let mut failures = Self::default();
         for problem in cache.problems() {
             let Some(what) = server_failure(problem) else { continue };
-            let failure = Failure { what, reason: None };
+            let failure = ServerFailure { what, reason: None };
             for name in problem.affects() {
                 failures.add(name, failure.clone());
             }
         }
         for (name, reason) in cache.virtual_servers.unusable() {
             let what = match reason {
-                Unusable::NoQuorum => InstanceReport::lost_quorum(name),
-                Unusable::Missing => InstanceReport::broken_table(name),
+                Unusable::NoQuorum => Failure::Quorum(name.to_owned()),
+                Unusable::Missing => Failure::IpvsService(name.to_owned()),
             };
-            failures.add(name, Failure { what, reason: Some(reason) });
+            failures.add(name, ServerFailure { what, reason: Some(reason) });
         }
         failures
     }
 
-    fn add(&mut self, server: &str, failure: Failure) {
+    fn add(&mut self, server: &str, failure: ServerFailure) {
         if let Some(vip) = server_vip(server) {
             self.by_vip.entry(vip).or_default().push(failure);
         } else if server.starts_with("fwmark:") || server.starts_with("group:") {
@@ -66,10 +65,10 @@ impl ServerFailures {
 
     /// Names the failures that impair an instance with `vips` in `state`, beginning with those on its own VIPs. All are
     /// listed, because a failure that the master shares does not count against a backup.
-    pub(super) fn names<'v>(&self, vips: impl Iterator<Item = &'v str>, state: State) -> Vec<String> {
-        let name = |failure: &Failure| failure.impairs(state).then(|| failure.what.clone());
-        let own: BTreeSet<String> = self.on_vips(vips).filter_map(name).collect();
-        let others: BTreeSet<String> =
+    pub(super) fn names<'v>(&self, vips: impl Iterator<Item = &'v str>, state: State) -> Vec<Failure> {
+        let name = |failure: &ServerFailure| failure.impairs(state).then(|| failure.what.clone());
+        let own: BTreeSet<Failure> = self.on_vips(vips).filter_map(name).collect();
+        let others: BTreeSet<Failure> =
             self.of_any_vip.iter().filter_map(name).filter(|what| !own.contains(what)).collect();
         own.into_iter().chain(others).collect()
     }
@@ -79,25 +78,23 @@ impl ServerFailures {
         self.on_vips(vips).any(|failure| failure.reason.is_none())
     }
 
-    fn on_vips<'v>(&self, vips: impl Iterator<Item = &'v str>) -> impl Iterator<Item = &Failure> {
+    fn on_vips<'v>(&self, vips: impl Iterator<Item = &'v str>) -> impl Iterator<Item = &ServerFailure> {
         vips.filter_map(|vip| self.by_vip.get(vip)).flatten()
     }
 }
 
 /// Names what is failing, if the problem can keep a virtual server from balancing.
-pub(super) fn server_failure(problem: &Problem) -> Option<String> {
+pub(super) fn server_failure(problem: &Problem) -> Option<Failure> {
     match problem.code() {
-        Code::QuorumLost => Some(InstanceReport::lost_quorum(&problem.object().name)),
+        Code::QuorumLost => Some(Failure::Quorum(problem.object().name.clone())),
         Code::IpvsRejected
             if problem.object().kind == ObjectKind::VirtualServer
                 && problem.severity() == Severity::Critical =>
         {
-            Some(InstanceReport::broken_table(&problem.object().name))
+            Some(Failure::IpvsService(problem.object().name.clone()))
         }
         // The checker process depends on no other sysctl. Those of a VMAC are reported for its instance.
-        Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => {
-            Some("IP forwarding".to_owned())
-        }
+        Code::SysctlFailed if problem.object().kind != ObjectKind::Instance => Some(Failure::Forwarding),
         _ => None,
     }
 }

@@ -277,7 +277,8 @@ fn a_virtual_server_that_the_kernel_lacks_is_failing() {
         for state in [State::Master, State::Backup] {
             let StatusItem::Server(server) = server("10.0.0.100:80/tcp", true) else { unreachable!() };
             let web = report_of(state, vec![StatusItem::Server(ServerStatus { is_missing, ..server })]);
-            assert_eq!(web.failing, Vec::from_iter(is_missing.then_some("IPVS service 10.0.0.100:80/tcp")));
+            let failing: Vec<String> = web.failing.into_iter().map(String::from).collect();
+            assert_eq!(failing, Vec::from_iter(is_missing.then_some("IPVS service 10.0.0.100:80/tcp")));
             assert!(!web.service_down);
         }
     }

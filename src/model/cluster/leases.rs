@@ -6,7 +6,7 @@ use super::settings::{InstanceSettings, LeaseSettings, Node};
 
 /// Whether two instances need the same lease to become MASTER, even while etcd is down.
 pub(super) fn share_strict_lease(first: &InstanceSettings, second: &InstanceSettings) -> bool {
-    first.lease.as_ref().is_some_and(|lease| lease.is_strict) && first.lease == second.lease
+    first.has_strict_lease() && first.lease == second.lease
 }
 
 /// Finds the instances of one virtual router that do not use the same etcd lease as the others.

@@ -237,6 +237,16 @@ impl InstanceSettings {
         self.addresses.iter().chain(&self.excluded).copied()
     }
 
+    /// Whether the instance needs an etcd lease to become MASTER.
+    pub fn has_lease(&self) -> bool {
+        self.lease.is_some()
+    }
+
+    /// Whether the instance needs its lease even while etcd is down.
+    pub fn has_strict_lease(&self) -> bool {
+        self.lease.as_ref().is_some_and(|lease| lease.is_strict)
+    }
+
     /// Whether the instance takes over from a master with a lower priority.
     pub fn preempts(&self) -> bool {
         !self.nopreempt

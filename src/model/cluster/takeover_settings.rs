@@ -62,7 +62,7 @@ impl TakeoverSettings {
     }
 
     /// Returns the names of the instances that the block applies to.
-    pub(super) fn members(&self) -> &[String] {
+    pub fn members(&self) -> &[String] {
         &self.members
     }
 

@@ -6,9 +6,11 @@
 use std::time::Duration;
 
 mod code;
+mod failure;
 mod problem;
 
 pub use code::{Code, Severity};
+pub use failure::Failure;
 pub use problem::{Object, ObjectKind, Problem, merge};
 
 /// How long a new BFD session, VMAC interface or `init_fail` script may take to come up before it is a problem. A BFD

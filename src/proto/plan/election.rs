@@ -8,6 +8,7 @@ use super::edit::Edit;
 use super::facts::{Facts, Peers};
 use super::report::{ImpactKind, Plan, Rejection, RejectionCode};
 use super::tracks::Estimate;
+use crate::health::Failure;
 use crate::vrrp::State;
 
 /// An instance of the new configuration.
@@ -48,7 +49,7 @@ fn of_unit(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
     }
     let loss = members.iter().find_map(|member| member.reason_to_lose(members.len() > 1, facts));
     let gain = members.iter().find_map(|member| member.reason_to_gain(facts));
-    let untried: Vec<&String> = members.iter().flat_map(|member| &member.estimate.untried).collect();
+    let untried: Vec<&Failure> = members.iter().flat_map(|member| &member.estimate.untried).collect();
     for member in members.iter().filter(|member| !facts.maintenance.contains(member.name())) {
         if member.is(State::Master, facts)
             && let Some(peers) = member.unavailable_peers()
@@ -82,18 +83,18 @@ impl Member<'_> {
 
     /// Returns the peers if none of them can hold the VIPs.
     fn unavailable_peers(&self) -> Option<&Peers> {
-        self.peers.filter(|peers| peers.master_priority.is_none() && peers.standbys.is_empty())
+        self.peers.filter(|peers| peers.master_priority.is_none() && !peers.has_standby)
     }
 
     /// Reports an untried `object` on a master that has no standby.
-    fn add_possible_outage(&self, object: &str, peers: &Peers, facts: &Facts, plan: &mut Plan) {
+    fn add_possible_outage(&self, object: &Failure, peers: &Peers, facts: &Facts, plan: &mut Plan) {
         let warning = format!(
             "no node would be left to hold the VIPs of {} if {object} fails: it is new or changed, and {}",
             self.name(),
             peers.obstacles.join(" and ")
         );
         // Backups are edited first, so the same edit has probably caused their FAULT.
-        if !facts.is_forced && peers.faults.iter().any(|fault| fault == object) {
+        if !facts.is_forced && peers.faults.contains(object) {
             let message = format!(
                 "{warning}. Make it work on a backup first, or run `vrrpd reload --force` to apply it anyway"
             );
@@ -102,7 +103,7 @@ impl Member<'_> {
         plan.add_impact(ImpactKind::Interruption, self.name(), warning);
     }
 
-    fn add_fault(&self, check: &str, facts: &Facts, plan: &mut Plan) {
+    fn add_fault(&self, check: &Failure, facts: &Facts, plan: &mut Plan) {
         let name = self.name();
         let cause = format!("{check} puts {name} into FAULT");
         if self.is(State::Master, facts) {
@@ -144,8 +145,7 @@ impl Member<'_> {
             _ if *min >= 0 => None,
             None => Some(falls()),
             Some(peers) => {
-                let rival =
-                    peers.standbys.iter().filter(|one| one.preempts).max_by_key(|one| one.priority)?;
+                let rival = peers.preempting.iter().max_by_key(|backup| backup.priority)?;
                 (i32::from(rival.priority) >= i32::from(peers.own_priority) + min)
                     .then(|| format!("{}, and {} has {}", falls(), rival.node, rival.priority))
             }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 
+use crate::health::Failure;
 use crate::vrrp::State;
 
 /// The result of each check in [`changed_probes`](super::changed_probes) that could be tried. An error has no secret.
@@ -44,19 +45,21 @@ pub struct Peers {
     pub own_priority: u8,
     /// The effective priority of the master, if that is another node.
     pub master_priority: Option<u8>,
-    pub standbys: Vec<Standby>,
+    /// Whether a backup could hold the VIPs.
+    pub has_standby: bool,
+    /// The backups that would preempt a lower priority, whether or not they are fit to hold the VIPs.
+    pub preempting: Vec<Backup>,
     /// Why the remaining nodes cannot hold the VIPs, such as `lb2 is in maintenance`.
     pub obstacles: Vec<String>,
     /// What is failing on the nodes that are in FAULT outside maintenance, such as `check haproxy`.
-    pub faults: Vec<String>,
+    pub faults: Vec<Failure>,
 }
 
-/// Another node that is BACKUP and could take over.
+/// Another node that is BACKUP and takes part in the election.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standby {
+pub struct Backup {
     pub node: String,
     pub priority: u8,
-    pub preempts: bool,
 }
 
 impl ClusterFacts {

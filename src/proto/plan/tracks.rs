@@ -5,6 +5,7 @@ use vrrpd_model::units::Weight;
 
 use super::edit::{Edit, Indexed};
 use super::facts::ProbeResults;
+use crate::health::Failure;
 
 /// The effect of an edit on one instance. Only changed probes are tried, so the effect of other objects is a range.
 #[derive(Debug, Default)]
@@ -13,9 +14,9 @@ pub(super) struct Estimate {
     pub(super) min: i32,
     pub(super) max: i32,
     /// A check whose probe result puts the instance into FAULT.
-    pub(super) fault: Option<String>,
+    pub(super) fault: Option<Failure>,
     /// The objects that have not been tried, and could put the instance into FAULT.
-    pub(super) untried: Vec<String>,
+    pub(super) untried: Vec<Failure>,
     /// Whether an object that could have caused a FAULT is changed or no longer tracked.
     pub(super) may_recover: bool,
 }
@@ -67,14 +68,14 @@ impl Estimate {
             estimate.max += max;
             match is_up {
                 Some(is_up) if added.can_fault() && is_up == added.reverse => {
-                    estimate.fault = Some(added.title())
+                    estimate.fault = Some(added.failure())
                 }
-                None if added.can_fault() => estimate.untried.push(added.title()),
+                None if added.can_fault() => estimate.untried.push(added.failure()),
                 _ => {}
             }
         }
         if old.is_some_and(|old| advert_path(old) != advert_path(new)) {
-            estimate.untried.push("the path of its adverts".to_owned());
+            estimate.untried.push(Failure::Other("the path of its adverts".to_owned()));
             estimate.may_recover = true;
         }
         estimate
@@ -166,14 +167,15 @@ impl<'a> Track<'a> {
         }
     }
 
-    fn title(&self) -> String {
-        let kind = match self.object {
-            Object::Interface => "interface",
-            Object::Check(_) => "check",
-            Object::File(_) => "tracked file",
-            Object::Process(_) => "tracked process",
-            Object::Session(_) => "BFD session",
-        };
-        format!("{kind} {}", self.name)
+    /// Returns how a node reports that this object is failing.
+    fn failure(&self) -> Failure {
+        let name = self.name.to_owned();
+        match self.object {
+            Object::Interface => Failure::Interface(name),
+            Object::Check(_) => Failure::Check(name),
+            Object::File(_) => Failure::TrackedFile(name),
+            Object::Process(_) => Failure::TrackedProcess(name),
+            Object::Session(_) => Failure::BfdSession(name),
+        }
     }
 }

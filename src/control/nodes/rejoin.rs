@@ -1,0 +1,133 @@
+//! Predicts whether ending this node's maintenance or switchover hold would interrupt the master's clients.
+
+use std::collections::HashSet;
+
+use super::forecast::Forecast;
+use super::obstacle::Obstacle;
+use super::purpose::Purpose;
+use super::readiness::obstacles;
+use super::router::{Member, VirtualRouter};
+use super::topology::{Topology, Unit};
+
+/// The return of one of this node's instances or sync groups to the election.
+pub(super) struct Rejoin<'a> {
+    topology: &'a Topology<'a>,
+    unit: &'a Unit<'a>,
+    local: usize,
+    /// Whether any member accepts a master, which keeps the whole sync group BACKUP.
+    accepts_master: bool,
+}
+
+impl<'a> Rejoin<'a> {
+    pub(super) fn new(topology: &'a Topology<'a>, unit: &'a Unit<'a>, local: usize) -> Self {
+        let accepts_master =
+            unit.instances_on(local).any(|own| own.report.master.is_some() && !own.report.rejects_master);
+        Self { topology, unit, local, accepts_master }
+    }
+
+    /// Judges the command. It is never refused unless another node is MASTER or can be elected.
+    pub(super) fn forecast(&self) -> Forecast {
+        let second_master = self.unit.routers.iter().find_map(|router| self.refuse_second_master(router));
+        second_master.or_else(|| self.refuse_preemption()).unwrap_or(Forecast::Unknown)
+    }
+
+    /// Refuses to end a maintenance after which this node would be MASTER beside another.
+    fn refuse_second_master(&self, router: &'a VirtualRouter<'a>) -> Option<Forecast> {
+        let own = router.member(self.local)?;
+        if own.is_master() || !own.report.maintenance {
+            return None;
+        }
+        if let Some(master) = self.find_master(router, own) {
+            return self.refuse_beside(router, master);
+        }
+
+        // A reload may just have restarted the master's instance.
+        let mut electable = self.peers(router).filter(|peer| peer.report.is_electable());
+        electable.find_map(|peer| self.refuse_beside(router, peer))
+    }
+
+    /// Refuses if this node cannot exchange adverts with `peer`, which is MASTER or can be elected.
+    fn refuse_beside(&self, router: &'a VirtualRouter<'a>, peer: Member<'_>) -> Option<Forecast> {
+        let label = self.topology.cluster().label(peer.node);
+        let found = obstacles(self.topology, &[router], Some(peer.node), self.local);
+        let cause = match Purpose::Following.blocker(&found)? {
+            // The adverts show the effect of a reload only after a master down interval.
+            Obstacle::Incompatible(difference) => {
+                let state = if peer.is_master() { "is MASTER" } else { "can be elected" };
+                return Some(Forecast::Refused {
+                    reason: format!(
+                        "{label} {state}, and this node could become MASTER too, because {difference}"
+                    ),
+                    remedy: "Correct the difference and reload, or add --force to go ahead anyway",
+                });
+            }
+            _ if !peer.is_master() || self.accepts_master => return None,
+            Obstacle::RejectsAdverts(_) => "rejects its adverts",
+            Obstacle::NoAdverts(_) => "does not receive its adverts",
+            _ => "does not receive its adverts, or rejects them,",
+        };
+        Some(Forecast::Refused {
+            reason: format!("{label} is MASTER, but this node {cause} and would become MASTER too"),
+            remedy: "Run `vrrpd status` and `vrrpd doctor` to find the cause, or add --force to go ahead anyway",
+        })
+    }
+
+    /// Refuses if this node would preempt a master and serve its clients worse.
+    fn refuse_preemption(&self) -> Option<Forecast> {
+        if !self.unit.preempts_on(self.local) {
+            return None;
+        }
+
+        let mut examined_groups = HashSet::new();
+        for &router in &self.unit.routers {
+            let Some(master) = self.preempted_master(router) else { continue };
+            let mut moved = vec![router];
+            // A preempted master gives up its whole sync group.
+            if let Some(group) = self.topology.sync_group(master)
+                && examined_groups.insert((master.node, &group.name))
+            {
+                moved.extend(self.topology.routers_of(master.node, group));
+            }
+
+            let found = obstacles(self.topology, &moved, Some(master.node), self.local);
+            if let Some(obstacle) = Purpose::Preemption.blocker(&found) {
+                let remedy =
+                    "Correct that first, or use `vrrpd maintenance off` with --force to go ahead anyway";
+                return Some(Forecast::unfit_successor(
+                    self.topology.cluster().label(self.local),
+                    &obstacle,
+                    remedy,
+                ));
+            }
+        }
+        None
+    }
+
+    fn preempted_master(&self, router: &VirtualRouter<'a>) -> Option<Member<'a>> {
+        let own = router.member(self.local)?;
+        if own.is_master() {
+            return None;
+        }
+        self.find_master(router, own).filter(|master| own.report.priority > master.report.priority)
+    }
+
+    /// Returns the master among the peers, or else the one whose adverts `own` rejects. The peers can lack that one if
+    /// the nodes use more than two VRIDs for a VIP.
+    fn find_master(&self, router: &VirtualRouter<'a>, own: Member<'_>) -> Option<Member<'a>> {
+        let master = self.peers(router).find(Member::is_master);
+        if master.is_some() || !own.report.rejects_master {
+            return master;
+        }
+
+        let sender = own.report.master?;
+        let foreign = self.topology.routers().iter().filter(|other| other.member(self.local).is_none());
+        foreign
+            .flat_map(VirtualRouter::masters)
+            .find(|master| self.topology.cluster().source(*master) == sender)
+    }
+
+    /// Iterates over the other nodes' instances that share the election or a VIP with `router`.
+    fn peers(&self, router: &VirtualRouter<'a>) -> impl Iterator<Item = Member<'a>> {
+        router.candidates().chain(router.with_other_vrid()).filter(|peer| peer.node != self.local)
+    }
+}
