@@ -9,9 +9,6 @@ use super::poll::Needs;
 use super::service::ControlService;
 use crate::nodes::{HandoverAnswer, HandoverQuery, InstanceReport, NodeView, ReloadQuery};
 
-/// How long a node waits for an acceptable advert before it refuses to leave maintenance. It may just have started or
-/// reloaded.
-const FIRST_ADVERT_TIMEOUT: Duration = Duration::from_secs(3);
 const FIRST_ADVERT_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Answers `query` from the reports of all nodes. It polls them first, unless their last reports suffice.
@@ -33,7 +30,7 @@ async fn allow_or_await_adverts(service: &ControlService, query: &HandoverQuery)
     let any_instance =
         |matches: fn(&InstanceReport) -> bool| service.cache().instance_reports().iter().any(matches);
     service.refresh(Needs::Report, Duration::ZERO).await;
-    let until = Instant::now() + FIRST_ADVERT_TIMEOUT;
+    let until = Instant::now() + service.cache().description().advert_timeout;
     if any_instance(|one| one.is_listening() || one.no_master) {
         service.poll_nodes_briefly().await;
         let answer = query.answer(&service.cache().node_views());

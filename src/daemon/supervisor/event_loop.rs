@@ -157,7 +157,7 @@ impl<'a> Supervisor<'a> {
         control.configure(&config, &options.config.config_id);
         let mut commands =
             Commands::new(pid_files.paths(), previous.and_then(InheritedState::command_socket));
-        commands.configure(&model.global);
+        commands.configure(model);
         commands.admin_state().identify(handover.map(|handover| &handover.model), model);
 
         let mut checker =
@@ -592,7 +592,7 @@ impl<'a> Supervisor<'a> {
         systemd::reloading();
         // Even a reload that is then rejected recreates the sockets whose files have been removed.
         self.children.control_mut().open_sockets(&self.config.global);
-        self.commands.configure(&self.config.global);
+        self.commands.open_socket(&self.config.global);
         self.previews.interrupt();
         self.reload.start(self.options, &self.config, policy);
     }
@@ -708,7 +708,7 @@ impl<'a> Supervisor<'a> {
         self.fifos.commit(&mut config.permissions);
         self.recovery.retain_instances(config.model.without_servers());
         self.children.configure(config, &self.options.config.config_id);
-        self.commands.configure(config.model.global());
+        self.commands.configure(config.model.without_servers());
         self.children.control_mut().record_reload(true);
     }
 

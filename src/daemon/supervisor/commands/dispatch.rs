@@ -8,7 +8,7 @@ use std::time::Duration;
 use tracing::{info, warn};
 use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery};
 use vrrpd_control::{COMMAND_SOCKET, ControlCommand, Outcome, RealServerCommand, RefusalReason};
-use vrrpd_model::config::GlobalDefs;
+use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::text::visible;
 use vrrpd_proto::engine::{CommandInfo, OperatorAction, OperatorCommand, OperatorReply, ServiceAction};
 use vrrpd_sys::kernel;
@@ -64,9 +64,13 @@ impl Commands {
     }
 
     /// Opens or closes the command socket according to `control` and `control_group`.
-    pub(crate) fn configure(&mut self, global: &GlobalDefs) {
+    pub(crate) fn open_socket(&mut self, global: &GlobalDefs) {
         self.socket.configure(global);
-        self.peer_checks.configure(!global.nodes.is_empty());
+    }
+
+    pub(crate) fn configure(&mut self, model: &Model) {
+        self.open_socket(&model.global);
+        self.peer_checks.configure(model);
     }
 
     /// Returns the listening socket, so that an upgrade can hand it over.

@@ -11,6 +11,7 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 use vrrpd_control::nodes::{HandoverAnswer, HandoverQuery, PeerNames, Progress};
 use vrrpd_control::{Outcome, confirmed_outcome_of, handed_over, named_peers, outcome_of};
+use vrrpd_model::config::Model;
 use vrrpd_proto::engine::{OperatorAction, OperatorCommand, OperatorReply};
 
 use super::socket::CommandId;
@@ -31,6 +32,8 @@ const NOT_POLLED: &str =
 #[derive(Default)]
 pub(super) struct PeerChecks {
     is_enabled: bool,
+    /// How long the control process may wait for an advert before it polls for the end of a maintenance or hold.
+    advert_timeout: Duration,
     checks: Vec<Check>,
     /// The node that `--to` names, for each such command in progress.
     targets: HashMap<CommandId, String>,
@@ -72,9 +75,9 @@ enum Stage {
 }
 
 impl PeerChecks {
-    /// Sets whether the configuration has a `nodes` line.
-    pub(super) fn configure(&mut self, is_enabled: bool) {
-        self.is_enabled = is_enabled;
+    pub(super) fn configure(&mut self, model: &Model) {
+        self.is_enabled = !model.global.nodes.is_empty();
+        self.advert_timeout = HandoverQuery::advert_timeout(model);
     }
 
     pub(super) fn is_busy(&self) -> bool {
@@ -144,7 +147,11 @@ impl PeerChecks {
             if !check.is_sent {
                 check.is_sent = true;
                 check.due = now + ControlProcess::POLL_TIMEOUT;
-                return Some(Step::Ask(check.id, check.stage.query(self.targets.get(&check.id).cloned())));
+                let query = check.stage.query(self.targets.get(&check.id).cloned());
+                if matches!(query, HandoverQuery::Rejoin { .. }) {
+                    check.due += self.advert_timeout;
+                }
+                return Some(Step::Ask(check.id, query));
             }
             let check = self.checks.remove(index);
             if let Some(step) = self.advance(now, check) {
@@ -241,6 +248,8 @@ fn verified(action: OperatorAction) -> Option<OperatorAction> {
 mod tests {
     use std::sync::Arc;
 
+    use vrrpd_model::config::VrrpInstance;
+    use vrrpd_model::units::{AdvertInterval, Centiseconds, Vrid};
     use vrrpd_proto::engine::{Failback, TargetOutcome};
 
     use super::*;
@@ -293,6 +302,21 @@ mod tests {
             checks.record(1, answer);
             assert_eq!(next(&mut checks, &mut now), expected);
         }
+    }
+
+    #[test]
+    fn the_end_of_a_maintenance_waits_for_a_whole_advert_interval() {
+        let interval = AdvertInterval::V3(Centiseconds::new(1000).unwrap());
+        let instance = VrrpInstance::with_defaults("web", Vrid::new(51).unwrap(), interval);
+        let mut model = Model { instances: vec![instance.into()], ..Model::default() };
+        model.global.nodes.push(([192, 0, 2, 2], 9165).into());
+        let mut checks = PeerChecks::default();
+        checks.configure(&model);
+
+        assert_eq!(checks.before(command(OperatorAction::LeaveMaintenance), None), None);
+        let mut now = Instant::now();
+        assert!(matches!(next(&mut checks, &mut now), Step::Ask(..)));
+        assert_eq!(checks.step(now + interval.duration() + ControlProcess::POLL_TIMEOUT), None);
     }
 
     #[test]
