@@ -45,27 +45,34 @@ pub(super) fn add<'a>(edit: &Edit<'a>, facts: &'a Facts, plan: &mut Plan) {
 /// Examines a sync group, or an instance that is in none.
 fn of_unit(members: &[Member<'_>], facts: &Facts, plan: &mut Plan) {
     if let Some(check) = members.iter().find_map(|member| member.estimate.fault.as_ref()) {
-        return members.iter().for_each(|member| member.add_fault(check, facts, plan));
+        for member in members {
+            member.add_fault(check, facts, plan);
+        }
+        return;
     }
+
     let loss = members.iter().find_map(|member| member.reason_to_lose(members.len() > 1, facts));
     let gain = members.iter().find_map(|member| member.reason_to_gain(facts));
     let untried: Vec<&Failure> = members.iter().flat_map(|member| &member.estimate.untried).collect();
-    for member in members.iter().filter(|member| !facts.maintenance.contains(member.name())) {
-        if member.is(State::Master, facts)
-            && let Some(peers) = member.unavailable_peers()
-            && let Some(object) = untried.iter().copied().max_by_key(|one| peers.faults.contains(*one))
-        {
-            member.add_possible_outage(object, peers, facts, plan);
+    for member in members {
+        if facts.maintenance.contains(member.name()) {
             continue;
         }
-        let (direction, reason) =
-            if member.is(State::Master, facts) { ("another", &loss) } else { ("this", &gain) };
-        if let Some(reason) = reason {
-            let message =
-                format!("the VIPs of {} may move to {direction} node, because {reason}", member.name());
-            plan.add_impact(ImpactKind::VipMove, member.name(), message);
+        if !member.is(State::Master, facts) {
+            member.add_move("this node", gain.as_deref(), plan);
+        } else if let Some(peers) = member.unavailable_peers()
+            && let Some(object) = most_suspect(&untried, peers)
+        {
+            member.add_possible_outage(object, peers, facts, plan);
+        } else {
+            member.add_move("another node", loss.as_deref(), plan);
         }
     }
+}
+
+/// Returns one of the `untried` objects, preferably one that has put a peer into FAULT.
+fn most_suspect<'a>(untried: &[&'a Failure], peers: &Peers) -> Option<&'a Failure> {
+    untried.iter().copied().max_by_key(|object| peers.faults.contains(object))
 }
 
 impl Member<'_> {
@@ -84,6 +91,13 @@ impl Member<'_> {
     /// Returns the peers if none of them can hold the VIPs.
     fn unavailable_peers(&self) -> Option<&Peers> {
         self.peers.filter(|peers| peers.master_priority.is_none() && !peers.has_standby)
+    }
+
+    fn add_move(&self, destination: &str, reason: Option<&str>, plan: &mut Plan) {
+        if let Some(reason) = reason {
+            let message = format!("the VIPs of {} may move to {destination}, because {reason}", self.name());
+            plan.add_impact(ImpactKind::VipMove, self.name(), message);
+        }
     }
 
     /// Reports an untried `object` on a master that has no standby.
