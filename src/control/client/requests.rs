@@ -7,7 +7,8 @@ use std::time::Duration;
 
 use super::connection::{ClientError, Reply, get, post};
 use crate::api::{
-    self, ClusterStatus, ControlCommand, Explanation, Health, Node, NodeExplanation, Problem, Report,
+    self, ClusterStatus, ControlCommand, Explanation, Health, Monitors, Node, NodeExplanation, Problem,
+    Report,
 };
 use crate::server::percent_encode;
 
@@ -32,22 +33,35 @@ pub fn status(socket: &Path, names: &[String]) -> Result<Reply<Node>, ClientErro
 
 /// Adds the objects and problems of `other` that `node` does not have yet.
 fn merge(node: &mut Node, other: Node) {
-    fn add<T, K: Hash + Eq>(list: &mut Vec<T>, more: Vec<T>, key: impl Fn(&T) -> K) {
-        let known: HashSet<K> = list.iter().map(&key).collect();
-        list.extend(more.into_iter().filter(|one| !known.contains(&key(one))));
+    add_missing(&mut node.instances, other.instances, |instance| instance.name.clone());
+    add_missing(&mut node.vips, other.vips, |vip| vip.name.clone());
+    add_missing(&mut node.virtual_servers, other.virtual_servers, |server| server.name.clone());
+    merge_monitors(&mut node.monitors, other.monitors);
+
+    node.health = match (node.health.take(), other.health) {
+        (Some(mut health), Some(other_health)) => {
+            add_missing(&mut health.problems, other_health.problems, Problem::key);
+            Some(Health::new(health.problems).with_outages(&node.vips))
+        }
+        _ => None,
+    };
+}
+
+fn merge_monitors(monitors: &mut Monitors, other: Monitors) {
+    add_missing(&mut monitors.checks, other.checks, |check| (check.name.clone(), check.state == "disabled"));
+    add_missing(&mut monitors.track_files, other.track_files, |file| file.name.clone());
+    add_missing(&mut monitors.track_processes, other.track_processes, |process| process.name.clone());
+    add_missing(&mut monitors.bfd_sessions, other.bfd_sessions, |session| session.name.clone());
+}
+
+/// Appends the `candidates` whose key did not occur in `list` before the call.
+fn add_missing<T, K: Hash + Eq>(list: &mut Vec<T>, candidates: Vec<T>, key: impl Fn(&T) -> K) {
+    let known: HashSet<K> = list.iter().map(&key).collect();
+    for candidate in candidates {
+        if !known.contains(&key(&candidate)) {
+            list.push(candidate);
+        }
     }
-    add(&mut node.instances, other.instances, |one| one.name.clone());
-    add(&mut node.vips, other.vips, |one| one.name.clone());
-    add(&mut node.virtual_servers, other.virtual_servers, |one| one.name.clone());
-    let (monitors, more) = (&mut node.monitors, other.monitors);
-    add(&mut monitors.checks, more.checks, |one| (one.name.clone(), one.state == "disabled"));
-    add(&mut monitors.track_files, more.track_files, |one| one.name.clone());
-    add(&mut monitors.track_processes, more.track_processes, |one| one.name.clone());
-    add(&mut monitors.bfd_sessions, more.bfd_sessions, |one| one.name.clone());
-    node.health = node.health.take().zip(other.health).map(|(mut health, more)| {
-        add(&mut health.problems, more.problems, Problem::key);
-        Health::new(health.problems).with_outages(&node.vips)
-    });
 }
 
 /// Returns the status and recent state changes of what `name` selects. Without a name, that is the only instance, or
