@@ -12,46 +12,85 @@ pub(super) fn write(out: &mut Exposition, servers: &[VirtualServer], error: Opti
     if servers.is_empty() && error.is_none() {
         return 0;
     }
+
     let help =
         "Whether the checker process responds and can use IPVS. If not, virtual server metrics are omitted.";
     out.gauge("vrrpd_balancing_up", help).sample(&[], u8::from(error.is_none()));
-    let mut gauge = |name, help, value: fn(&VirtualServer) -> u64| {
-        let mut family = out.gauge(name, help);
-        for server in servers {
-            family.sample(&[("virtual_server", &server.name)], value(server));
-        }
-    };
+    write_virtual_servers(out, servers);
+
+    let reals = distinct_real_servers(servers);
+    let exported = reals.len().min(MAX_SERIES);
+    write_real_servers(out, &reals[..exported]);
+    reals.len() - exported
+}
+
+fn write_virtual_servers(out: &mut Exposition, servers: &[VirtualServer]) {
     let help = "Whether the virtual server has quorum and is in the IPVS table.";
-    gauge("vrrpd_virtual_server_up", help, |one| (one.state == "up").into());
-    gauge("vrrpd_virtual_server_weight", "Total weight of the real servers that are up.", |one| {
-        one.quorum.weight
-    });
-    gauge("vrrpd_virtual_server_quorum", "Total weight of real servers that the quorum requires.", |one| {
-        one.quorum.needed
-    });
-    gauge("vrrpd_virtual_server_sorry", "Whether the sorry server receives the traffic.", |one| {
-        one.sorry_server.as_ref().is_some_and(|sorry| sorry.used).into()
-    });
+    let mut family = out.gauge("vrrpd_virtual_server_up", help);
+    for server in servers {
+        family.sample(&[("virtual_server", &server.name)], u8::from(server.state == "up"));
+    }
+
+    let help = "Total weight of the real servers that are up.";
+    let mut family = out.gauge("vrrpd_virtual_server_weight", help);
+    for server in servers {
+        family.sample(&[("virtual_server", &server.name)], server.quorum.weight);
+    }
+
+    let help = "Total weight of real servers that the quorum requires.";
+    let mut family = out.gauge("vrrpd_virtual_server_quorum", help);
+    for server in servers {
+        family.sample(&[("virtual_server", &server.name)], server.quorum.needed);
+    }
+
+    let help = "Whether the sorry server receives the traffic.";
+    let mut family = out.gauge("vrrpd_virtual_server_sorry", help);
+    for server in servers {
+        let is_used = server.sorry_server.as_ref().is_some_and(|sorry| sorry.used);
+        family.sample(&[("virtual_server", &server.name)], u8::from(is_used));
+    }
+}
+
+/// A real server as a member of one virtual server.
+struct Member<'a> {
+    server: &'a VirtualServer,
+    real: &'a RealServer,
+}
+
+impl Member<'_> {
+    fn labels(&self) -> [(&'static str, &str); 2] {
+        [("virtual_server", &self.server.name), ("real_server", &self.real.address)]
+    }
+}
+
+/// Returns the real servers, except those that would repeat the labels of an earlier one.
+fn distinct_real_servers(servers: &[VirtualServer]) -> Vec<Member<'_>> {
     let mut seen = HashSet::new();
-    let all = servers.iter().flat_map(|server| server.real_servers.iter().map(move |real| (server, real)));
-    let all: Vec<_> = all.filter(|(server, real)| seen.insert((&server.name, &real.address))).collect();
-    let shown = &all[..all.len().min(MAX_SERIES)];
-    let mut gauge = |name, help, value: fn(&RealServer) -> Option<u32>| {
-        let mut family = out.gauge(name, help);
-        for (server, real) in shown {
-            let labels = [("virtual_server", server.name.as_str()), ("real_server", &real.address)];
-            if let Some(value) = value(real) {
-                family.sample(&labels, value);
+    let mut members = Vec::new();
+    for server in servers {
+        for real in &server.real_servers {
+            if seen.insert((&server.name, &real.address)) {
+                members.push(Member { server, real });
             }
         }
-    };
+    }
+    members
+}
+
+fn write_real_servers(out: &mut Exposition, members: &[Member<'_>]) {
     let help = "Whether the real server passes its health checks and is not drained.";
-    gauge("vrrpd_real_server_up", help, |real| {
-        (real.state != "unchecked").then_some((real.state == "up").into())
-    });
+    let mut family = out.gauge("vrrpd_real_server_up", help);
+    for member in members {
+        if member.real.state != "unchecked" {
+            family.sample(&member.labels(), u8::from(member.real.state == "up"));
+        }
+    }
+
     let help = "The IPVS weight of the real server, or 0 if it is not in the IPVS table.";
-    gauge("vrrpd_real_server_weight", help, |real| Some(real.weight.unwrap_or(0)));
-    all.len() - shown.len()
+    let mut family = out.gauge("vrrpd_real_server_weight", help);
+    for member in members {
+        family.sample(&member.labels(), member.real.weight.unwrap_or(0));
+    }
 }
 
 #[cfg(test)]

@@ -21,24 +21,37 @@ pub(super) fn write(
     addresses: &[Vip<'_>],
 ) {
     daemon(out, cache);
+
     let named = Labelled::new(instances, |(described, _)| LabelSet::new(&[("name", &described.name)]));
+    instance_info(out, instances);
     states(out, cache, instances, &named);
+    priorities(out, &named);
+    admin_states(out, &named);
+    conflicts(out, cache, instances);
+    masters(out, instances);
+
     vips(out.gauge("vrrpd_address_served", "Whether this node holds the VIP."), addresses, &[State::Master]);
     let help = "Whether this node holds the VIP or is eligible to take it over.";
     vips(out.gauge("vrrpd_address_ready", help), addresses, &[State::Master, State::Backup]);
+
     let mut family =
         out.counter("vrrpd_transitions_total", "State changes of the instance, by new state and reason.");
     for (name, to, reason, count) in cache.transitions() {
         family.sample(&[("name", name), ("to", to), ("reason", reason)], count);
     }
-    packets(out, instances, &named);
+
+    adverts(out, &named);
+    releases(out, &named);
+    packet_errors(out, instances, &named);
     groups(out, instances);
+
     let mut passes = out.gauge("vrrpd_script_ok", "Whether the vrrp_script passes.");
     for check in &cache.global().scripts {
         if let Some(ok) = check.passes {
             passes.sample(&[("script", &check.name)], u8::from(ok));
         }
     }
+
     delays(out, &cache.global().delays);
     out.counter("vrrpd_connections_reset_total", "TCP connections reset before the removal of their VIP.")
         .sample(&[], cache.global().connections_reset);
@@ -64,7 +77,7 @@ fn seconds(Timestamp(at): Timestamp) -> String {
     format!("{}.{:03}", at.timestamp(), at.timestamp_subsec_millis())
 }
 
-fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
+fn instance_info(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let mut info = out.gauge(
         "vrrpd_instance_info",
         "The interface, VRID, address family, VRRP version and sync group of the instance.",
@@ -80,46 +93,67 @@ fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_
         ];
         info.sample(&labels, 1);
     }
-    let mut state =
-        out.gauge("vrrpd_instance_state", "1 for the current state of the instance, 0 for the other states.");
+}
+
+fn states(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
+    let help = "1 for the current state of the instance, 0 for the other states.";
+    let mut family = out.gauge("vrrpd_instance_state", help);
     for (described, status) in instances {
-        for one in STATES {
-            let is_set = u8::from(one == status.state);
-            state.sample(&[("name", &described.name), ("state", state_name(one))], is_set);
+        for state in STATES {
+            let is_set = u8::from(state == status.state);
+            family.sample(&[("name", &described.name), ("state", state_name(state))], is_set);
         }
     }
+
     let since = out.gauge(
         "vrrpd_instance_state_timestamp_seconds",
         "Unix time at which the instance entered its current state.",
     );
     named.write(since, |described, status| seconds(cache.entered(&described.name, status).0));
+}
+
+fn priorities(out: &mut Exposition, named: &Labelled<'_>) {
     let priority = out.gauge(
         "vrrpd_instance_priority",
         "The effective priority of the instance, including the weights of tracked objects.",
     );
     named.write(priority, |_, status| status.priority.get());
+
     let configured =
         out.gauge("vrrpd_instance_configured_priority", "The configured priority of the instance.");
     named.write(configured, |described, _| described.priority);
+}
+
+fn admin_states(out: &mut Exposition, named: &Labelled<'_>) {
     let maintenance = out.gauge("vrrpd_instance_maintenance", "Whether the instance is in maintenance.");
     named.write(maintenance, |_, status| u8::from(has_admin_state(status, AdminState::Maintenance)));
+
     let help = "Whether preemption is suspended for the instance after a switchover.";
     let hold = out.gauge("vrrpd_instance_hold", help);
     named.write(hold, |_, status| u8::from(has_admin_state(status, AdminState::Hold)));
+}
+
+fn conflicts(out: &mut Exposition, cache: &StateCache, instances: &[InstanceView<'_>]) {
     let help = "1 while the instance is in conflict with another host, as in split brain.";
     let mut conflicts = out.gauge("vrrpd_instance_conflict", help);
     for (described, status) in instances {
         let on_link = status.conflicts.iter().map(|(_, conflict)| conflict.code());
-        for kind in on_link.chain(cache.node_alerts.kinds(described.identity).map(NodeAlert::code)) {
+        let from_nodes = cache.node_alerts.kinds(described.identity).map(NodeAlert::code);
+        for kind in on_link.chain(from_nodes) {
             conflicts.sample(&[("name", &described.name), ("kind", kind)], 1);
         }
     }
+}
+
+fn masters(out: &mut Exposition, instances: &[InstanceView<'_>]) {
     let mut master = out.gauge(
         "vrrpd_instance_master_info",
         "The address of the MASTER from which a backup receives adverts.",
     );
-    for (described, status) in instances.iter().filter(|(_, status)| status.state == State::Backup) {
-        if let Some((address, _)) = status.master {
+    for (described, status) in instances {
+        if status.state == State::Backup
+            && let Some((address, _)) = status.master
+        {
             master.sample(&[("name", &described.name), ("address", &address.to_string())], 1);
         }
     }
@@ -167,28 +201,42 @@ fn rejections(counters: &Counters) -> [(&'static str, u64); 15] {
     ]
 }
 
-fn packets(out: &mut Exposition, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
-    let mut counter = |name, help, count: fn(&Counters) -> u64| {
-        named.write(out.counter(name, help), |_, status| count(&status.counters));
-    };
-    counter(
-        "vrrpd_adverts_sent_total",
-        "Adverts sent. An advert to several unicast peers counts once.",
-        |c| c.sent,
-    );
-    counter("vrrpd_adverts_received_total", "Adverts received and accepted.", |c| c.received);
-    let help = "Adverts sent with priority 0, to release the VIPs.";
-    counter("vrrpd_releases_sent_total", help, |c| c.release_sent);
-    counter("vrrpd_releases_received_total", "Adverts received with priority 0.", |c| c.release_received);
-    let help = "VRRP packets rejected.";
-    counter("vrrpd_packets_rejected_total", help, |c| rejections(c).iter().map(|(_, count)| count).sum());
+fn total_rejections(counters: &Counters) -> u64 {
+    rejections(counters).iter().map(|(_, count)| count).sum()
+}
+
+fn adverts(out: &mut Exposition, named: &Labelled<'_>) {
+    let help = "Adverts sent. An advert to several unicast peers counts once.";
+    let sent = out.counter("vrrpd_adverts_sent_total", help);
+    named.write(sent, |_, status| status.counters.sent);
+
+    let received = out.counter("vrrpd_adverts_received_total", "Adverts received and accepted.");
+    named.write(received, |_, status| status.counters.received);
+}
+
+fn releases(out: &mut Exposition, named: &Labelled<'_>) {
+    let sent = out.counter("vrrpd_releases_sent_total", "Adverts sent with priority 0, to release the VIPs.");
+    named.write(sent, |_, status| status.counters.release_sent);
+
+    let received = out.counter("vrrpd_releases_received_total", "Adverts received with priority 0.");
+    named.write(received, |_, status| status.counters.release_received);
+}
+
+fn packet_errors(out: &mut Exposition, instances: &[InstanceView<'_>], named: &Labelled<'_>) {
+    let rejected = out.counter("vrrpd_packets_rejected_total", "VRRP packets rejected.");
+    named.write(rejected, |_, status| total_rejections(&status.counters));
+
     let help = "Adverts whose VIP list differs from the configured one.";
-    counter("vrrpd_address_list_mismatches_total", help, |c| c.address_list_errors);
+    let mismatches = out.counter("vrrpd_address_list_mismatches_total", help);
+    named.write(mismatches, |_, status| status.counters.address_list_errors);
+
     let help = "VRRP packets rejected, by reason.";
     let mut family = out.counter("vrrpd_packets_rejected_by_reason_total", help);
     for (described, status) in instances {
-        for (reason, count) in rejections(&status.counters).into_iter().filter(|(_, count)| *count > 0) {
-            family.sample(&[("name", &described.name), ("reason", reason)], count);
+        for (reason, count) in rejections(&status.counters) {
+            if count > 0 {
+                family.sample(&[("name", &described.name), ("reason", reason)], count);
+            }
         }
     }
 }
