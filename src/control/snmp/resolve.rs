@@ -4,45 +4,32 @@ use std::net::IpAddr;
 
 use chrono::{TimeDelta, Utc};
 use vrrpd_proto::balancer::{RealStatus, ServerState, Traffic};
-use vrrpd_proto::vrrp::{Reason, State};
+use vrrpd_proto::engine::InstanceStatus;
+use vrrpd_proto::vrrp::{Counters, Reason, State};
 
 use super::value::Value;
 use super::variable::{Server, ServerVariable, Variable};
+use crate::api::Timestamp;
 use crate::state::{ServerCache, StateCache, state_number};
 
 /// Resolves a dynamic SNMP value. Returns `None` if the underlying status has not been reported yet.
 pub(super) fn resolve(cache: &StateCache, variable: &Variable) -> Option<Value> {
-    let status = |index: u32| cache.status_at(index as usize);
+    let instance = |index: u32| ReportedInstance::at(cache, index as usize);
     let state = |index: u32| cache.state_at(index as usize);
-    let is_master = |index| state(index) == Some(State::Master);
-    let since = |index| status(index).map(|_| cache.participating_since(index as usize));
     let global = cache.global();
+
     Some(match *variable {
         Variable::State(index) => Value::Integer(state_number(state(index)?)),
-        Variable::Priority(index) => Value::integer(status(index)?.priority.get()),
+        Variable::Priority(index) => Value::integer(instance(index)?.status.priority.get()),
         Variable::Installed(index) => Value::truth(state(index)? == State::Master),
-        Variable::Role(index) => Value::Integer(match status(index).and(state(index))? {
-            State::Init | State::Fault => 1,
-            State::Backup => 2,
-            State::Master => 3,
-        }),
-        Variable::Master(index, as_bytes) if is_master(index) => address(status(index)?.source, as_bytes),
-        Variable::Master(index, as_bytes) => address(status(index)?.master.map(|(from, _)| from), as_bytes),
-        Variable::Source(index, as_bytes) => address(status(index)?.source, as_bytes),
-        Variable::Since(index) => {
-            let configured = cache.clock().at(cache.daemon().configured);
-            ticks(since(index)?.map(|at| at.0 - configured.0))
-        }
-        Variable::UpTime(index) => ticks(since(index)?.map(|at| Utc::now() - at.0)),
-        Variable::MasterReason(index) if is_master(index) => master_reason(status(index)?.reason),
-        Variable::MasterReason(index) => status(index).map(|_| Value::Integer(0))?,
-        Variable::LastError(index) => {
-            let counters = &status(index)?.counters;
-            let counts = [counters.hop_limit_errors, counters.version_errors, counters.checksum_errors];
-            let most_frequent = counts.into_iter().zip(1..).filter(|(count, _)| *count > 0).max();
-            Value::Integer(most_frequent.map_or(0, |(_, code)| code))
-        }
-        Variable::Counted(index, statistic, form) => form.of(statistic.of(&status(index)?.counters)),
+        Variable::Role(index) => role(instance(index)?.state()?),
+        Variable::Master(index, as_bytes) => address(instance(index)?.master_address(), as_bytes),
+        Variable::Source(index, as_bytes) => address(instance(index)?.status.source, as_bytes),
+        Variable::Since(index) => ticks(instance(index)?.start_time()),
+        Variable::UpTime(index) => ticks(instance(index)?.uptime()),
+        Variable::MasterReason(index) => instance(index)?.master_reason(),
+        Variable::LastError(index) => most_frequent_error(&instance(index)?.status.counters),
+        Variable::Counted(index, statistic, form) => form.of(statistic.of(&instance(index)?.status.counters)),
         Variable::Total(statistic, form) => {
             form.of(cache.instances().map(|(_, status)| statistic.of(&status.counters)).sum())
         }
@@ -64,6 +51,70 @@ pub(super) fn resolve(cache: &StateCache, variable: &Variable) -> Option<Value> 
         Variable::Processes(index) => Value::integer(global.processes.get(index as usize)?.0),
         Variable::Quorum(index) => Value::truth(global.processes.get(index as usize)?.1),
     })
+}
+
+/// An instance whose status the VRRP process has reported.
+struct ReportedInstance<'a> {
+    cache: &'a StateCache,
+    index: usize,
+    status: &'a InstanceStatus,
+}
+
+impl<'a> ReportedInstance<'a> {
+    fn at(cache: &'a StateCache, index: usize) -> Option<Self> {
+        Some(Self { cache, index, status: cache.status_at(index)? })
+    }
+
+    fn state(&self) -> Option<State> {
+        self.cache.state_at(self.index)
+    }
+
+    fn master_address(&self) -> Option<IpAddr> {
+        match self.state() {
+            Some(State::Master) => self.status.source,
+            _ => self.status.master.map(|(address, _)| address),
+        }
+    }
+
+    /// Returns why the instance became MASTER, or `notMaster`.
+    fn master_reason(&self) -> Value {
+        match self.state() {
+            Some(State::Master) => master_reason(self.status.reason),
+            _ => Value::Integer(0),
+        }
+    }
+
+    /// Returns when the instance left INIT or FAULT, measured from the loading of the configuration.
+    fn start_time(&self) -> Option<TimeDelta> {
+        let Timestamp(started) = self.cache.participating_since(self.index)?;
+        let Timestamp(configured) = self.cache.clock().at(self.cache.daemon().configured);
+        Some(started - configured)
+    }
+
+    /// Returns the time since the instance left INIT or FAULT.
+    fn uptime(&self) -> Option<TimeDelta> {
+        let Timestamp(started) = self.cache.participating_since(self.index)?;
+        Some(Utc::now() - started)
+    }
+}
+
+/// Numbers a state as VRRP-MIB and VRRPV3-MIB do. They have no FAULT state.
+fn role(state: State) -> Value {
+    Value::Integer(match state {
+        State::Init | State::Fault => 1,
+        State::Backup => 2,
+        State::Master => 3,
+    })
+}
+
+/// Returns the VRRPV3-MIB code of the most frequent protocol error, or 0 for none. The higher code wins a tie.
+fn most_frequent_error(counters: &Counters) -> Value {
+    let errors =
+        [(counters.hop_limit_errors, 1), (counters.version_errors, 2), (counters.checksum_errors, 3)];
+    match errors.into_iter().max() {
+        Some((count, code)) if count > 0 => Value::Integer(code),
+        _ => Value::Integer(0),
+    }
 }
 
 /// Resolves an SNMP value of the `virtual_server` block at `index`.

@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{Command, Model, Prefix, SyncGroup};
+use vrrpd_model::units::IfName;
 
 use crate::snmp::objects::{RowBuilder, Table};
 use crate::snmp::value::{Value, keepalived_oid};
@@ -16,6 +17,11 @@ pub(super) fn groups(model: &Model) -> HashMap<&str, &SyncGroup> {
         groups.extend(group.members.iter().map(|name| (name.as_str(), group)));
     }
     groups
+}
+
+/// Whether the link state of an interface is polled.
+pub(super) fn has_linkbeat(model: &Model, interface: &IfName) -> bool {
+    model.linkbeats.iter().any(|(polled, _)| polled == interface)
 }
 
 /// Creates an empty SNMP table whose OID is `number` under the `vrrp` group of KEEPALIVED-MIB.
@@ -53,6 +59,18 @@ impl RowBuilder<'_> {
     /// Adds the command line of a notify script to an SNMP table row, if the script is configured.
     pub(super) fn script(self, column: u8, script: Option<&Command>) -> Self {
         self.optional(column, script.map(command))
+    }
+
+    /// Adds the name of an interface, unless it is `None`.
+    pub(super) fn interface(self, column: u8, name: Option<&IfName>) -> Self {
+        let Some(name) = name else { return self };
+        self.text(column, name.as_str())
+    }
+
+    /// Adds the first and the last number of a range in two consecutive columns, unless the range is `None`.
+    pub(super) fn range<N: TryInto<u32>>(self, column: u8, range: Option<(N, N)>) -> Self {
+        let Some((first, last)) = range else { return self };
+        self.gauge(column, first).gauge(column + 1, last)
     }
 
     /// Adds an `InetAddressType` and, in the next column, the `InetAddress`, unless the address is `None`.
