@@ -1,47 +1,83 @@
 //! Selects the findings about the cluster for which this node raises an alert if they last.
 
 use std::collections::{HashMap, HashSet};
+use std::net::IpAddr;
 
 use vrrpd_proto::vrrp::{NodeAlert, State};
 
 use super::cache::StateCache;
 use super::identity::Identity;
 use super::node_alerts::{NodeCondition, PollRound};
-use crate::nodes::{Assessment, Finding, FindingKind};
+use crate::nodes::{Assessment, Finding, FindingKind, NodeReport, NodeView};
 
 /// Returns what the last replies of the other nodes show. This node's cached status must be up to date.
 pub(crate) fn poll_round(cache: &StateCache) -> PollRound {
     let views = cache.node_views();
-    let Some(own) = views.iter().find(|view| view.is_local()).and_then(|view| view.report()) else {
+    let Some(own) = views.iter().find(|view| view.is_local()).and_then(NodeView::report) else {
         return PollRound::default();
     };
-    // Findings have the escaped names of the report.
-    let names = own.instances.iter().map(|one| one.name.as_str());
-    let identities: HashMap<&str, Identity> =
-        names.zip(cache.instances().map(|(one, _)| one.identity)).collect();
-    let first_instance = cache.instances().next().map(|(one, _)| one.identity);
-    let first_peer = views.iter().find(|view| !view.is_local()).map(|view| view.address);
-    let mut seen = HashSet::new();
-    let condition = |finding: Finding| {
-        let kind = alert_for(&finding)?;
-        // Only instances have notify scripts, so the first one reports what concerns none.
-        let instance = finding.instance.map_or(first_instance, |name| identities.get(&*name).copied())?;
-        let peer = finding.peer.or(first_peer).map(|address| address.ip());
-        seen.insert((instance, kind)).then_some(NodeCondition {
-            instance,
-            kind,
-            peer,
-            sentence: finding.text,
-        })
-    };
-    let split_on_link = cache.instances().filter(|(_, status)| {
-        status.state == State::Master && status.conflicts.iter().any(|(_, conflict)| conflict.shows_master())
-    });
+
     PollRound {
-        conditions: Assessment::of(&views).findings.into_iter().filter_map(condition).collect(),
-        unknown: views.iter().filter(|view| view.report().is_none()).map(|view| view.address.ip()).collect(),
-        split_on_link: split_on_link.map(|(one, _)| one.identity).collect(),
+        conditions: conditions(cache, own, &views),
+        unknown: nodes_without_report(&views),
+        split_on_link: instances_split_on_link(cache),
     }
+}
+
+/// Converts the findings that can raise an alert, keeping the first of each kind for each instance.
+fn conditions(cache: &StateCache, own: &NodeReport, views: &[NodeView]) -> Vec<NodeCondition> {
+    let identities = identities_by_name(cache, own);
+    let first_instance = cache.instances().next().map(|(described, _)| described.identity);
+    let first_peer = first_peer(views);
+
+    let mut seen = HashSet::new();
+    let mut conditions = Vec::new();
+    for finding in Assessment::of(views).findings {
+        let Some(kind) = alert_for(&finding) else { continue };
+        let instance = match finding.instance.as_deref() {
+            Some(name) => identities.get(name).copied(),
+            // Only instances have notify scripts, so the first one reports what concerns none.
+            None => first_instance,
+        };
+        let Some(instance) = instance else { continue };
+
+        if seen.insert((instance, kind)) {
+            let peer = finding.peer.map(|address| address.ip()).or(first_peer);
+            conditions.push(NodeCondition { instance, kind, peer, sentence: finding.text });
+        }
+    }
+    conditions
+}
+
+/// Indexes this node's instances by the escaped names in its report, because findings use those names.
+fn identities_by_name<'a>(cache: &StateCache, own: &'a NodeReport) -> HashMap<&'a str, Identity> {
+    let mut identities = HashMap::new();
+    for (reported, (described, _)) in own.instances.iter().zip(cache.instances()) {
+        identities.insert(reported.name.as_str(), described.identity);
+    }
+    identities
+}
+
+fn first_peer(views: &[NodeView]) -> Option<IpAddr> {
+    let peer = views.iter().find(|view| !view.is_local())?;
+    Some(peer.address.ip())
+}
+
+fn nodes_without_report(views: &[NodeView]) -> Vec<IpAddr> {
+    views.iter().filter(|view| view.report().is_none()).map(|view| view.address.ip()).collect()
+}
+
+/// Returns the instances that are MASTER while adverts or ARP show another MASTER.
+fn instances_split_on_link(cache: &StateCache) -> Vec<Identity> {
+    let mut split = Vec::new();
+    for (described, status) in cache.instances() {
+        if status.state == State::Master
+            && status.conflicts.iter().any(|(_, conflict)| conflict.shows_master())
+        {
+            split.push(described.identity);
+        }
+    }
+    split
 }
 
 fn alert_for(finding: &Finding) -> Option<NodeAlert> {
