@@ -2,6 +2,7 @@
 //! and exits when idle.
 
 use std::io;
+use std::ops::ControlFlow;
 use std::os::fd::OwnedFd;
 use std::rc::Rc;
 use std::time::Duration;
@@ -24,7 +25,7 @@ use super::poller::Poller;
 use super::queries::{InstanceQueries, ProblemQuery, ServerQuery};
 use crate::cli::ProgramName;
 use crate::daemon::ipc::channel::{self, Receiver, Sender};
-use crate::daemon::ipc::control::{FromControl, Peer, Start, ToControl};
+use crate::daemon::ipc::control::{ConnectError, FromControl, Peer, Start, ToControl};
 use crate::daemon::ipc::state_file::StateWriter;
 use crate::daemon::process::confinement::Confinement;
 use crate::daemon::process::context::Context;
@@ -100,59 +101,107 @@ pub(super) fn load_initial_state(service: &ControlService, start: Start) {
 pub(super) async fn serve(
     service: &Rc<ControlService>,
     agent: Option<MasterAgent>,
-    mut poller: Option<Poller>,
+    poller: Option<Poller>,
     receiver: &mut Receiver<ToControl>,
     sender: &mut Sender<FromControl>,
 ) -> io::Result<()> {
-    let mut queries = InstanceQueries::default();
-    let mut server_query = ServerQuery::default();
-    let mut problem_query = ProblemQuery::default();
-    let mut bus = Bus::serve(service);
-    let mut peer_queries = JoinSet::new();
-    let mut requests = Vec::new();
-    let mut idle_timeout = IDLE_TIMEOUT;
-    loop {
-        for request in requests.drain(..) {
-            sender.report(&request);
-        }
-        let is_permanent = service.update(|cache| cache.is_always_needed());
-        if service.update(|cache| cache.nodes.is_enabled()) {
-            idle_timeout = IDLE_TIMEOUT_AFTER_NODES;
-        }
-        let mut message = None;
-        tokio::select! {
-            biased;
-            received = receiver.next() => match received.context("read from the supervisor")? {
-                Some(received) => message = Some(received),
-                None => return Ok(()),
-            },
-            () = service.polls().instances.requested() => {
-                requests = queries.query_all(service.update(|cache| cache.instance_count()));
+    let event_loop = EventLoop {
+        service,
+        peer_queries: JoinSet::new(),
+        bus: Bus::serve(service),
+        poller,
+        agent,
+        instance_queries: InstanceQueries::default(),
+        server_query: ServerQuery::default(),
+        problem_query: ProblemQuery::default(),
+        outbox: Vec::new(),
+    };
+    event_loop.run(receiver, sender).await
+}
+
+/// Connects the control service and its background tasks to the supervisor.
+struct EventLoop<'a> {
+    service: &'a Rc<ControlService>,
+    /// The running polls of other nodes, each of which answers a query from the supervisor.
+    peer_queries: JoinSet<FromControl>,
+    bus: Bus,
+    poller: Option<Poller>,
+    agent: Option<MasterAgent>,
+    instance_queries: InstanceQueries,
+    server_query: ServerQuery,
+    problem_query: ProblemQuery,
+    /// The messages to send to the supervisor before waiting for the next event.
+    outbox: Vec<FromControl>,
+}
+
+impl EventLoop<'_> {
+    /// Runs until the service is idle, the channel closes or the daemon shuts down.
+    async fn run(
+        mut self,
+        receiver: &mut Receiver<ToControl>,
+        sender: &mut Sender<FromControl>,
+    ) -> io::Result<()> {
+        let service = self.service;
+        let mut idle_timeout = IDLE_TIMEOUT;
+        loop {
+            for message in self.outbox.drain(..) {
+                sender.report(&message);
             }
-            () = service.polls().servers.requested() => {
-                if service.update(|cache| cache.has_virtual_servers()) {
-                    requests.extend(server_query.begin());
+
+            let is_permanent = service.update(|cache| cache.is_always_needed());
+            if service.update(|cache| cache.nodes.is_enabled()) {
+                idle_timeout = IDLE_TIMEOUT_AFTER_NODES;
+            }
+
+            tokio::select! {
+                biased;
+                received = receiver.next() => {
+                    let Some(message) = received.context("read from the supervisor")? else { return Ok(()) };
+                    if self.handle(message).is_break() {
+                        break;
+                    }
                 }
+                () = service.polls().instances.requested() => {
+                    self.outbox.extend(self.instance_queries.query_all(self.instance_count()));
+                }
+                () = service.polls().servers.requested() => {
+                    if service.update(|cache| cache.has_virtual_servers()) {
+                        self.outbox.extend(self.server_query.begin());
+                    }
+                }
+                Some(round) = OptionFuture::from(self.poller.as_mut().map(Poller::next_round)) => {
+                    self.outbox.push(FromControl::NodesPolled(round));
+                }
+                Some(Ok(answer)) = self.peer_queries.join_next() => self.outbox.push(answer),
+                () = service.polls().problems.requested() => self.outbox.extend(self.problem_query.begin()),
+                () = self.problem_query.report_timeout(service) => {}
+                named = service.next_queries() => {
+                    self.outbox.extend(self.instance_queries.query(named, self.instance_count()));
+                }
+                Some(()) = OptionFuture::from(self.agent.as_ref().map(MasterAgent::wants_connection)) => {
+                    self.outbox.push(FromControl::Connect(Peer::MasterAgent));
+                }
+                request = self.bus.next_request() => self.outbox.push(request),
+                _ = sender.flush(), if sender.is_waiting() => {}
+                // The supervisor starts a new control process for the next client.
+                () = service.idle_for(idle_timeout), if !is_permanent => return Ok(()),
             }
-            Some(round) = OptionFuture::from(poller.as_mut().map(Poller::next_round)) => {
-                requests.push(FromControl::NodesPolled(round));
-            }
-            Some(Ok(answer)) = peer_queries.join_next() => requests.push(answer),
-            () = service.polls().problems.requested() => requests.extend(problem_query.begin()),
-            () = problem_query.report_timeout(service) => {}
-            named = service.next_queries() => {
-                requests = queries.query(named, service.update(|cache| cache.instance_count()));
-            }
-            Some(()) = OptionFuture::from(agent.as_ref().map(MasterAgent::wants_connection)) => {
-                requests.push(FromControl::Connect(Peer::MasterAgent));
-            }
-            request = bus.next_request() => requests.push(request),
-            _ = sender.flush(), if sender.is_waiting() => {}
-            // The supervisor starts a new control process for the next client.
-            () = service.idle_for(idle_timeout), if !is_permanent => return Ok(()),
         }
-        let Some(message) = message else { continue };
+
+        service.shut_down();
+        tokio::join!(self.bus.finish(), OptionFuture::from(self.agent.map(MasterAgent::finish)));
+        Ok(())
+    }
+
+    fn instance_count(&self) -> usize {
+        self.service.update(|cache| cache.instance_count())
+    }
+
+    /// Applies a message from the supervisor. Returns `Break` if the daemon is shutting down.
+    fn handle(&mut self, message: ToControl) -> ControlFlow<()> {
+        let service = self.service;
         set_clock(service);
+
         match message {
             ToControl::Start(_) => warn!("ignoring a second start message from the supervisor"),
             ToControl::Configuration(description) => {
@@ -160,45 +209,60 @@ pub(super) async fn serve(
                 os::trim_heap();
             }
             ToControl::Daemon(daemon) => service.update(|cache| cache.set_daemon_status(daemon)),
-            ToControl::Instances(batch) => requests.extend(queries.record(batch.unpack(), service)),
-            ToControl::Servers(page) => requests.extend(server_query.record(page, service)),
+            ToControl::Instances(batch) => {
+                self.outbox.extend(self.instance_queries.record(batch.unpack(), service))
+            }
+            ToControl::Servers(page) => self.outbox.extend(self.server_query.record(page, service)),
             ToControl::Problems { requested_at, problems } => {
-                problem_query.record(requested_at, problems, service)
+                self.problem_query.record(requested_at, problems, service)
             }
             ToControl::NodeAlerts(alerts) => service.update(|cache| cache.node_alerts.set(alerts)),
-            ToControl::Changes(changes) => changes.iter().for_each(|change| service.publish_change(change)),
-            ToControl::ServerChanges(changes) => {
-                changes.iter().for_each(|one| service.publish_server_change(one))
-            }
-            ToControl::Rejections(all) => all.into_iter().for_each(|one| service.publish_rejection(one)),
-            ToControl::BfdSessions(sessions) => service.update(|cache| cache.set_bfd_sessions(sessions)),
-            ToControl::Connection(peer, result) => {
-                let socket = result.map_err(io::Error::other).and_then(|()| socket_from_supervisor());
-                match (peer, &agent) {
-                    (Peer::MessageBus, _) => bus.connected(socket),
-                    (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
-                    (Peer::MasterAgent, None) => warn!("unexpected connection to the AgentX master agent"),
+            ToControl::Changes(changes) => {
+                for change in &changes {
+                    service.publish_change(change);
                 }
             }
+            ToControl::ServerChanges(changes) => {
+                for change in &changes {
+                    service.publish_server_change(change);
+                }
+            }
+            ToControl::Rejections(rejections) => {
+                for rejection in rejections {
+                    service.publish_rejection(rejection);
+                }
+            }
+            ToControl::BfdSessions(sessions) => service.update(|cache| cache.set_bfd_sessions(sessions)),
+            ToControl::Connection(peer, result) => self.forward_connection(peer, result),
             ToControl::ServersRemoved(last_status) => service.servers_removed(last_status),
             ToControl::HandoverQuery(id, query) => {
                 let service = service.clone();
-                peer_queries.spawn_local(async move {
+                self.peer_queries.spawn_local(async move {
                     FromControl::HandoverAnswer(id, control::answer_handover_query(&service, &query).await)
                 });
             }
             ToControl::ReloadQuery(id, query) => {
                 let service = service.clone();
-                peer_queries.spawn_local(async move {
+                self.peer_queries.spawn_local(async move {
                     FromControl::ReloadAnswer(id, control::answer_reload_query(&service, &query).await)
                 });
             }
             ToControl::Invalidate => service.invalidate(),
-            ToControl::End => {
-                service.shut_down();
-                tokio::join!(bus.finish(), OptionFuture::from(agent.map(MasterAgent::finish)));
-                return Ok(());
-            }
+            ToControl::End => return ControlFlow::Break(()),
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Passes the socket that the supervisor has connected, or its error, to the D-Bus or SNMP task.
+    fn forward_connection(&self, peer: Peer, result: Result<(), ConnectError>) {
+        let socket = match result {
+            Ok(()) => socket_from_supervisor(),
+            Err(error) => Err(io::Error::other(error)),
+        };
+        match (peer, &self.agent) {
+            (Peer::MessageBus, _) => self.bus.connected(socket),
+            (Peer::MasterAgent, Some(agent)) => agent.connected(socket.map(Into::into)),
+            (Peer::MasterAgent, None) => warn!("unexpected connection to the AgentX master agent"),
         }
     }
 }
