@@ -227,26 +227,50 @@ impl Records {
     }
 
     pub(crate) fn to_bytes(&self, host: u64) -> Vec<u8> {
-        let mut entries = Vec::new();
-        entries.extend(
-            self.instances.iter().map(|(key, one)| [*key, one.last_advert.as_nanos(), state_word(one)]),
-        );
-        entries.extend(self.groups.iter().map(|(key, one)| [*key, 0, GROUP + state_word(one)]));
-        for (key, scripts) in &self.scripts {
-            entries.extend(scripts.iter().map(|script| script.to_record(*key)));
-        }
-        entries.extend(self.has_notifications.then_some(HAS_NOTIFICATIONS));
-        entries.extend(self.sessions.iter().map(|(key, up)| [*key, 0, session_word(*up)]));
-        entries.extend(self.checks.iter().map(|(key, one)| [key.0, one.since.as_nanos(), check_word(one)]));
-        entries.extend(self.services.iter().map(|(key, condition)| [*key, 0, condition_word(*condition)]));
-        entries
-            .extend(self.left_running.iter().map(|&(takeover, service)| [takeover, service, LEFT_RUNNING]));
-        for &(key, [id, until]) in &self.leases {
-            entries.extend([[key, id, LEASE], [key, until, LEASE_UNTIL]]);
-        }
-        entries.extend(self.has_takeover_file.then_some(TAKEOVER_FILE));
+        let entries = self.entries();
         let header = [MAGIC, host, 0, entries.len() as u64];
-        header.into_iter().chain(entries.into_flattened()).flat_map(u64::to_ne_bytes).collect()
+        let words = header.into_iter().chain(entries.into_flattened());
+        words.flat_map(u64::to_ne_bytes).collect()
+    }
+
+    /// Encodes the records that follow the header of the state file.
+    fn entries(&self) -> Vec<[u64; RECORD_WORDS]> {
+        let mut entries = Vec::with_capacity(self.instances.len());
+        for (&key, instance) in &self.instances {
+            entries.push([key, instance.last_advert.as_nanos(), state_word(instance)]);
+        }
+
+        for (&key, group) in &self.groups {
+            entries.push([key, 0, GROUP + state_word(group)]);
+        }
+        for (&key, scripts) in &self.scripts {
+            entries.extend(scripts.iter().map(|script| script.to_record(key)));
+        }
+        if self.has_notifications {
+            entries.push(HAS_NOTIFICATIONS);
+        }
+
+        for (&key, &is_up) in &self.sessions {
+            entries.push([key, 0, session_word(is_up)]);
+        }
+        for (&ProbeKey(key), check) in &self.checks {
+            entries.push([key, check.since.as_nanos(), check_word(check)]);
+        }
+
+        for (&key, &condition) in &self.services {
+            entries.push([key, 0, condition_word(condition)]);
+        }
+        for &(takeover, service) in &self.left_running {
+            entries.push([takeover, service, LEFT_RUNNING]);
+        }
+        for &(key, [id, until]) in &self.leases {
+            entries.push([key, id, LEASE]);
+            entries.push([key, until, LEASE_UNTIL]);
+        }
+        if self.has_takeover_file {
+            entries.push(TAKEOVER_FILE);
+        }
+        entries
     }
 }
 

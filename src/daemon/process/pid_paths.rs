@@ -36,6 +36,15 @@ pub(crate) struct PidPaths {
     directories: Vec<PathBuf>,
 }
 
+/// The pid file paths that command-line options set.
+#[derive(Default)]
+struct GivenPaths<'a> {
+    daemon: Option<&'a Path>,
+    worker: Option<&'a Path>,
+    checkers: Option<&'a Path>,
+    bfd: Option<&'a Path>,
+}
+
 impl PidPaths {
     /// Returns the pid file paths for a daemon that starts with these options and global settings.
     pub(crate) fn of(options: &Options, global: &GlobalDefs) -> Self {
@@ -63,8 +72,13 @@ impl PidPaths {
 
     /// Returns the pid file paths of a daemon that runs VRRP (no `-C`).
     pub(crate) fn with_vrrp(options: &Options, global: &GlobalDefs) -> Self {
-        let Options { pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file, .. } = options;
-        Self::named([pid_file, vrrp_pid_file, checkers_pid_file, bfd_pid_file].map(Option::as_ref), global)
+        let given = GivenPaths {
+            daemon: options.pid_file.as_deref(),
+            worker: options.vrrp_pid_file.as_deref(),
+            checkers: options.checkers_pid_file.as_deref(),
+            bfd: options.bfd_pid_file.as_deref(),
+        };
+        Self::resolve(&given, global)
     }
 
     /// Returns the pid file paths of a daemon that runs only the load balancer (`-C`).
@@ -79,29 +93,30 @@ impl PidPaths {
 
     /// Returns the default pid file paths, which apply when no command-line option overrides them.
     pub(crate) fn defaults(global: &GlobalDefs) -> Self {
-        Self::named([None; 4], global)
+        Self::resolve(&GivenPaths::default(), global)
     }
 
-    fn named([daemon, worker, checkers, bfd]: [Option<&PathBuf>; 4], global: &GlobalDefs) -> Self {
-        let place = &global.place;
-        let instance = place.instance.as_ref().map_or(String::new(), |name| format!("_{name}"));
-        let mut directories = Vec::new();
-        if global.use_pid_dir || place.instance.is_some() || place.net_namespace.is_some() {
-            directories.push(PathBuf::from(PID_DIRECTORY));
-            directories.extend(place.net_namespace.as_ref().map(|name| Path::new(PID_DIRECTORY).join(name)));
-        }
-        let named = |given: Option<&PathBuf>, default: &str, name: &str| {
-            let ours = directories.last().map(|directory| directory.join(format!("{name}{instance}.pid")));
-            given.cloned().or(ours).unwrap_or_else(|| default.into())
+    fn resolve(given: &GivenPaths<'_>, global: &GlobalDefs) -> Self {
+        let mut directories = configured_directories(global);
+        let suffix = match &global.place.instance {
+            Some(instance) => format!("_{instance}"),
+            None => String::new(),
         };
-        let daemon = named(daemon, Options::PID_FILE, "keepalived");
-        let worker = named(worker, Options::VRRP_PID_FILE, "vrrp");
-        let others = [named(checkers, CHECKERS_PID_FILE, "checkers"), named(bfd, BFD_PID_FILE, "bfd")];
-        let used = |directory: &PathBuf| {
-            [&daemon, &worker].into_iter().chain(&others).any(|path| path.starts_with(directory))
+        let choose = |given: Option<&Path>, name: &str, default: &str| match (given, directories.last()) {
+            (Some(path), _) => path.to_owned(),
+            (None, Some(directory)) => directory.join(format!("{name}{suffix}.pid")),
+            (None, None) => PathBuf::from(default),
         };
-        directories.retain(used);
-        Self { daemon, worker, others, directories }
+
+        let daemon = choose(given.daemon, "keepalived", Options::PID_FILE);
+        let worker = choose(given.worker, "vrrp", Options::VRRP_PID_FILE);
+        let checkers = choose(given.checkers, "checkers", CHECKERS_PID_FILE);
+        let bfd = choose(given.bfd, "bfd", BFD_PID_FILE);
+
+        // A directory is not created if the command line puts all pid files elsewhere.
+        let files = [&daemon, &worker, &checkers, &bfd];
+        directories.retain(|directory| files.iter().any(|file| file.starts_with(directory)));
+        Self { daemon, worker, others: [checkers, bfd], directories }
     }
 
     /// Creates the missing pid file directories. A failure is only logged, because creating the pid file then fails
@@ -135,6 +150,18 @@ impl PidPaths {
             // Another daemon on this host may have files there.
             let _ = fs::remove_dir(directory);
         }
+    }
+}
+
+/// Returns the pid file directories that the configuration selects, parents first. The pid files go into the last one.
+fn configured_directories(global: &GlobalDefs) -> Vec<PathBuf> {
+    let base = Path::new(PID_DIRECTORY);
+    if let Some(namespace) = &global.place.net_namespace {
+        vec![base.to_owned(), base.join(namespace)]
+    } else if global.use_pid_dir || global.place.instance.is_some() {
+        vec![base.to_owned()]
+    } else {
+        Vec::new()
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use vrrpd_model::config::{Authentication, GlobalDefs, Model, RouteTable};
+use vrrpd_model::config::{Authentication, GlobalDefs, Model, Route, RouteTable, Rule, VirtualAddress};
 use vrrpd_model::units::IfName;
 
 /// Reduces `model` to its instances, static entries and firewall table, without passwords or notify scripts.
@@ -24,24 +24,54 @@ pub(super) fn kernel_part(mut model: Model) -> Model {
 
 /// The interfaces that instances, static entries, probes and link settings name; names may repeat.
 pub(super) fn interface_names(model: &Model) -> impl Iterator<Item = &IfName> {
-    let instances = || model.instances.iter();
-    let own = instances().flat_map(|instance| instance.interface.iter().chain(&instance.vrf));
-    let tracked = instances().flat_map(|instance| &instance.track_interfaces).map(|tracked| &tracked.name);
-    let addresses = instances().flat_map(|instance| instance.all_addresses()).chain(&model.statics.addresses);
-    let routes = instances().flat_map(|instance| &instance.routes).chain(&model.statics.routes);
-    let rules = instances().flat_map(|instance| &instance.rules).chain(&model.statics.rules);
-    own.chain(tracked)
-        .chain(addresses.flat_map(|address| &address.dev))
-        .chain(routes.flat_map(|route| {
-            let vrf = match &route.table {
-                RouteTable::Vrf(name) => Some(name),
-                RouteTable::Number(_) => None,
-            };
-            route.dev.iter().chain(route.next_hops.iter().flat_map(|hop| &hop.dev)).chain(vrf)
-        }))
-        .chain(rules.flat_map(|rule| rule.incoming.iter().chain(&rule.outgoing)))
-        .chain(model.scripts.iter().flat_map(|check| check.probes()).flat_map(|probe| probe.interfaces()))
-        .chain(model.announce_limits.groups.iter().flat_map(|group| &group.interfaces))
-        .chain(model.link_delays.iter().map(|delay| &delay.name))
-        .chain(model.linkbeats.iter().map(|(name, _)| name))
+    let mut names = Vec::new();
+    for instance in &model.instances {
+        names.extend(&instance.interface);
+        names.extend(&instance.vrf);
+    }
+    for instance in &model.instances {
+        names.extend(instance.track_interfaces.iter().map(|tracked| &tracked.name));
+    }
+
+    for address in all_addresses(model) {
+        names.extend(&address.dev);
+    }
+    for route in all_routes(model) {
+        names.extend(&route.dev);
+        for hop in &route.next_hops {
+            names.extend(&hop.dev);
+        }
+        if let RouteTable::Vrf(vrf) = &route.table {
+            names.push(vrf);
+        }
+    }
+    for rule in all_rules(model) {
+        names.extend(&rule.incoming);
+        names.extend(&rule.outgoing);
+    }
+
+    for check in &model.scripts {
+        for probe in check.probes() {
+            names.extend(probe.interfaces());
+        }
+    }
+
+    for group in &model.announce_limits.groups {
+        names.extend(&group.interfaces);
+    }
+    names.extend(model.link_delays.iter().map(|delay| &delay.name));
+    names.extend(model.linkbeats.iter().map(|(name, _)| name));
+    names.into_iter()
+}
+
+fn all_addresses(model: &Model) -> impl Iterator<Item = &VirtualAddress> {
+    model.instances.iter().flat_map(|instance| instance.all_addresses()).chain(&model.statics.addresses)
+}
+
+fn all_routes(model: &Model) -> impl Iterator<Item = &Route> {
+    model.instances.iter().flat_map(|instance| &instance.routes).chain(&model.statics.routes)
+}
+
+fn all_rules(model: &Model) -> impl Iterator<Item = &Rule> {
+    model.instances.iter().flat_map(|instance| &instance.rules).chain(&model.statics.rules)
 }

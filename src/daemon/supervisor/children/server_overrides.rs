@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use tracing::{info, warn};
 use vrrpd_control::matches_server_name;
 use vrrpd_model::config::Model;
+use vrrpd_model::text::nearest;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::balancer::{RealServerOverride, renamed_overrides, titles};
 
@@ -61,30 +62,11 @@ impl ServerOverrides {
         server: &str,
         real: &str,
     ) -> Result<(String, String), OverrideError> {
-        let unknown = |what: &str, name: &str, place: &str, names: &[String]| {
-            let similar = vrrpd_model::text::nearest(name, names.iter().map(String::as_str));
-            OverrideError::Unknown(
-                format!("unknown {what} \"{name}\"{place}"),
-                similar.map(ToOwned::to_owned),
-            )
-        };
-        let all: Vec<(String, Vec<String>)> = titles(model).collect();
-        let mut matching = all.iter().filter(|(title, _)| matches_server_name(title, server));
-        let Some((title, _)) = matching.next() else {
-            let names: Vec<String> = all.into_iter().map(|(title, _)| title).collect();
-            return Err(unknown("virtual server", server, "", &names));
-        };
-        if let Some((other, _)) = matching.find(|(other, _)| other != title) {
-            let message = format!("virtual server \"{server}\" is ambiguous: use {title} or {other}");
-            return Err(OverrideError::Unknown(message, None));
-        }
-        // The IPv4 and the IPv6 service of a fwmark have the same title.
-        let same_title = all.iter().filter(|(other, _)| other == title);
-        let reals: Vec<String> = same_title.flat_map(|(_, reals)| reals.clone()).collect();
-        match reals.iter().find(|name| matches_server_name(name, real)) {
-            Some(real) => Ok((title.clone(), real.clone())),
-            None => Err(unknown("real server", real, &format!(" in {title}"), &reals)),
-        }
+        let servers: Vec<ServerNames> =
+            titles(model).map(|(title, reals)| ServerNames { title, reals }).collect();
+        let title = find_virtual_server(&servers, server)?;
+        let real = find_real_server(&servers, title, real)?;
+        Ok((title.to_owned(), real.to_owned()))
     }
 
     /// Sets or removes the override of a real server, and drops expired ones. Nothing changes if the file
@@ -153,6 +135,49 @@ impl ServerOverrides {
         let bytes = serde_json::to_vec(&OverrideFile { overrides: overrides.to_vec() })?;
         file.replace(&bytes).map(drop)
     }
+}
+
+/// The canonical names of a virtual server and its real servers.
+struct ServerNames {
+    title: String,
+    reals: Vec<String>,
+}
+
+/// Returns the title of the only virtual server that `name` matches.
+fn find_virtual_server<'a>(servers: &'a [ServerNames], name: &str) -> Result<&'a str, OverrideError> {
+    let titles = servers.iter().map(|server| server.title.as_str());
+    let mut matching = titles.clone().filter(|title| matches_server_name(title, name));
+    let Some(title) = matching.next() else {
+        let similar = nearest(name, titles).map(str::to_owned);
+        return Err(OverrideError::Unknown(format!("unknown virtual server \"{name}\""), similar));
+    };
+
+    if let Some(other) = matching.find(|other| *other != title) {
+        let message = format!("virtual server \"{name}\" is ambiguous: use {title} or {other}");
+        return Err(OverrideError::Unknown(message, None));
+    }
+    Ok(title)
+}
+
+/// Returns the canonical name of the real server that `name` matches in the virtual server `title`.
+fn find_real_server<'a>(
+    servers: &'a [ServerNames],
+    title: &str,
+    name: &str,
+) -> Result<&'a str, OverrideError> {
+    // The IPv4 and the IPv6 service of a fwmark have the same title.
+    let mut reals = Vec::new();
+    for server in servers {
+        if server.title == title {
+            reals.extend(server.reals.iter().map(String::as_str));
+        }
+    }
+
+    if let Some(real) = reals.iter().find(|real| matches_server_name(real, name)) {
+        return Ok(real);
+    }
+    let similar = nearest(name, reals).map(str::to_owned);
+    Err(OverrideError::Unknown(format!("unknown real server \"{name}\" in {title}"), similar))
 }
 
 #[cfg(test)]

@@ -5,7 +5,7 @@ use std::fmt::Display;
 
 use nix::net::if_::if_nametoindex;
 use tracing::{error, warn};
-use vrrpd_model::config::{FirewallTable, Model, Route, Rule, VirtualAddress};
+use vrrpd_model::config::{FirewallTable, Model, OwnInterface, Route, Rule, VirtualAddress};
 use vrrpd_model::units::{IfIndex, IfName};
 use vrrpd_proto::vrrp::{InterfaceAddress, InterfaceRoute, Routing};
 use vrrpd_sys::kernel::{Addresses, ChangedSetting, Firewall, OwnInterfaces, OwnRemovals, RoutingTables};
@@ -94,19 +94,21 @@ pub(crate) fn remove_interfaces(
     successor: Option<&Model>,
     changed: &[ChangedSetting],
 ) -> Vec<ChangedSetting> {
-    let stay = successor.map(Model::own_interfaces).unwrap_or_default();
-    let mut unneeded = model.own_interfaces();
-    unneeded.retain(|own| !stay.iter().any(|other| other.is_same_as(own) && other.name == own.name));
+    let unneeded = unneeded_interfaces(model, successor);
+    let demoted = no_longer_promoted(model, successor);
     let changed = changed.to_vec();
-    let stays =
-        |name: &IfName| successor.is_some_and(|successor| successor.promoted().any(|other| other == name));
-    let demoted: Vec<&IfName> = model.promoted().filter(|name| !stays(name)).collect();
     if unneeded.is_empty() && demoted.is_empty() {
         return changed;
     }
-    let opened = OwnInterfaces::new(changed.clone())
-        .inspect_err(|error| warn!("cannot remove the VMAC and ipvlan interfaces; check `ip link`: {error}"));
-    let Ok(mut own_interfaces) = opened else { return changed };
+
+    let mut own_interfaces = match OwnInterfaces::new(changed.clone()) {
+        Ok(own_interfaces) => own_interfaces,
+        Err(error) => {
+            warn!("cannot remove the VMAC and ipvlan interfaces; check `ip link`: {error}");
+            return changed;
+        }
+    };
+
     for own in &unneeded {
         if let Err(error) = own_interfaces.remove(own) {
             error!("cannot remove interface {}: {error}", own.name);
@@ -116,6 +118,25 @@ pub(crate) fn remove_interfaces(
         own_interfaces.demote_secondaries(name);
     }
     own_interfaces.changed_settings().unwrap_or(changed)
+}
+
+/// Returns the VMAC and ipvlan interfaces that `model` has and `successor` does not.
+fn unneeded_interfaces(model: &Model, successor: Option<&Model>) -> Vec<OwnInterface> {
+    let mut unneeded = model.own_interfaces();
+    if let Some(successor) = successor {
+        let needed = successor.own_interfaces();
+        unneeded.retain(|old| !needed.iter().any(|new| new.is_same_as(old) && new.name == old.name));
+    }
+    unneeded
+}
+
+/// Returns the interfaces that have `promote_secondaries` in `model`, but not in `successor`.
+fn no_longer_promoted<'a>(model: &'a Model, successor: Option<&Model>) -> Vec<&'a IfName> {
+    let mut names: Vec<&IfName> = model.promoted().collect();
+    if let Some(successor) = successor {
+        names.retain(|name| !successor.promoted().any(|kept| kept == *name));
+    }
+    names
 }
 
 fn log_failures(failed: &[(usize, impl Display)]) {

@@ -15,42 +15,89 @@ use crate::daemon::process::procfs::{ProcessId, Stat, runs};
 const WAIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The notify scripts that the VRRP process of an older release is waiting for, each with the state that it reports.
-/// They are keyed like the records of their instances and sync groups.
 #[derive(Default)]
-pub(crate) struct UnrecordedScripts(Vec<(u64, Vec<(ProcessId, State)>)>);
+pub(crate) struct UnrecordedScripts(Vec<ScriptOwner>);
+
+/// An instance or sync group with running notify scripts.
+struct ScriptOwner {
+    /// The key of the owner's record in the state file.
+    key: u64,
+    running: Vec<RunningScript>,
+}
+
+struct RunningScript {
+    process: ProcessId,
+    /// The state that the script reports.
+    state: State,
+}
+
+/// A child of the VRRP process, which may be a notify script.
+struct Child {
+    process: ProcessId,
+    arguments: Vec<OsString>,
+}
 
 impl UnrecordedScripts {
     /// Recognizes the scripts of `model` among the children of the process `worker` by their command lines.
     pub(crate) fn find(worker: i32, model: &Model) -> Self {
-        let is_recent = |id: &ProcessId| id.age().is_some_and(|age| age < WAIT_TIMEOUT);
-        let children = Stat::all_running().filter(|stat| stat.parent == worker).map(|stat| stat.id);
-        let children: Vec<_> = children.filter(is_recent).map(|id| (id, id.arguments())).collect();
-        let instances =
-            model.instances.iter().map(|one| (build_hash(&one.key()), ["INSTANCE", &one.name], &one.notify));
-        let groups =
-            model.sync_groups.iter().map(|one| (name_hash(&one.name), ["GROUP", &one.name], &one.notify));
-        let found = instances.chain(groups).map(|(key, subject, scripts)| {
-            let running = children
-                .iter()
-                .flat_map(|(id, line)| states_of(line, subject, scripts).map(|state| (*id, state)));
-            (key, running.take(MAX_SCRIPTS).collect::<Vec<_>>())
-        });
-        Self(found.filter(|(_, running)| !running.is_empty()).collect())
+        let children = recent_children(worker);
+
+        let mut owners = Vec::new();
+        for instance in &model.instances {
+            let running = running_scripts(&children, ["INSTANCE", &instance.name], &instance.notify);
+            if !running.is_empty() {
+                owners.push(ScriptOwner { key: build_hash(&instance.key()), running });
+            }
+        }
+        for group in &model.sync_groups {
+            let running = running_scripts(&children, ["GROUP", &group.name], &group.notify);
+            if !running.is_empty() {
+                owners.push(ScriptOwner { key: name_hash(&group.name), running });
+            }
+        }
+        Self(owners)
     }
 
     /// Adds the scripts and the sync groups to `records`. If a group's script reports an earlier state, the one for its
     /// current state was still queued.
     pub(crate) fn complete(self, mut records: Records, model: &Model) -> Records {
         infer_groups(&mut records, model);
-        for (key, running) in self.0 {
+        for ScriptOwner { key, running } in self.0 {
             if let Some(group) = records.groups.get_mut(&key) {
-                group.notify_pending = running.iter().all(|(_, state)| *state != group.state);
+                group.notify_pending = running.iter().all(|script| script.state != group.state);
             }
-            let saved = running.into_iter().map(|(process, _)| SavedScript { process, is_overtaken: false });
+            let saved = running
+                .into_iter()
+                .map(|script| SavedScript { process: script.process, is_overtaken: false });
             records.scripts.insert(key, saved.collect());
         }
         records
     }
+}
+
+/// Returns the children for which the process `worker` may still be waiting.
+fn recent_children(worker: i32) -> Vec<Child> {
+    let mut children = Vec::new();
+    for stat in Stat::all_running() {
+        if stat.parent == worker && stat.id.age().is_some_and(|age| age < WAIT_TIMEOUT) {
+            children.push(Child { process: stat.id, arguments: stat.id.arguments() });
+        }
+    }
+    children
+}
+
+/// Returns the `children` that run one of `scripts`, up to the number that the state file can record.
+fn running_scripts(children: &[Child], subject: [&str; 2], scripts: &NotifyScripts) -> Vec<RunningScript> {
+    let mut running = Vec::new();
+    for child in children {
+        for state in states_of(&child.arguments, subject, scripts) {
+            running.push(RunningScript { process: child.process, state });
+            if running.len() == MAX_SCRIPTS {
+                return running;
+            }
+        }
+    }
+    running
 }
 
 /// Returns the states for which one of `scripts` has the command line `line`. `subject` is the first two arguments of

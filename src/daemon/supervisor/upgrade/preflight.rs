@@ -18,10 +18,11 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, BufReader};
 use tokio::process::{Child, ChildStderr, ChildStdout, Command};
 use tokio::time::error::Elapsed;
 use tokio::time::timeout;
+use vrrpd_model::config::Model;
 
 use super::dropped::{self, EndsMaintenance};
 use super::handover::{Handover, HandoverError, VERSION};
-use crate::cli::{self, Action, ProgramName};
+use crate::cli::{self, Action, Options, ProgramName};
 use crate::daemon::ipc::state_records::Records;
 use crate::daemon::process::exec;
 use crate::daemon::process::run_files::RunFile;
@@ -250,9 +251,9 @@ pub fn run_preflight(name: ProgramName, args: impl IntoIterator<Item = OsString>
 fn report(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> io::Result<()> {
     write_json(&Hello { version: VERSION.to_owned(), dismisses: true, resumes_scripts: true })?;
     match prepare(name, args) {
-        Ok((config, drops_instances)) => {
+        Ok(Rehearsal { prepared, drops_instances }) => {
             write_json(&CheckResult { refusal: None, drops_instances })?;
-            io::stdout().write_all(&postcard::to_stdvec(&config).map_err(io::Error::other)?)?;
+            io::stdout().write_all(&postcard::to_stdvec(&prepared).map_err(io::Error::other)?)?;
             io::stdout().flush()
         }
         Err(error) => write_json(&CheckResult { refusal: Some(error.to_string()), drops_instances: false }),
@@ -266,48 +267,83 @@ fn write_json(value: &impl Serialize) -> io::Result<()> {
     io::stdout().flush()
 }
 
+/// The result of a preflight check that this binary has passed.
+struct Rehearsal {
+    prepared: PreparedConfig,
+    /// Whether the configuration lacks any of the running instances.
+    drops_instances: bool,
+}
+
 /// Rehearses an upgrade in the new binary, without side effects: parses the inherited state, the command line and the
-/// configuration. Returns the configuration, and whether it lacks any of the running instances.
-fn prepare(
-    name: ProgramName,
-    args: impl IntoIterator<Item = OsString>,
-) -> Result<(PreparedConfig, bool), Refusal> {
+/// configuration.
+fn prepare(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Rehearsal, Refusal> {
     let handover = Handover::read(&exec::read_handover(io::stdin()).ok_or(Refusal::NoHandover)?)?;
-    let invocation = cli::parse(name, args).map_err(|outcome| {
-        Refusal::CommandLine(outcome.err.lines().next().unwrap_or("it does not start a daemon").to_owned())
-    })?;
-    if invocation.action != Action::Run {
-        return Err(Refusal::NotADaemon);
-    }
-    let request =
-        ReadRequest::for_reload(&invocation.options, None, handover.reloads + 1, handover.known_interfaces())
-            .with_known_errors(handover.error_baseline.clone());
-    request.wait_for_writers();
-    let result = request.read(|| {});
-    let warnings = result.lines();
-    let config = result.for_reload(&handover.place, &[], || handover.model.instances.clone()).map_err(
-        |rejection| {
-            let reason = (!matches!(rejection, Rejection::Invalid)).then(|| rejection.to_string());
-            Refusal::Configuration(reason.into_iter().chain(warnings.iter().cloned()).collect())
-        },
-    )?;
-    let model = config.model.unpack();
-    let drops_instances = dropped::needs_reload(&handover, model.without_servers())?;
+    let options = daemon_options(name, args)?;
+    let prepared = read_config(&options, &handover)?;
+
+    let unpacked = prepared.config.model.unpack();
+    let model = unpacked.without_servers();
+    let drops_instances = dropped::needs_reload(&handover, model)?;
+
     // An upgrade must not apply an edit that `vrrpd reload` would reject. Errors that only this version finds in an
     // unchanged configuration do not prevent it.
-    if let Some(errors) = handover.error_baseline.as_ref().and_then(|old| config.errors.added_by_edit(old)) {
-        return Err(Refusal::NewErrors(errors));
+    let errors = &prepared.config.errors;
+    if let Some(baseline) = &handover.error_baseline
+        && let Some(added) = errors.added_by_edit(baseline)
+    {
+        return Err(Refusal::NewErrors(added));
     }
-    let is_edited =
-        handover.error_baseline.as_ref().map_or(drops_instances, |old| config.errors.is_edited_since(old));
-    let running = || Records::read_leftover(RunFile::beside(&handover.pid_files.worker, "state").as_ref());
-    let has_takeovers = || !model.without_servers().takeovers.is_empty() || running().has_takeovers();
-    if is_edited && !handover.previews_edits && has_takeovers() {
+
+    let is_edited = match &handover.error_baseline {
+        Some(baseline) => errors.is_edited_since(baseline),
+        None => drops_instances,
+    };
+    if is_edited && !handover.previews_edits && involves_takeovers(&handover, model) {
         return Err(Refusal::UncheckedEdit);
     }
+
     // The running daemon refuses an upgrade that would lose a lease, but only once it has tried the current files.
-    for lease in model.without_servers().takeovers.iter().filter_map(|takeover| takeover.lease.as_ref()) {
+    for lease in model.takeovers.iter().filter_map(|takeover| takeover.lease.as_ref()) {
         std::thread::sleep(etcd::time_until_tried(&lease.access));
     }
-    Ok((PreparedConfig { config, warnings }, drops_instances))
+    Ok(Rehearsal { prepared, drops_instances })
+}
+
+/// Parses the running daemon's command line, which must start a daemon in this version too.
+fn daemon_options(name: ProgramName, args: impl IntoIterator<Item = OsString>) -> Result<Options, Refusal> {
+    match cli::parse(name, args) {
+        Ok(invocation) if invocation.action == Action::Run => Ok(invocation.options),
+        Ok(_) => Err(Refusal::NotADaemon),
+        Err(outcome) => {
+            let reason = outcome.err.lines().next().unwrap_or("it does not start a daemon");
+            Err(Refusal::CommandLine(reason.to_owned()))
+        }
+    }
+}
+
+/// Reads the configuration by the rules of a reload.
+fn read_config(options: &Options, handover: &Handover) -> Result<PreparedConfig, Refusal> {
+    let request = ReadRequest::for_reload(options, None, handover.reloads + 1, handover.known_interfaces())
+        .with_known_errors(handover.error_baseline.clone());
+    request.wait_for_writers();
+    let result = request.read(|| {});
+
+    let mut messages = result.lines();
+    match result.for_reload(&handover.place, &[], || handover.model.instances.clone()) {
+        Ok(config) => Ok(PreparedConfig { config, warnings: messages }),
+        Err(Rejection::Invalid) => Err(Refusal::Configuration(messages)),
+        Err(rejection) => {
+            messages.insert(0, rejection.to_string());
+            Err(Refusal::Configuration(messages))
+        }
+    }
+}
+
+/// Whether the new configuration `model` or the running daemon has a `vrrp_takeover` block.
+fn involves_takeovers(handover: &Handover, model: &Model) -> bool {
+    if !model.takeovers.is_empty() {
+        return true;
+    }
+    let state_file = RunFile::beside(&handover.pid_files.worker, "state");
+    Records::read_leftover(state_file.as_ref()).has_takeovers()
 }

@@ -42,26 +42,40 @@ pub(crate) struct EtcdCache {
 impl EtcdCache {
     /// Builds the request for an etcd client process: `query`, with the cached addresses, cluster ID and credentials.
     pub(crate) fn request(&self, query: EtcdQuery) -> Request {
-        let is_used = |name: &String| query.etcd.hosts.iter().any(|host| host.name == *name);
-        let addresses = self.addresses.iter().filter(|(name, _)| is_used(name));
-        let addresses = addresses.map(|(name, addresses)| (name.clone(), addresses.clone())).collect();
         // An etcd access test must fail if a credential file is wrong, because the next VRRP process has no
         // cached content.
         let is_probe = matches!(query.query, Query::Probe(_));
-        let accepted =
-            self.passwords.get(&query.takeover).filter(|(store, _)| *store == query.etcd && !is_probe);
-        let tls_files = self
-            .tls_files
-            .get(&query.takeover)
-            .filter(|(paths, _)| *paths == query.etcd.access.tls && !is_probe);
-        let cluster = self.clusters.get(&endpoints(&query.etcd)).copied();
+
         Request {
-            addresses,
-            cluster,
-            previous_password: accepted.map(|(_, password)| password.clone()),
-            previous_tls_files: tls_files.map(|(_, files)| files.clone()),
+            addresses: self.addresses_of(&query.etcd),
+            cluster: self.clusters.get(&endpoints(&query.etcd)).copied(),
+            previous_password: if is_probe { None } else { self.accepted_password(&query) },
+            previous_tls_files: if is_probe { None } else { self.accepted_tls_files(&query) },
             query,
         }
+    }
+
+    /// Returns the cached addresses of the hosts in `store`.
+    fn addresses_of(&self, store: &LeaseStore) -> HostAddresses {
+        let mut found = HostAddresses::default();
+        for (name, addresses) in &self.addresses {
+            if store.hosts.iter().any(|host| host.name == *name) {
+                found.insert(name.clone(), addresses.clone());
+            }
+        }
+        found
+    }
+
+    /// Returns the password that etcd accepted last, unless the lease settings have changed since.
+    fn accepted_password(&self, query: &EtcdQuery) -> Option<String> {
+        let (store, password) = self.passwords.get(&query.takeover)?;
+        if *store == query.etcd { Some(password.clone()) } else { None }
+    }
+
+    /// Returns the content of the TLS files that worked last, unless their paths have changed since.
+    fn accepted_tls_files(&self, query: &EtcdQuery) -> Option<Arc<TlsFiles>> {
+        let (paths, files) = self.tls_files.get(&query.takeover)?;
+        if *paths == query.etcd.access.tls { Some(files.clone()) } else { None }
     }
 
     /// Returns the addresses of the etcd hosts in these `vrrp_takeover` blocks and the cluster IDs, if either has
