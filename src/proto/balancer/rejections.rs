@@ -13,13 +13,13 @@ pub(super) type Entry = (ServiceId, Option<DestinationId>);
 /// successful unless it is rejected again.
 #[derive(Debug, Default)]
 pub(super) struct Rejections {
-    current: FxHashMap<Entry, Rejection>,
+    current: FxHashMap<Entry, RejectedChange>,
     /// Rejected IPVS entries that have been sent again. They are kept to recognize a repeated rejection.
-    retried: FxHashMap<Entry, Rejection>,
+    retried: FxHashMap<Entry, RejectedChange>,
 }
 
 #[derive(Debug)]
-struct Rejection {
+struct RejectedChange {
     reason: String,
     /// When the kernel first rejected the entry.
     since: Instant,
@@ -37,8 +37,10 @@ impl Rejections {
             warn!("{reason}");
         }
         let since = previous.as_ref().map_or(now, |previous| previous.since);
-        self.current
-            .insert(entry, Rejection { reason: reason.to_owned(), since, is_confirmed: previous.is_some() });
+        self.current.insert(
+            entry,
+            RejectedChange { reason: reason.to_owned(), since, is_confirmed: previous.is_some() },
+        );
     }
 
     /// Clears the rejections of IPVS entries that are about to be sent again or are no longer needed.

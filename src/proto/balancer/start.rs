@@ -5,8 +5,9 @@
 use vrrpd_model::units::Instant;
 
 use super::check::{Check, InitialState};
+use super::check_plan::CheckPlan;
 use super::factory::CheckFactory;
-use super::plan::{FullPlan, Member, Plan, RealPlans};
+use super::plan::{FullPlan, Member, Plan, RealPlan, RealPlans};
 use super::pool::{Pool, QuorumChange, Real};
 use super::table::Table;
 use super::{Action, Notified, NotifiedServer, NotifiedUpdate};
@@ -138,49 +139,115 @@ fn inherit(
 ) -> Previous {
     let weights: Vec<Option<u32>> =
         reals.iter().map(|(real, _)| weight_in(table, &pool.plan, &real.member)).collect();
-    let sorry_weight = pool.plan.sorry.as_ref().and_then(|sorry| weight_in(table, &pool.plan, sorry));
-    // A real server that is also the sorry server, and is alone in the table, counts as the sorry server.
-    let active_reals = weights.iter().flatten().filter(|weight| **weight > 0).count();
-    let has_sorry = match record.and_then(NotifiedServer::quorum) {
-        Some(had_quorum) => !had_quorum && pool.plan.sorry.is_some(),
-        None => sorry_weight.is_some_and(|weight| weight > 0) && active_reals <= 1,
-    };
-    let lists_healthy = !has_sorry && is_in(table, &pool.plan);
-    let alive = weights.iter().flatten().copied().map(u64::from).sum();
+    let total_weight = weights.iter().flatten().copied().map(u64::from).sum();
+    let has_sorry = was_sorry_active(&pool.plan, &weights, record, table);
+    let recovery =
+        Recovery { record, has_sorry, table_lists_healthy: !has_sorry && is_in(table, &pool.plan) };
+
     let mut changed = Vec::new();
-    for (index, ((plan, checks), weight)) in reals.into_iter().zip(weights).enumerate() {
-        let weight = weight.filter(|_| !has_sorry || plan.is_drained());
-        let notified = record.and_then(|record| record.real(&plan.member));
-        // A server that the previous checker process had taken out as failed must pass its checks first.
-        let is_inhibited =
-            plan.member.inhibit && weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
-        let is_up = match notified {
-            // The table changes before the record does.
-            Some(is_up) => is_up && (weight.is_some() || !lists_healthy),
-            None => weight.is_some() && !is_inhibited,
-        };
-        let mut checks =
-            factory.new_checks(checks, if is_up { InitialState::Up } else { InitialState::Down });
-        if notified.is_some() {
-            checks.iter_mut().for_each(Check::mark_resumed);
-        }
-        // The table has no `misc_dynamic` weights while the sorry server is active, and a guess could gain the quorum.
-        let weight = weight.or(has_sorry.then_some(0)).filter(|_| is_up);
-        let real = Real::inherited(plan, checks, weight, record.is_none() || notified.is_some());
-        // In the table, a healthy server with weight 0 looks like an inhibited one.
-        let is_known =
-            record.is_some() || (lists_healthy && !(real.plan.member.inhibit && real.weight() == 0));
-        if is_known && real.passes() != notified.unwrap_or(is_up) {
+    for (index, (plan, checks)) in reals.into_iter().enumerate() {
+        let recovered = recovery.recover(plan, checks, weights[index], factory);
+        if recovered.has_changed {
             changed.push(index);
         }
-        pool.reals.push(real);
+        pool.reals.push(recovered.real);
     }
+
     let quorum = match record {
         Some(record) => record.quorum(),
         None if pool.plan.sorry.is_some() => Some(!has_sorry),
-        None => pool.quorum_at(alive),
+        None => pool.quorum_at(total_weight),
     };
     Previous { has_sorry, quorum, changed }
+}
+
+/// Whether an earlier process has left the sorry server active. `weights` are those of the real servers in `table`.
+fn was_sorry_active(
+    plan: &Plan,
+    weights: &[Option<u32>],
+    record: Option<&NotifiedServer>,
+    table: &Table,
+) -> bool {
+    let Some(sorry) = &plan.sorry else { return false };
+    if let Some(had_quorum) = record.and_then(NotifiedServer::quorum) {
+        return !had_quorum;
+    }
+
+    // A real server that is also the sorry server, and is alone in the table, counts as the sorry server.
+    let active_reals = weights.iter().flatten().filter(|weight| **weight > 0).count();
+    weight_in(table, plan, sorry).is_some_and(|weight| weight > 0) && active_reals <= 1
+}
+
+/// The facts about a virtual server from which the state of its real servers is recovered.
+struct Recovery<'a> {
+    /// The last notifications of the earlier process, if it has recorded them.
+    record: Option<&'a NotifiedServer>,
+    /// The sorry server was active.
+    has_sorry: bool,
+    /// The IPVS table contains every healthy real server, so an absent one was down.
+    table_lists_healthy: bool,
+}
+
+struct RecoveredReal {
+    real: Real,
+    /// The real server's state is not the one that the earlier process notified.
+    has_changed: bool,
+}
+
+impl Recovery<'_> {
+    /// Creates a real server in the state in which the earlier process has left it.
+    fn recover(
+        &self,
+        plan: RealPlan,
+        checks: Vec<CheckPlan>,
+        table_weight: Option<u32>,
+        factory: &mut CheckFactory,
+    ) -> RecoveredReal {
+        let table_weight = if self.has_sorry && !plan.is_drained() { None } else { table_weight };
+        let notified_up = self.record.and_then(|record| record.real(&plan.member));
+        let is_up = self.was_up(&plan, table_weight, notified_up);
+
+        let mut checks =
+            factory.new_checks(checks, if is_up { InitialState::Up } else { InitialState::Down });
+        if notified_up.is_some() {
+            checks.iter_mut().for_each(Check::mark_resumed);
+        }
+
+        let weight = if !is_up {
+            None
+        } else if self.has_sorry {
+            // The table has no `misc_dynamic` weights while the sorry server is active, and a guess could gain the
+            // quorum.
+            Some(table_weight.unwrap_or(0))
+        } else {
+            table_weight
+        };
+        let is_reported = self.record.is_none() || notified_up.is_some();
+        let real = Real::inherited(plan, checks, weight, is_reported);
+
+        let has_changed =
+            self.is_previous_state_known(&real) && real.passes() != notified_up.unwrap_or(is_up);
+        RecoveredReal { real, has_changed }
+    }
+
+    fn was_up(&self, plan: &RealPlan, table_weight: Option<u32>, notified_up: Option<bool>) -> bool {
+        if let Some(is_up) = notified_up {
+            // The table changes before the record does.
+            let was_removed = self.table_lists_healthy && table_weight.is_none();
+            return is_up && !was_removed;
+        }
+
+        // A server that the previous checker process had taken out as failed must pass its checks first.
+        let is_inhibited =
+            plan.member.inhibit && table_weight == Some(0) && plan.weight() > 0 && !plan.is_drained();
+        table_weight.is_some() && !is_inhibited
+    }
+
+    fn is_previous_state_known(&self, real: &Real) -> bool {
+        // In the table, a healthy server with weight 0 looks like an inhibited one.
+        let is_ambiguous = real.plan.member.inhibit && real.weight() == 0;
+        self.record.is_some() || (self.table_lists_healthy && !is_ambiguous)
+    }
 }
 
 /// Returns a real or sorry server's highest weight among the IPVS services of its virtual server; `None` if

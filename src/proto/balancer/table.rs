@@ -179,16 +179,23 @@ impl Table {
     pub(super) fn emit_changes(&mut self, out: &mut Vec<Action>) {
         let mut dirty = std::mem::take(&mut self.dirty);
         self.rejections.begin_retries(&dirty);
-        let services = || dirty.iter().filter(|(_, destination)| destination.is_none()).map(|(id, _)| *id);
-        let destinations = || dirty.iter().filter_map(|(service, id)| Some((*service, (*id)?)));
+
         if std::mem::take(&mut self.has_removals) {
-            let removals = destinations().filter_map(|(service, id)| self.remove_destination(service, id));
-            out.extend(removals.map(Action::Change));
+            for (service, id) in destinations_among(&dirty) {
+                out.extend(self.remove_destination(service, id).map(Action::Change));
+            }
         }
-        out.extend(services().filter_map(|id| self.remove_service(id)).map(Action::Change));
-        out.extend(services().filter_map(|id| self.put_service(id)).map(Action::Change));
-        let updates = destinations().filter_map(|(service, id)| self.put_destination(service, id));
-        out.extend(updates.map(Action::Change));
+        for service in services_among(&dirty) {
+            out.extend(self.remove_service(service).map(Action::Change));
+        }
+
+        for service in services_among(&dirty) {
+            out.extend(self.put_service(service).map(Action::Change));
+        }
+        for (service, id) in destinations_among(&dirty) {
+            out.extend(self.put_destination(service, id).map(Action::Change));
+        }
+
         // Keep the allocation for the next virtual server.
         dirty.clear();
         dirty.shrink_to(DIRTY_CAPACITY);
@@ -285,23 +292,38 @@ impl Table {
     /// Returns the virtual IPs that have no usable IPVS service. A firewall mark may match any address, so a
     /// single usable fwmark service means that there is no outage.
     pub(super) fn outage(&self) -> Option<Outage> {
-        let rejected: FxHashMap<_, _> =
+        let mut rejected: FxHashMap<&ServiceId, &str> =
             self.rejections.confirmed_services().filter(|(service, _)| !self.has(service)).collect();
         if rejected.is_empty() {
             return None;
         }
-        let usable = self.configured().filter(|(id, _)| !rejected.contains_key(id));
-        let working: FxHashSet<IpAddr> = usable.map(|(id, _)| id.address()).collect::<Option<_>>()?;
-        let is_lost = |address: &IpAddr| !working.contains(address);
-        let lost =
-            || rejected.iter().filter(|(id, _)| id.address().as_ref().map_or(working.is_empty(), is_lost));
-        let reason = lost().map(|(_, reason)| *reason).min()?.to_owned();
-        let mut addresses: Option<Vec<IpAddr>> = lost().map(|(id, _)| id.address()).collect();
+
+        // A rejected service is no outage while another service works on its address.
+        let working = self.working_addresses(&rejected)?;
+        rejected.retain(|service, _| match service.address() {
+            Some(address) => !working.contains(&address),
+            None => working.is_empty(),
+        });
+
+        let reason = rejected.values().copied().min()?.to_owned();
+        let mut addresses: Option<Vec<IpAddr>> = rejected.keys().map(|service| service.address()).collect();
         if let Some(addresses) = &mut addresses {
             addresses.sort_unstable();
             addresses.dedup();
         }
         Some(Outage { reason, addresses })
+    }
+
+    /// Returns the addresses of the configured IPVS services that are not `rejected`. Returns `None` if one of them
+    /// matches by firewall mark, and thus may work for any address.
+    fn working_addresses(&self, rejected: &FxHashMap<&ServiceId, &str>) -> Option<FxHashSet<IpAddr>> {
+        let mut addresses = FxHashSet::default();
+        for (service, _) in self.configured() {
+            if !rejected.contains_key(service) {
+                addresses.insert(service.address()?);
+            }
+        }
+        Some(addresses)
     }
 
     /// Returns a configured IPVS service whose absence would suggest that the table was flushed. Prefers a
@@ -394,6 +416,16 @@ impl Table {
         };
         self.services.iter().filter_map(entry).collect()
     }
+}
+
+/// Returns the entries that are IPVS services.
+fn services_among(entries: &[Entry]) -> impl Iterator<Item = ServiceId> {
+    entries.iter().filter(|(_, destination)| destination.is_none()).map(|(service, _)| *service)
+}
+
+/// Returns the entries that are IPVS destinations, each with its service.
+fn destinations_among(entries: &[Entry]) -> impl Iterator<Item = (ServiceId, DestinationId)> {
+    entries.iter().filter_map(|&(service, destination)| Some((service, destination?)))
 }
 
 /// Identifies a server that needs an IPVS entry: the index of a virtual server, and of a real server within

@@ -11,7 +11,7 @@ use crate::balancer::check::status::CheckStatus;
 use crate::balancer::history::{ServerState, ServerTransition};
 use crate::balancer::plan::Member;
 use crate::balancer::table::Table;
-use crate::balancer::{RealServerOverride, ServiceId, Traffic, TrafficCounters};
+use crate::balancer::{DestinationSettings, RealServerOverride, ServiceId, Traffic, TrafficCounters};
 
 pub(super) const SERVICE_MISSING: &str = "a service is missing from the IPVS table (a reload restores it)";
 pub(super) const SORRY_SERVER_MISSING: &str =
@@ -200,23 +200,54 @@ impl StatusView<'_> {
     /// Returns why an IPVS service of the virtual server `pool` is not as configured: the kernel rejected a change, or
     /// the service or its sorry server is missing. A missing real server is reported in that server's status instead.
     fn ipvs_error(&self, pool: &Pool, service: &ServiceId) -> Option<&str> {
-        let rejection = |destination| self.table.rejections().reason(&(*service, destination));
-        let sorry = pool.plan.sorry.as_ref().filter(|_| pool.is_sorry_active());
-        let is_missing =
-            |sorry: &&Member| self.table.destination(service, sorry.destination_in(service)).is_none();
-        rejection(None)
-            .or_else(|| (!self.table.has(service)).then_some(SERVICE_MISSING))
-            .or_else(|| pool.members().find_map(|member| rejection(Some(member.destination_in(service)))))
-            .or_else(|| sorry.filter(is_missing).map(|_| SORRY_SERVER_MISSING))
+        let rejections = self.table.rejections();
+        if let Some(reason) = rejections.reason(&(*service, None)) {
+            return Some(reason);
+        }
+        if !self.table.has(service) {
+            return Some(SERVICE_MISSING);
+        }
+
+        for member in pool.members() {
+            let destination = member.destination_in(service);
+            if let Some(reason) = rejections.reason(&(*service, Some(destination))) {
+                return Some(reason);
+            }
+        }
+
+        if let Some(sorry) = &pool.plan.sorry
+            && pool.is_sorry_active()
+            && self.settings_in(service, sorry).is_none()
+        {
+            return Some(SORRY_SERVER_MISSING);
+        }
+        None
+    }
+
+    /// Returns the kernel's settings for a real or sorry server in one IPVS service; `None` if it is absent.
+    fn settings_in(&self, service: &ServiceId, member: &Member) -> Option<&DestinationSettings> {
+        self.table.destination(service, member.destination_in(service))
+    }
+
+    /// Returns the IPVS services of a virtual server that the kernel has.
+    fn installed_services<'p>(&self, pool: &'p Pool) -> impl Iterator<Item = &'p ServiceId> {
+        pool.plan.services.iter().filter(|service| self.table.has(service))
+    }
+
+    /// Returns the kernel's settings for a real server in the first IPVS service that has it.
+    fn first_settings(&self, pool: &Pool, member: &Member) -> Option<&DestinationSettings> {
+        self.installed_services(pool).find_map(|service| self.settings_in(service, member))
+    }
+
+    fn is_absent_from_any_service(&self, pool: &Pool, member: &Member) -> bool {
+        self.installed_services(pool).any(|service| self.settings_in(service, member).is_none())
     }
 
     fn real(&self, pool: &Pool, real: &Real) -> RealStatus {
         let member = &real.plan.member;
-        let services = || pool.plan.services.iter().filter(|service| self.table.has(service));
-        let destinations =
-            || services().map(|service| self.table.destination(service, member.destination_in(service)));
-        let in_kernel = destinations().flatten().next();
-        let is_absent = in_kernel.is_none() || destinations().any(|destination| destination.is_none());
+        let in_kernel = self.first_settings(pool, member);
+        let is_absent = in_kernel.is_none() || self.is_absent_from_any_service(pool, member);
+
         RealStatus {
             name: real.title(),
             state: real.state(),
