@@ -1,8 +1,9 @@
 //! Lists the objects that a reload adds, removes or changes, except virtual servers.
 
 use std::hash::Hash;
+use std::sync::Arc;
 
-use vrrpd_model::config::{Model, Route, Rule, VirtualAddress, VrrpInstance};
+use vrrpd_model::config::{Model, Route, Rule, VirtualAddress, VrrpInstance, VrrpTakeover};
 
 use super::edit::Edit;
 use super::keywords::{self, whole};
@@ -16,24 +17,57 @@ pub(super) fn list(edit: &Edit<'_>) -> Vec<Change> {
         changes.extend(pair.change("instance", &pair.latest().name, None, keywords::instance));
         changes.extend(of_resources(pair));
     }
-    let top_level = [
-        of_statics(models),
-        entries(models, "sync_group", None, |all| &all.sync_groups, |one| &one.name, keywords::sync_group),
-        entries(models, "check", None, |all| &all.scripts, |one| &one.name, keywords::check),
-        entries(models, "tracked_file", None, |all| &all.track_files, |one| &one.name, whole),
-        entries(models, "tracked_process", None, |all| &all.track_processes, |one| &one.name, whole),
-        entries(models, "bfd_session", None, |all| &all.bfd_instances, |one| &one.name, whole),
-    ];
-    changes.extend(top_level.into_iter().flatten());
-    let takeovers = models.children(|all| &all.takeovers, |one| &one.name);
-    for pair in match_remaining(takeovers, |one| Some(&one.services().next()?.name)) {
-        let name = &pair.latest().name;
-        changes.extend(pair.change("takeover", name, None, keywords::takeover));
-        for service in pair.children(|one| one.services().map(|one| &**one), |one| &one.name) {
-            changes.extend(service.change("service", &service.latest().name, Some(name), keywords::service));
-        }
+
+    changes.extend(of_statics(models));
+    changes.extend(of_sync_groups(models));
+    changes.extend(of_checks(models));
+    changes.extend(of_tracked_files(models));
+    changes.extend(of_tracked_processes(models));
+    changes.extend(of_bfd_sessions(models));
+
+    for pair in match_takeovers(models) {
+        changes.extend(pair.change("takeover", &pair.latest().name, None, keywords::takeover));
+        changes.extend(of_services(pair));
     }
     changes
+}
+
+fn of_sync_groups(models: Pair<&Model>) -> Vec<Change> {
+    entries(models, "sync_group", None, |model| &model.sync_groups, |group| &group.name, keywords::sync_group)
+}
+
+fn of_checks(models: Pair<&Model>) -> Vec<Change> {
+    entries(models, "check", None, |model| &model.scripts, |check| &check.name, keywords::check)
+}
+
+fn of_tracked_files(models: Pair<&Model>) -> Vec<Change> {
+    entries(models, "tracked_file", None, |model| &model.track_files, |file| &file.name, whole)
+}
+
+fn of_tracked_processes(models: Pair<&Model>) -> Vec<Change> {
+    entries(models, "tracked_process", None, |model| &model.track_processes, |process| &process.name, whole)
+}
+
+fn of_bfd_sessions(models: Pair<&Model>) -> Vec<Change> {
+    entries(models, "bfd_session", None, |model| &model.bfd_instances, |session| &session.name, whole)
+}
+
+/// Matches `vrrp_takeover` blocks by name, and renamed ones by the name of their first service.
+fn match_takeovers(models: Pair<&Model>) -> Vec<Pair<&VrrpTakeover>> {
+    let by_name = models.children(|model| &model.takeovers, |takeover| &takeover.name);
+    match_remaining(by_name, |takeover| Some(&takeover.services().next()?.name))
+}
+
+fn of_services(takeover: Pair<&VrrpTakeover>) -> Vec<Change> {
+    let parent = Some(&*takeover.latest().name);
+    entries(
+        takeover,
+        "service",
+        parent,
+        |takeover| takeover.services().map(Arc::as_ref),
+        |service| &service.name,
+        keywords::service,
+    )
 }
 
 /// Lists the changes to the VIPs, routes and rules of an instance.

@@ -16,58 +16,116 @@ use super::pair::Pair;
 use super::report::{Rejection, RejectionCode};
 use super::risks::has_strict_lease;
 
-/// The running instances that must be in maintenance, each with the edit that requires it.
-pub(super) type Affected<'a> = Vec<(Pair<&'a VrrpInstance>, String)>;
+/// A running instance that must be in maintenance.
+pub(super) struct Affected<'a> {
+    pub(super) instance: Pair<&'a VrrpInstance>,
+    /// The instance in the running configuration.
+    running: &'a VrrpInstance,
+    /// The edit that requires the maintenance.
+    reason: String,
+}
 
-pub(super) fn affected<'a>(edit: &Edit<'a>) -> Affected<'a> {
-    let mut reasons: HashMap<&str, String> = HashMap::new();
-    let mut require = |instances: &'a [String], reason: &String| {
-        for name in instances {
-            reasons.entry(name).or_insert_with(|| reason.clone());
+/// Why each instance must be in maintenance, by its name in the running configuration.
+type Reasons<'a> = HashMap<&'a str, String>;
+
+pub(super) fn affected<'a>(edit: &Edit<'a>) -> Vec<Affected<'a>> {
+    let mut reasons = Reasons::new();
+    add_changed_instances(edit, &mut reasons);
+    add_moved_services(edit, &mut reasons);
+
+    let mut affected = Vec::new();
+    for &instance in &edit.instances {
+        if let Some(running) = instance.before()
+            && let Some(reason) = reasons.remove(running.name.as_str())
+        {
+            affected.push(Affected { instance, running, reason });
         }
-    };
-    let running = |new: &VrrpTakeover| edit.old.model.takeovers.iter().find(|old| old.name == new.name);
-    for pair in &edit.instances {
+    }
+    affected
+}
+
+/// Requires maintenance for each instance whose identity changes, and for the members of its old and new block.
+fn add_changed_instances<'a>(edit: &Edit<'a>, reasons: &mut Reasons<'a>) {
+    for &pair in &edit.instances {
         let before = pair.before().and_then(|old| edit.old.takeover_of(old));
         let after = pair.after().and_then(|new| edit.new.takeover_of(new));
-        let joined = after.and_then(running);
-        let Some(reason) = change_of_instance(*pair, before, after, joined.is_some()) else { continue };
-        require(pair.before().map_or(&[], |old| std::slice::from_ref(&old.name)), &reason);
-        for takeover in before.into_iter().chain(joined) {
-            require(&takeover.members, &reason);
+        let joined = after.and_then(|takeover| running_takeover(edit, &takeover.name));
+        let Some(reason) = change_of_instance(pair, before, after, joined.is_some()) else { continue };
+
+        if let Some(old) = pair.before() {
+            require_maintenance(reasons, [&old.name], &reason);
+        }
+        if let Some(before) = before {
+            require_maintenance(reasons, &before.members, &reason);
+        }
+        if let Some(joined) = joined {
+            require_maintenance(reasons, &joined.members, &reason);
         }
     }
+}
+
+/// Requires maintenance for the members of both blocks between which a service moves.
+fn add_moved_services<'a>(edit: &Edit<'a>, reasons: &mut Reasons<'a>) {
     for from in &edit.old.model.takeovers {
-        if let Some((service, to)) = moved_service(edit, from) {
-            let reason = format!("moves service {} to vrrp_takeover {}", service.name, to.name);
-            require(&from.members, &reason);
-            require(&running(to).unwrap_or(to).members, &reason);
-        }
+        let Some(MovedService { service, to }) = moved_service(edit, from) else { continue };
+        let reason = format!("moves service {} to vrrp_takeover {}", service.name, to.name);
+        let target = running_takeover(edit, &to.name).unwrap_or(to);
+
+        require_maintenance(reasons, &from.members, &reason);
+        require_maintenance(reasons, &target.members, &reason);
     }
-    edit.instances.iter().filter_map(|pair| Some((*pair, reasons.remove(&*pair.before()?.name)?))).collect()
+}
+
+/// Records `reason` for those `instances` that have none yet.
+fn require_maintenance<'a>(
+    reasons: &mut Reasons<'a>,
+    instances: impl IntoIterator<Item = &'a String>,
+    reason: &str,
+) {
+    for name in instances {
+        reasons.entry(name).or_insert_with(|| reason.to_owned());
+    }
+}
+
+fn running_takeover<'a>(edit: &Edit<'a>, name: &str) -> Option<&'a VrrpTakeover> {
+    edit.old.model.takeovers.iter().find(|takeover| takeover.name == name)
 }
 
 /// Returns the rejection, unless all `affected` instances are in maintenance and their services have stopped.
-pub(super) fn rejection<'a>(edit: &Edit<'a>, affected: &Affected<'a>, facts: &Facts) -> Option<Rejection> {
-    let instances = || affected.iter().filter_map(|(pair, reason)| Some((pair.before()?, reason)));
-    let in_service: Vec<_> = instances().filter(|(one, _)| !facts.maintenance.contains(&one.name)).collect();
-    let message = if let Some((_, reason)) = in_service.first() {
-        let units: BTreeSet<&str> = in_service.iter().map(|(one, _)| edit.old.unit_of(one)).collect();
-        format!(
-            "the edit {reason}, which could run a service on two nodes or get a node fenced unless {} is in maintenance; \
-             `vrrpd reload --dry-run` prints the safe order",
-            Vec::from_iter(units).join(" and ")
-        )
-    } else {
-        let mut takeovers =
-            instances().filter_map(|(one, reason)| Some((&edit.old.takeover_of(one)?.name, reason)));
-        let (name, reason) = takeovers.find(|(name, _)| facts.active_takeovers.contains(*name))?;
-        format!(
-            "the edit {reason}, but a service of {name} may still be running here; reload again when `vrrpd status` shows \
-             that it has stopped"
-        )
-    };
+pub(super) fn rejection<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<Rejection> {
+    let message =
+        missing_maintenance(edit, affected, facts).or_else(|| running_service(edit, affected, facts))?;
     Some(Rejection { code: RejectionCode::NeedsMaintenance, message })
+}
+
+/// Returns an error message if some `affected` instances are not in maintenance.
+fn missing_maintenance<'a>(edit: &Edit<'a>, affected: &[Affected<'a>], facts: &Facts) -> Option<String> {
+    let in_service: Vec<_> =
+        affected.iter().filter(|instance| !facts.maintenance.contains(&instance.running.name)).collect();
+    let reason = &in_service.first()?.reason;
+    let units: BTreeSet<&str> =
+        in_service.iter().map(|instance| edit.old.unit_of(instance.running)).collect();
+
+    Some(format!(
+        "the edit {reason}, which could run a service on two nodes or get a node fenced unless {} is in maintenance; \
+         `vrrpd reload --dry-run` prints the safe order",
+        Vec::from_iter(units).join(" and ")
+    ))
+}
+
+/// Returns an error message if a service of the `affected` instances may not have stopped yet.
+fn running_service(edit: &Edit<'_>, affected: &[Affected<'_>], facts: &Facts) -> Option<String> {
+    for Affected { running, reason, .. } in affected {
+        if let Some(VrrpTakeover { name, .. }) = edit.old.takeover_of(running)
+            && facts.active_takeovers.contains(name)
+        {
+            return Some(format!(
+                "the edit {reason}, but a service of {name} may still be running here; reload again when \
+                 `vrrpd status` shows that it has stopped"
+            ));
+        }
+    }
+    None
 }
 
 /// `before` and `after` are the instance's blocks, and `is_running` is set if the running configuration has the latter.
@@ -115,21 +173,35 @@ fn share_endpoint(old: &LeaseStore, new: &LeaseStore) -> bool {
         || old.hosts.iter().any(|one| new.hosts.contains(one))
 }
 
+struct MovedService<'a> {
+    service: &'a VrrpService,
+    /// The block that has the service in the new configuration.
+    to: &'a VrrpTakeover,
+}
+
 /// Returns a service of the running block `from` that another block gets, whose master may be another node.
-fn moved_service<'a>(edit: &Edit<'a>, from: &'a VrrpTakeover) -> Option<(&'a VrrpService, &'a VrrpTakeover)> {
-    let takeovers = &edit.new.model.takeovers;
-    let has_name = |model: &Model, service: &VrrpService| {
-        model.takeovers.iter().flat_map(VrrpTakeover::services).any(|one| one.name == service.name)
-    };
-    let is_renamed = |old: &VrrpService, new: &VrrpService| {
-        (&old.agent, &old.params) == (&new.agent, &new.params)
-            && !has_name(edit.new.model, old)
-            && !has_name(edit.old.model, new)
-    };
-    takeovers.iter().filter(|to| to.name != from.name).find_map(|to| {
-        let service = from
-            .services()
-            .find(|old| to.services().any(|new| new.name == old.name || is_renamed(old, new)))?;
-        Some((&**service, to))
-    })
+fn moved_service<'a>(edit: &Edit<'a>, from: &'a VrrpTakeover) -> Option<MovedService<'a>> {
+    for to in &edit.new.model.takeovers {
+        if to.name == from.name {
+            continue;
+        }
+        for service in from.services() {
+            if to.services().any(|new| new.name == service.name || is_renamed(edit, service, new)) {
+                return Some(MovedService { service, to });
+            }
+        }
+    }
+    None
+}
+
+/// Whether the service `new` is the service `old` under another name.
+fn is_renamed(edit: &Edit<'_>, old: &VrrpService, new: &VrrpService) -> bool {
+    old.agent == new.agent
+        && old.params == new.params
+        && !has_service(edit.new.model, &old.name)
+        && !has_service(edit.old.model, &new.name)
+}
+
+fn has_service(model: &Model, name: &str) -> bool {
+    model.takeovers.iter().flat_map(VrrpTakeover::services).any(|service| service.name == name)
 }

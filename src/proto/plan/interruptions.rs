@@ -1,5 +1,7 @@
 //! Finds the instances, VIPs, routes and services that a reload itself stops or restarts.
 
+use std::sync::Arc;
+
 use vrrpd_model::config::{VrrpInstance, VrrpService, VrrpTakeover};
 
 use super::changes;
@@ -64,24 +66,31 @@ fn of_resource(owner: &str, change: &Change, plan: &mut Plan) {
 
 /// The first service that is removed or replaced is stopped, and so is everything after it in the start order.
 fn of_services(old: &VrrpTakeover, new: &VrrpTakeover, plan: &mut Plan) {
-    let is_kept = |service: &VrrpService| new.services().any(|one| one.is_same(service));
-    let Some(first) = old.services().position(|service| !is_kept(service)) else { return };
-    let restarted = |one: &VrrpService| old.services().skip(first).any(|other| other.is_same(one));
-    let is_new = |one: &VrrpService| !old.services().any(|other| other.is_same(one));
-    let removes_vips = first < old.above.len() || new.above.iter().any(|one| restarted(one));
-    // The same edit may put a restarted service ahead of others. Without the VIPs, a new one has that effect too.
-    let followers = new
-        .services()
-        .skip_while(|one| !(restarted(one) || (removes_vips && is_new(one))))
-        .filter(|one| !is_new(one));
-    for service in old.services().skip(first).chain(followers) {
-        let name = &service.name;
-        if new.services().any(|one| one.name == *name) {
-            plan.add_impact(ServiceRestart, name, format!("service {name} restarts"));
-        } else {
-            plan.add_impact(ServiceStop, name, format!("service {name} stops"));
+    let Some(first_stopped) = old.services().position(|service| !includes(new.services(), service)) else {
+        return;
+    };
+    let stopped: Vec<_> = old.services().skip(first_stopped).cloned().collect();
+    for service in &stopped {
+        of_stopped_service(&service.name, new, plan);
+    }
+
+    // The services in `above` start before the VIPs are added, and stop after they are removed.
+    let removes_vips =
+        first_stopped < old.above.len() || new.above.iter().any(|service| includes(&stopped, service));
+
+    // The same edit may put a restarted service ahead of others, which then restart too. Without the VIPs, a new
+    // service has the same effect.
+    let mut restarts_from_here = false;
+    for service in new.services() {
+        let is_new = !includes(old.services(), service);
+        if includes(&stopped, service) || (removes_vips && is_new) {
+            restarts_from_here = true;
+        }
+        if restarts_from_here && !is_new {
+            of_stopped_service(&service.name, new, plan);
         }
     }
+
     if removes_vips {
         for name in &old.members {
             let message =
@@ -89,4 +98,17 @@ fn of_services(old: &VrrpTakeover, new: &VrrpTakeover, plan: &mut Plan) {
             plan.add_impact(Interruption, name, message);
         }
     }
+}
+
+/// Adds the impact on a service that the reload stops. The service starts again if the `new` block has its name.
+fn of_stopped_service(name: &str, new: &VrrpTakeover, plan: &mut Plan) {
+    if new.services().any(|service| service.name == name) {
+        plan.add_impact(ServiceRestart, name, format!("service {name} restarts"));
+    } else {
+        plan.add_impact(ServiceStop, name, format!("service {name} stops"));
+    }
+}
+
+fn includes<'a>(services: impl IntoIterator<Item = &'a Arc<VrrpService>>, wanted: &VrrpService) -> bool {
+    services.into_iter().any(|service| service.is_same(wanted))
 }

@@ -48,7 +48,7 @@ pub fn plan(old: &Model, new: &Model, facts: &Facts) -> Plan {
 
     let mut isolated = add_split_brains(&edit, facts, &mut plan);
     isolated.extend(moves::add(&edit, facts, &mut plan));
-    isolated.extend(affected.iter().map(|(pair, _)| *pair));
+    isolated.extend(affected.iter().map(|affected| affected.instance));
     if !isolated.is_empty() {
         plan.procedure = procedure::with_maintenance(&edit, &isolated, !affected.is_empty());
     } else if !plan.disagreements.is_empty() && !plan.changes.is_empty() {

@@ -12,39 +12,44 @@ use super::report::{ImpactKind, Plan};
 use crate::balancer::{Successors, title};
 
 pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
-    for pair in models.children(|all| &all.virtual_server_groups, |one| &one.name) {
+    add_groups(models, plan);
+    add_virtual_servers(models, plan);
+}
+
+fn add_groups(models: Pair<&Model>, plan: &mut Plan) {
+    for pair in models.children(|model| &model.virtual_server_groups, |group| &group.name) {
         let name = &pair.latest().name;
         plan.changes.extend(pair.change("virtual_server_group", name, None, keywords::whole));
-        if matches!(pair, Pair::Kept(old, new) if old.entries.iter().any(|one| !new.entries.contains(one))) {
+
+        if let Pair::Kept(old, new) = pair
+            && old.entries.iter().any(|entry| !new.entries.contains(entry))
+        {
             let message =
                 format!("traffic to the removed entries of virtual server group {name} is interrupted");
             plan.add_impact(ImpactKind::Interruption, name, message);
         }
     }
+}
+
+fn add_virtual_servers(models: Pair<&Model>, plan: &mut Plan) {
     let successors = LazyCell::new(|| Successors::new(models.latest()));
-    let renamed = |server: &VirtualServer| {
-        // With `nftables_ipvs`, another group name can mean another firewall mark, and thus another IPVS service.
-        let has_no_marks = |model: &Model| model.global.balancing.marks.given.is_empty();
-        let old = models.before().filter(|old| has_no_marks(old) && has_no_marks(models.latest()))?;
-        successors.complete(old, server)
-    };
-    for pair in models.children(|all| &all.virtual_servers, |one| (title(one), one.protocol, one.family)) {
+    for pair in match_virtual_servers(models) {
         let name = title(pair.latest());
         plan.changes.extend(pair.change("virtual_server", &name, None, keywords::virtual_server));
-        let reals = pair.children(|one| &one.real_servers, endpoint);
+
+        let reals = match_real_servers(pair);
         for real in &reals {
-            plan.changes.extend(real.change(
-                "real_server",
-                endpoint(real.latest()),
-                Some(&name),
-                keywords::real_server,
-            ));
+            let address = endpoint(real.latest());
+            plan.changes.extend(real.change("real_server", address, Some(&name), keywords::real_server));
         }
+
         let effects = if let Pair::Removed(old) = pair
-            && let Some(new) = renamed(old)
+            && let Some(old_model) = models.before()
+            && renaming_keeps_services(old_model, models.latest())
+            && let Some(new) = successors.complete(old_model, old)
         {
-            let pair = Pair::Kept(old, new);
-            interruptions(pair, &pair.children(|one| &one.real_servers, endpoint))
+            let renamed = Pair::Kept(old, new);
+            interruptions(renamed, &match_real_servers(renamed))
         } else {
             interruptions(pair, &reals)
         };
@@ -52,6 +57,20 @@ pub(super) fn add(models: Pair<&Model>, plan: &mut Plan) {
             plan.add_impact(ImpactKind::Interruption, &name, format!("virtual server {name}: {effect}"));
         }
     }
+}
+
+fn match_virtual_servers(models: Pair<&Model>) -> Vec<Pair<&VirtualServer>> {
+    models.children(|model| &model.virtual_servers, |server| (title(server), server.protocol, server.family))
+}
+
+fn match_real_servers(server: Pair<&VirtualServer>) -> Vec<Pair<&RealServer>> {
+    server.children(|server| &server.real_servers, endpoint)
+}
+
+/// Whether a renamed virtual server keeps its IPVS services. With `nftables_ipvs`, another group name can mean another
+/// firewall mark, and thus another IPVS service.
+fn renaming_keeps_services(old: &Model, new: &Model) -> bool {
+    old.global.balancing.marks.given.is_empty() && new.global.balancing.marks.given.is_empty()
 }
 
 fn interruptions(server: Pair<&VirtualServer>, reals: &[Pair<&RealServer>]) -> Vec<String> {

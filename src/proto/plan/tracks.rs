@@ -1,7 +1,7 @@
 //! Estimates how an edit of tracked objects changes the priority and the faults of an instance.
 
 use vrrpd_model::config::{BfdInstance, Test, TrackProcess, Transport, VrrpInstance};
-use vrrpd_model::units::Weight;
+use vrrpd_model::units::{IfName, Weight};
 
 use super::edit::{Edit, Indexed};
 use super::facts::ProbeResults;
@@ -114,30 +114,37 @@ fn checks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> impl Iterator
 }
 
 fn tracks<'a>(config: &Indexed<'a>, instance: &'a VrrpInstance) -> Vec<Track<'a>> {
-    let (model, mut all) = (config.model, Vec::from_iter(checks(config, instance)));
-    for one in &instance.track_interfaces {
-        all.push(Track::new(one.name.as_str(), Object::Interface, one.weight, one.reverse));
+    let model = config.model;
+    let mut tracks = Vec::from_iter(checks(config, instance));
+
+    for tracked in &instance.track_interfaces {
+        tracks.push(Track::new(tracked.name.as_str(), Object::Interface, tracked.weight, tracked.reverse));
     }
-    let devices = instance
-        .all_addresses()
-        .flat_map(|vip| &vip.dev)
-        .chain(instance.routes.iter().flat_map(|route| &route.dev));
-    for name in devices.filter(|name| Some(*name) != instance.interface.as_ref()) {
-        all.push(Track { name: name.as_str(), object: Object::Interface, weight: 0, reverse: false });
+    for name in implicitly_tracked_interfaces(instance) {
+        tracks.push(Track { name: name.as_str(), object: Object::Interface, weight: 0, reverse: false });
     }
-    for one in &instance.track_files {
-        let path = model.track_files.iter().find(|file| file.name == one.name).map(|file| &*file.path);
-        all.push(Track::new(&one.name, Object::File(path), one.weight, one.reverse));
+
+    for tracked in &instance.track_files {
+        let file = model.track_files.iter().find(|file| file.name == tracked.name);
+        let path = file.map(|file| &*file.path);
+        tracks.push(Track::new(&tracked.name, Object::File(path), tracked.weight, tracked.reverse));
     }
-    for one in &instance.track_processes {
-        let process = model.track_processes.iter().find(|process| process.name == one.name);
-        all.push(Track::new(&one.name, Object::Process(process), one.weight, one.reverse));
+    for tracked in &instance.track_processes {
+        let process = model.track_processes.iter().find(|process| process.name == tracked.name);
+        tracks.push(Track::new(&tracked.name, Object::Process(process), tracked.weight, tracked.reverse));
     }
-    for one in &instance.track_bfds {
-        let session = model.bfd_instances.iter().find(|session| session.name == one.name);
-        all.push(Track::new(&one.name, Object::Session(session), one.weight, one.reverse));
+    for tracked in &instance.track_bfds {
+        let session = model.bfd_instances.iter().find(|session| session.name == tracked.name);
+        tracks.push(Track::new(&tracked.name, Object::Session(session), tracked.weight, tracked.reverse));
     }
-    all
+    tracks
+}
+
+/// Returns the interfaces of an instance's VIPs and routes, except the instance's own `interface`.
+fn implicitly_tracked_interfaces(instance: &VrrpInstance) -> impl Iterator<Item = &IfName> {
+    let of_vips = instance.all_addresses().flat_map(|vip| &vip.dev);
+    let of_routes = instance.routes.iter().flat_map(|route| &route.dev);
+    of_vips.chain(of_routes).filter(|name| Some(*name) != instance.interface.as_ref())
 }
 
 impl<'a> Track<'a> {
