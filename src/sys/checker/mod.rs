@@ -29,6 +29,7 @@ mod tcp;
 mod test_support;
 mod tls;
 mod tls_cache;
+mod tls_dialogue;
 mod tls_source;
 mod udp;
 mod verifying_client;

@@ -25,8 +25,9 @@ use vrrpd_proto::balancer::{Target, UrlProbe};
 use super::deadline::Deadline;
 use super::dialogue::{Dialogue, Step, run_dialogue, run_dialogue_on};
 use super::error::ProbeError;
-use super::tls::{Tls, TlsContext, TlsSession};
+use super::tls::{TlsContext, TlsSession};
 use super::tls_cache::TlsCache;
+use super::tls_dialogue::Tls;
 
 /// Bytes of a response that `--genhash --verbose` prints.
 const MAX_RECORDED: usize = 1024 * 1024 + MAX_HEAD;

@@ -12,8 +12,9 @@ use super::failure::Cause;
 use super::response::Response;
 use crate::checker::deadline::Deadline;
 use crate::checker::dialogue::{Dialogue, run_dialogue_on};
-use crate::checker::tls::{Tls, TlsContext, TlsSession, Verification};
+use crate::checker::tls::{TlsContext, TlsSession, Verification};
 use crate::checker::tls_cache::TlsCache;
+use crate::checker::tls_dialogue::Tls;
 
 /// Requests the URL and checks the response. `tls` is `None` for plain HTTP.
 pub(super) async fn fetch(
