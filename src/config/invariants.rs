@@ -67,29 +67,46 @@ pub fn model_or_problems(bytes: &[u8]) -> Reading {
 /// If the invariant is violated.
 pub fn formatted_is_the_same(bytes: &[u8]) {
     // `_RANDOM` yields a different model each time, and the formatter does not know the `===` separator.
-    let has = |word: &[u8]| bytes.windows(word.len()).any(|found| found == word);
-    if has(b"_RANDOM") || has(b"=== ") {
+    if contains(bytes, b"_RANDOM") || contains(bytes, b"=== ") {
         return;
     }
-    let Ok(once) = source::format(bytes.to_vec()) else { return };
-    assert_eq!(source::format(once.clone()).as_ref(), Ok(&once), "{}", String::from_utf8_lossy(bytes));
+
+    let input = String::from_utf8_lossy(bytes);
+    let Ok(formatted) = source::format(bytes.to_vec()) else { return };
+    assert_eq!(source::format(formatted.clone()).as_ref(), Ok(&formatted), "{input}");
+
+    let before = read_from(&Memory::of(bytes), &request(), &Offline);
+    let after = read_from(&Memory::of(&formatted), &request(), &Offline);
+    assert_eq!(before.model, after.model, "{input}");
+
     // The formatter replaces lookalike whitespace and separates `value# text` and `value{#text`, which removes the
     // warnings about them.
-    let has_attached_comment = bytes.windows(3).any(|found| match found {
+    let mut ignored = vec!["odd-character"];
+    if has_attached_comment(bytes) {
+        ignored.push("cut-value");
+    }
+    assert_eq!(problem_codes(&before, &ignored), problem_codes(&after, &ignored), "{input}");
+}
+
+fn contains(bytes: &[u8], word: &[u8]) -> bool {
+    bytes.windows(word.len()).any(|found| found == word)
+}
+
+/// Whether a comment follows a brace or a value without a space between them.
+fn has_attached_comment(bytes: &[u8]) -> bool {
+    bytes.windows(3).any(|found| match found {
         [b'{' | b'}', b'#' | b'!', _] => true,
         [before, b'#' | b'!', after] => !before.is_ascii_whitespace() && !after.is_ascii_graphic(),
         _ => false,
-    });
-    let may_disappear = |code: &str| code == "odd-character" || (code == "cut-value" && has_attached_comment);
-    let [before, after] = [bytes, &once].map(|bytes| {
-        let reading = read_from(&Memory::of(bytes), &request(), &Offline);
-        let codes = reading.problems.iter().map(|problem| problem.code);
-        let mut codes: Vec<_> = codes.filter(|code| !may_disappear(code)).collect();
-        // The line at which an unclosed block is reported depends on the indentation.
-        codes.sort_unstable();
-        (reading.model, codes)
-    });
-    assert_eq!(before, after, "{}", String::from_utf8_lossy(bytes));
+    })
+}
+
+fn problem_codes(reading: &Reading, ignored: &[&str]) -> Vec<&'static str> {
+    let mut codes: Vec<_> = reading.problems.iter().map(|problem| problem.code).collect();
+    codes.retain(|code| !ignored.contains(code));
+    // The line at which an unclosed block is reported depends on the indentation.
+    codes.sort_unstable();
+    codes
 }
 
 fn assert_excerpt_matches(column: u32, excerpt: &Excerpt) {

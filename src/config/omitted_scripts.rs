@@ -1,6 +1,6 @@
 //! Collects the track scripts that errors have disabled, so that the running daemon can report them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::sync::Arc;
 
@@ -63,27 +63,59 @@ impl OmittedScripts {
         if self.0.is_empty() {
             return Vec::new();
         }
-        let positions: FxHashMap<&str, usize> =
-            instances.iter().map(|one| one.name.as_str()).zip(0..).collect();
-        let members: FxHashMap<&str, &[String]> =
-            groups.iter().map(|group| (group.name.as_str(), &group.members[..])).collect();
-        let resolve = |(name, omission): (String, Omission)| {
-            let names = omission.trackers.iter().flat_map(|tracker| match tracker {
+
+        let index = TrackerIndex::new(instances, groups);
+        let mut omitted = Vec::new();
+        for (name, omission) in self.0 {
+            let mut affected = Vec::new();
+            for position in index.instance_positions(&omission.trackers) {
+                let instance = &instances[position];
+                // Another entry, of the instance or of its sync group, may track the same script.
+                if !instance.track_scripts.iter().any(|tracked| tracked.name == name) {
+                    affected.push(instance.name.clone());
+                }
+            }
+
+            let reason = match (omission.block_reason, omission.entry_reason) {
+                (Some(block_reason), _) if !usable.contains(name.as_str()) => block_reason,
+                (_, Some(entry_reason)) if !affected.is_empty() => entry_reason.to_owned(),
+                _ => continue,
+            };
+            omitted.push(OmittedScript { name, reason, instances: affected });
+        }
+        omitted
+    }
+}
+
+/// Finds the instances that a [`Tracker`] refers to.
+struct TrackerIndex<'m> {
+    /// The position of each instance in the model, by name.
+    positions: FxHashMap<&'m str, usize>,
+    /// The members of each sync group, by the group's name.
+    members: FxHashMap<&'m str, &'m [String]>,
+}
+
+impl<'m> TrackerIndex<'m> {
+    fn new(instances: &'m [Arc<VrrpInstance>], groups: &'m [SyncGroup]) -> Self {
+        Self {
+            positions: instances.iter().map(|instance| instance.name.as_str()).zip(0..).collect(),
+            members: groups.iter().map(|group| (group.name.as_str(), group.members.as_slice())).collect(),
+        }
+    }
+
+    fn instance_positions(&self, trackers: &[Tracker]) -> BTreeSet<usize> {
+        let mut positions = BTreeSet::new();
+        for tracker in trackers {
+            let names = match tracker {
                 Tracker::Instance(name) => std::slice::from_ref(name),
-                Tracker::Group(name) => members.get(name.as_str()).copied().unwrap_or_default(),
-            });
-            let mut affected: Vec<usize> =
-                names.filter_map(|name| positions.get(name.as_str()).copied()).collect();
-            affected.sort_unstable();
-            affected.dedup();
-            // Another entry, of the instance or of its sync group, may track the same script.
-            affected.retain(|at| !instances[*at].track_scripts.iter().any(|tracked| tracked.name == name));
-            let block_reason = omission.block_reason.filter(|_| !usable.contains(name.as_str()));
-            let entry_reason = omission.entry_reason.filter(|_| !affected.is_empty());
-            let reason = block_reason.or(entry_reason.map(str::to_owned))?;
-            let instances = affected.into_iter().map(|at| instances[at].name.clone()).collect();
-            Some(OmittedScript { name, reason, instances })
-        };
-        self.0.into_iter().filter_map(resolve).collect()
+                Tracker::Group(name) => self.members.get(name.as_str()).copied().unwrap_or_default(),
+            };
+            for name in names {
+                if let Some(&position) = self.positions.get(name.as_str()) {
+                    positions.insert(position);
+                }
+            }
+        }
+        positions
     }
 }

@@ -211,15 +211,23 @@ fn fwmark(word: &Word) -> Result<(Option<u32>, Option<u32>), Rejected> {
 
 /// Parses a range `A-B`. Like keepalived, it only checks that both ends are numbers.
 fn range(word: &Word) -> Result<(u32, u32), Rejected> {
-    let digits = |text: &str| {
-        let end = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
-        text.get(..end).filter(|digits| !digits.is_empty()).map(|digits| digits.parse().unwrap_or(u32::MAX))
-    };
-    let read = word.split_once('-').and_then(|(low, high)| {
-        let whole = low.bytes().all(|byte| byte.is_ascii_digit());
-        Some((digits(low).filter(|_| whole)?, digits(high)?))
-    });
-    read.ok_or_else(|| expected(word, "a range such as 1000-2000"))
+    if let Some((low, high)) = word.split_once('-')
+        && low.bytes().all(|byte| byte.is_ascii_digit())
+        && let Some(low) = leading_number(low)
+        && let Some(high) = leading_number(high)
+    {
+        return Ok((low, high));
+    }
+    Err(expected(word, "a range such as 1000-2000"))
+}
+
+/// Parses the digits at the start of `text`. A number that is too large becomes `u32::MAX`.
+fn leading_number(text: &str) -> Option<u32> {
+    let digits = text.split(|c: char| !c.is_ascii_digit()).next()?;
+    if digits.is_empty() {
+        return None;
+    }
+    Some(digits.parse().unwrap_or(u32::MAX))
 }
 
 /// Parses a port range `A-B`, truncating both ends to 16 bits as keepalived does.

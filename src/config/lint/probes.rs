@@ -22,7 +22,7 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
             add("probe-without-script", text);
         }
         for probe in check.probes() {
-            if let Some((vip, instance)) = probed_vip(model, check, probe) {
+            if let Some(ProbedVip { vip, instance }) = probed_vip(model, check, probe) {
                 let text = format!(
                     "`{probe}` probes {vip}, a VIP of `{}`, so a backup checks the master instead of itself; probe \
                      `localhost` or the node's own address",
@@ -41,20 +41,43 @@ pub(super) fn lint(model: &Model, found: &mut Vec<Finding>) {
     }
 }
 
+struct ProbedVip<'m> {
+    vip: IpAddr,
+    instance: &'m VrrpInstance,
+}
+
 /// Returns a destination of `probe` that is a VIP whose location depends on `check`, and the VIP's instance.
-fn probed_vip<'m>(model: &'m Model, check: &VrrpScript, probe: &Probe) -> Option<(IpAddr, &'m VrrpInstance)> {
-    let tracks = |instance: &VrrpInstance| instance.track_scripts.iter().any(|one| one.name == check.name);
-    let group_tracks = |instance: &VrrpInstance| {
-        let group = model.sync_groups.iter().find(|group| group.members.contains(&instance.name));
-        group.is_some_and(|group| {
-            model.instances.iter().any(|one| tracks(one) && group.members.contains(&one.name))
-        })
+fn probed_vip<'m>(model: &'m Model, check: &VrrpScript, probe: &Probe) -> Option<ProbedVip<'m>> {
+    for instance in &model.instances {
+        if let Some(vip) = first_probed_vip(instance, probe)
+            && (tracks(instance, check) || sync_group_tracks(model, instance, check))
+        {
+            return Some(ProbedVip { vip, instance });
+        }
+    }
+    None
+}
+
+fn first_probed_vip(instance: &VrrpInstance, probe: &Probe) -> Option<IpAddr> {
+    for address in instance.all_addresses() {
+        let vip = address.prefix.address();
+        if probe.hosts().iter().any(|host| host.addresses().contains(&vip)) {
+            return Some(vip);
+        }
+    }
+    None
+}
+
+fn tracks(instance: &VrrpInstance, check: &VrrpScript) -> bool {
+    instance.track_scripts.iter().any(|tracked| tracked.name == check.name)
+}
+
+/// Whether any member of the sync group of `instance` tracks `check`.
+fn sync_group_tracks(model: &Model, instance: &VrrpInstance, check: &VrrpScript) -> bool {
+    let Some(group) = model.sync_groups.iter().find(|group| group.members.contains(&instance.name)) else {
+        return false;
     };
-    let is_probed = |vip: &IpAddr| probe.hosts().iter().any(|host| host.addresses().contains(vip));
-    model.instances.iter().find_map(|instance| {
-        let vip = instance.all_addresses().map(|address| address.prefix.address()).find(is_probed)?;
-        (tracks(instance) || group_tracks(instance)).then_some((vip, &**instance))
-    })
+    model.instances.iter().any(|other| tracks(other, check) && group.members.contains(&other.name))
 }
 
 /// Returns the destination of a `ping` that depends on a single host.

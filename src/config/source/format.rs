@@ -154,11 +154,28 @@ fn spaced(code: &str) -> String {
 
 /// Preserves the alignment of trailing comments on consecutive lines.
 fn align(rows: &mut [Row<'_>]) {
-    let old = |row: &Row<'_>| row.comment.map(|comment| comment.before);
-    for run in rows.chunk_by_mut(|above, below| old(above).is_some() && old(above) == old(below)) {
-        let wanted = run.first().and_then(|row| row.comment).map_or(0, |comment| comment.column);
-        let column = run.iter().map(|row| row.end() + 1).max().map_or(wanted, |end| end.max(wanted));
-        run.iter_mut().filter_map(|row| row.comment.as_mut()).for_each(|comment| comment.column = column);
+    for run in rows.chunk_by_mut(had_aligned_comments) {
+        let Some(first_comment) = run.first().and_then(|row| row.comment) else { continue };
+
+        // Leave at least one space after the longest line.
+        let mut column = first_comment.column;
+        for row in run.iter() {
+            column = column.max(row.end() + 1);
+        }
+
+        for row in run {
+            if let Some(comment) = &mut row.comment {
+                comment.column = column;
+            }
+        }
+    }
+}
+
+/// Whether two lines have trailing comments that started in the same column before formatting.
+fn had_aligned_comments(above: &Row<'_>, below: &Row<'_>) -> bool {
+    match (above.comment, below.comment) {
+        (Some(above), Some(below)) => above.before == below.before,
+        _ => false,
     }
 }
 

@@ -7,4 +7,4 @@ mod builder;
 mod statement;
 
 pub(super) use self::builder::Tree;
-pub(super) use self::statement::{Shape, Shapes, Statement};
+pub(super) use self::statement::{Shape, Shapes, SharedBody, Statement};

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use vrrpd_host::FenceMetadata;
 use vrrpd_model::config::{FenceAction, FenceNode, Fences};
 use vrrpd_model::text::nearest;
 
@@ -10,6 +11,7 @@ use super::scripts::check_agent;
 use super::takeover_problem::{report, report_block};
 use crate::context::Context;
 use crate::draft::{FenceDraft, Located};
+use crate::text::Position;
 
 /// Validates the `fence` blocks of one `vrrp_takeover` block. Returns `None` if there are none.
 pub(super) fn complete(
@@ -61,62 +63,91 @@ pub(super) fn complete(
 
 fn node(draft: FenceDraft, context: &mut Context<'_>) -> Option<FenceNode> {
     let FenceDraft { name, agent, action, params, timeout } = draft;
-    let mut wrong =
-        |position, what: &str, near| report_block("fence", &name.value, position, what, near, context);
     if name.value.contains('/') {
-        wrong(name.position, "has an invalid node name, which must not contain `/`", None);
+        let what = "has an invalid node name, which must not contain `/`";
+        report_block("fence", &name.value, name.position, what, None, context);
     }
-    let Some(Located { value: agent, position }) = agent else {
-        wrong(name.position, "has no `agent`", None);
+    let Some(agent) = agent else {
+        report_block("fence", &name.value, name.position, "has no `agent`", None, context);
         return None;
     };
+
     let node = FenceNode {
         name: name.value.clone(),
-        agent,
+        agent: agent.value,
         action,
         params: params.iter().map(|param| param.value.clone()).collect(),
         timeout,
     };
     let program = node.program();
-    let named = |near: &str| {
-        let is_path = node.agent.starts_with('/');
-        if is_path { program.with_file_name(near).display().to_string() } else { near.to_owned() }
-    };
-    if let Err((what, near)) = check_agent(&program, context, named) {
-        report_block("fence", &node.name, position, &what, near, context);
+    if let Err((what, near)) = check_agent(&program, context, |file_name| suggest_agent(&node, file_name)) {
+        report_block("fence", &node.name, agent.position, &what, near, context);
         return None;
     }
+
     let metadata = match context.host.fence_metadata(&program) {
         Ok(Some(metadata)) => metadata,
         // Offline validation cannot run the agent.
         Ok(None) => return Some(node),
         Err(why) => {
-            report_block("fence", &node.name, position, &format!("has an agent that {why}"), None, context);
+            let what = format!("has an agent that {why}");
+            report_block("fence", &node.name, agent.position, &what, None, context);
             return None;
         }
     };
-    let mut wrong =
-        |position, what: &str, near| report_block("fence", &node.name, position, what, near, context);
-    for Located { value: (param, _), position } in &params {
+    check_params(&name, &params, &metadata, context);
+    check_actions(&node, agent.position, &metadata, context);
+    Some(node)
+}
+
+/// Formats `file_name` as a replacement for the node's `agent`, which is either a path or a bare name.
+fn suggest_agent(node: &FenceNode, file_name: &str) -> String {
+    if node.agent.starts_with('/') {
+        node.program().with_file_name(file_name).display().to_string()
+    } else {
+        file_name.to_owned()
+    }
+}
+
+/// Reports the parameters that the fence agent does not support, and the first required one that is missing.
+fn check_params(
+    node_name: &Located<String>,
+    params: &[Located<(String, String)>],
+    metadata: &FenceMetadata,
+    context: &mut Context<'_>,
+) {
+    let mut configured = Vec::new();
+    for Located { value: (param, _), position } in params {
+        configured.push(param);
         if param == "action" {
-            wrong(*position, "has `action` in `params`; set it directly in the `fence` block", None);
+            let what = "has `action` in `params`; set it directly in the `fence` block";
+            report_block("fence", &node_name.value, *position, what, None, context);
         } else if !metadata.params.contains(param) {
+            let what = format!("has the parameter `{param}`, which its agent does not support");
             let near = nearest(param, metadata.params.iter().map(String::as_str)).map(str::to_owned);
-            wrong(*position, &format!("has the parameter `{param}`, which its agent does not support"), near);
+            report_block("fence", &node_name.value, *position, &what, near, context);
         }
     }
-    let is_missing = |names: &&Vec<String>| !params.iter().any(|param| names.contains(&param.value.0));
-    if let Some(missing) = metadata.required.iter().find(is_missing).and_then(|names| names.first()) {
-        wrong(name.position, &format!("lacks the parameter `{missing}`, which its agent requires"), None);
+
+    let is_configured = |name| configured.contains(&name);
+    if let Some(synonyms) = metadata.required.iter().find(|synonyms| !synonyms.iter().any(is_configured))
+        && let Some(missing) = synonyms.first()
+    {
+        let what = format!("lacks the parameter `{missing}`, which its agent requires");
+        report_block("fence", &node_name.value, node_name.position, &what, None, context);
     }
-    let (wanted, other) = match action {
+}
+
+/// Reports a fence agent that does not support the configured action or `status`.
+fn check_actions(node: &FenceNode, position: Position, metadata: &FenceMetadata, context: &mut Context<'_>) {
+    let (configured, alternative) = match node.action {
         FenceAction::Reboot => ("reboot", "off"),
         FenceAction::Off => ("off", "reboot"),
     };
-    for (task, near) in [(wanted, Some(format!("action {other}"))), ("status", None)] {
-        if !metadata.actions.iter().any(|known| known == task) {
-            wrong(position, &format!("has an agent that does not support the action `{task}`"), near);
+    for (action, suggestion) in [(configured, Some(format!("action {alternative}"))), ("status", None)] {
+        if !metadata.actions.iter().any(|supported| supported == action) {
+            let what = format!("has an agent that does not support the action `{action}`");
+            report_block("fence", &node.name, position, &what, suggestion, context);
         }
     }
-    Some(node)
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use rustc_hash::FxHashSet;
 use vrrpd_model::config::{AnnounceLimits, DynamicInterfaces, Model, VrrpInstance};
+use vrrpd_model::units::IfName;
 
 use super::global_scripts::ConfiguredBlocks;
 use super::shrinking_drain::ShrinkingDrain;
@@ -12,7 +13,7 @@ use super::{
     sync_group, takeover, tls_client, virtual_server,
 };
 use crate::context::Context;
-use crate::draft::{Draft, GlobalDraft, InstanceDraft, TrackGroupDraft, values};
+use crate::draft::{Draft, GlobalDraft, InstanceDraft, NotifyDraft, SyncGroupDraft, TrackGroupDraft, values};
 use crate::incremental::{BaseModel, ModelUpdate, add_fingerprints};
 use crate::omitted_scripts::Tracker;
 use crate::problem_kind::ProblemKind;
@@ -46,52 +47,40 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         instance_names: _,
         seen_in_global: _,
     } = draft;
-    let held =
+
+    let configured =
         ConfiguredBlocks { instances: !instances.is_empty(), virtual_servers: !virtual_servers.is_empty() };
-    global_scripts::validate(&mut global, held, context);
+    global_scripts::validate(&mut global, configured, context);
     // Resolve groups first, so that the notify scripts of dropped groups are not checked.
     let mut sync_groups = sync_group::resolve(sync_groups, &mut instances, context);
-    let notify = instances.iter_mut().map(|instance| &mut instance.notify);
-    let notify = notify.chain(sync_groups.iter_mut().map(|group| &mut group.notify));
-    let (scripts, formerly_ignored_checks) = scripts::complete(scripts, notify.collect(), &global, context);
-    let mails = [global.notify.smtp_alert, global.notify.smtp_alert_vrrp, global.model.mail.checkers];
-    global.model.snmp.mail_alerts = mails;
-    global.model.mail.checkers = global.model.mail.checkers.or(global.notify.smtp_alert);
+    let notify = notify_drafts(&mut instances, &mut sync_groups);
+    let (scripts, formerly_ignored_checks) = scripts::complete(scripts, notify, &global, context);
+    let usable_scripts: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
+
+    resolve_mail_alerts(&mut global);
     global.model.fifos = fifos::complete(&mut global, context);
+
     check_track_groups(&track_groups, &instances, context);
-    let names: FxHashSet<&str> = scripts.iter().map(|script| script.name.as_str()).collect();
-    let mut done = Vec::with_capacity(instances.len());
-    let mut positions = Vec::with_capacity(instances.len());
     let sync_interfaces = sync_daemon::take_from_instances(&mut instances);
-    let mut polled = Vec::new();
-    for mut draft in ShrinkingDrain(instances) {
-        let tracker = || Tracker::Instance(draft.name.value.clone());
-        scripts::remove_unusable(&mut draft.tracks.scripts, &names, tracker, context);
-        let position = draft.name.position;
-        let interface = draft.interface.as_ref().map(|interface| interface.value.clone());
-        polled.extend(interface.filter(|_| all_polled || draft.linkbeat_polling));
-        if let Some(instance) = instance::complete(draft, &global, context) {
-            done.push(Arc::new(instance));
-            positions.push(position);
-        }
-    }
-    done.reverse();
-    positions.reverse();
-    instance::name_all(&mut done, context);
-    let mut done = remove_conflicts(done, &positions, &global, context);
-    sync_daemon::complete(&mut global, sync_interfaces, done.iter().map(|instance| &**instance), context);
-    let statics = statics::complete(statics, &track_groups, &mut done);
-    let sync_groups = sync_group::complete(sync_groups, &mut done, &names, &global, context);
-    let takeovers = takeover::complete(services, takeovers, &done, &sync_groups, context);
-    fast_handover::resolve(&mut done, &sync_groups, &takeovers);
-    global.model.has_fast_handover = done.iter().any(|instance| instance.fast_handover);
-    let link_delays = links::delays(link_delays, &done, context);
+    let polled = polled_interfaces(&instances, all_polled);
+    let mut instances = complete_instances(instances, &usable_scripts, &global, context);
+
+    sync_daemon::complete(&mut global, sync_interfaces, instances.iter().map(Arc::as_ref), context);
+    let statics = statics::complete(statics, &track_groups, &mut instances);
+    let sync_groups = sync_group::complete(sync_groups, &mut instances, &usable_scripts, &global, context);
+    let takeovers = takeover::complete(services, takeovers, &instances, &sync_groups, context);
+    fast_handover::resolve(&mut instances, &sync_groups, &takeovers);
+    global.model.has_fast_handover = instances.iter().any(|instance| instance.fast_handover);
+
+    let link_delays = links::delays(link_delays, &instances, context);
     let linkbeats = links::linkbeats(linkbeats, polled.into_iter());
+
     let virtual_servers = virtual_server::complete(virtual_servers, &virtual_server_groups, &global, context);
     let parsed: Vec<_> = virtual_servers.iter().filter_map(|server| server.value.parsed()).collect();
     tls_client::validate(ssl, &global.model.balancing.tls, &parsed, context);
     let virtual_server_groups = values(virtual_server_groups);
     virtual_server::assign_marks(&mut global, &parsed, &virtual_server_groups);
+
     let GlobalDraft {
         model: global,
         announce_gaps,
@@ -120,8 +109,9 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         scripts: _,
     } = global;
     let announce_limits = AnnounceLimits { alone: announce_gaps, groups: garp_groups };
-    let omitted_scripts =
-        std::mem::take(&mut context.defined.omitted_scripts).finish(&names, &done, &sync_groups);
+    let omitted_scripts = std::mem::take(&mut context.defined.omitted_scripts);
+    let omitted_scripts = omitted_scripts.finish(&usable_scripts, &instances, &sync_groups);
+
     let base = BaseModel::new(Model {
         global,
         scripts,
@@ -134,7 +124,7 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         link_delays,
         linkbeats,
         announce_limits,
-        instances: done,
+        instances,
         sync_groups,
         takeovers,
         statics,
@@ -145,6 +135,63 @@ pub(crate) fn complete(draft: Draft, context: &mut Context<'_>) -> ModelUpdate {
         allowed_lints: Default::default(),
     });
     ModelUpdate { base, virtual_servers: add_fingerprints(virtual_servers, context.lines, context.problems) }
+}
+
+/// Returns the notify settings of all instances and sync groups.
+fn notify_drafts<'d>(
+    instances: &'d mut [InstanceDraft],
+    groups: &'d mut [SyncGroupDraft],
+) -> Vec<&'d mut NotifyDraft> {
+    let of_instances = instances.iter_mut().map(|instance| &mut instance.notify);
+    let of_groups = groups.iter_mut().map(|group| &mut group.notify);
+    of_instances.chain(of_groups).collect()
+}
+
+/// Makes `smtp_alert` the default for alerts about health checks. SNMP reports the settings as they were configured.
+fn resolve_mail_alerts(global: &mut GlobalDraft) {
+    let GlobalDraft { model, notify, .. } = global;
+    model.snmp.mail_alerts = [notify.smtp_alert, notify.smtp_alert_vrrp, model.mail.checkers];
+    model.mail.checkers = model.mail.checkers.or(notify.smtp_alert);
+}
+
+/// Returns the interfaces to which `linkbeat_use_polling` applies, starting with that of the last instance.
+fn polled_interfaces(instances: &[InstanceDraft], all_polled: bool) -> Vec<IfName> {
+    let mut polled = Vec::new();
+    for instance in instances.iter().rev() {
+        if let Some(interface) = &instance.interface
+            && (all_polled || instance.linkbeat_polling)
+        {
+            polled.push(interface.value.clone());
+        }
+    }
+    polled
+}
+
+/// Validates the instances, first individually and then against each other.
+fn complete_instances(
+    drafts: Vec<InstanceDraft>,
+    usable_scripts: &FxHashSet<&str>,
+    global: &GlobalDraft,
+    context: &mut Context<'_>,
+) -> Vec<Arc<VrrpInstance>> {
+    let mut instances = Vec::with_capacity(drafts.len());
+    let mut positions = Vec::with_capacity(drafts.len());
+    for mut draft in ShrinkingDrain(drafts) {
+        let tracker = || Tracker::Instance(draft.name.value.clone());
+        scripts::remove_unusable(&mut draft.tracks.scripts, usable_scripts, tracker, context);
+
+        let position = draft.name.position;
+        if let Some(instance) = instance::complete(draft, global, context) {
+            instances.push(Arc::new(instance));
+            positions.push(position);
+        }
+    }
+    // `ShrinkingDrain` yields the last draft first.
+    instances.reverse();
+    positions.reverse();
+
+    instance::name_all(&mut instances, context);
+    remove_conflicts(instances, &positions, global, context)
 }
 
 /// Reports instances whose VRID conflicts with an earlier one. This is fatal, except with `allow_if_changes`,

@@ -65,24 +65,51 @@ fn is_reachable(address: IpAddr) -> bool {
 
 /// Guesses what was meant by a URL, a list with commas, an IPv6 address without brackets, or an address without a valid port.
 fn correct(word: &str, usual_port: u16) -> Option<String> {
-    let correct_one = |text: &str| {
-        let text = text.split_once("://").map_or(text, |(_, rest)| rest).split('/').next()?;
-        let host = |text: &str| text.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-        let with_port = text.rsplit_once(':').and_then(|(address, port)| {
-            Some(SocketAddr::new(
-                host(address)?,
-                port.parse().ok().filter(|port| *port != 0).unwrap_or(usual_port),
-            ))
-        });
-        let without_port = host(text).map(|address| SocketAddr::new(address, usual_port));
-        // `2001:db8::1:9165` is also a valid address without a port.
-        let address =
-            with_port.filter(|address| address.port() == usual_port).or(without_port).or(with_port)?;
-        is_reachable(address.ip()).then(|| address.to_string())
+    let mut corrected = Vec::new();
+    for part in word.split([',', ';']).filter(|part| !part.is_empty()) {
+        let address = guess_address(without_scheme_and_path(part), usual_port)?;
+        if !is_reachable(address.ip()) {
+            return None;
+        }
+        corrected.push(address.to_string());
+    }
+
+    if corrected.is_empty() { None } else { Some(corrected.join(" ")) }
+}
+
+fn without_scheme_and_path(url: &str) -> &str {
+    let rest = url.split_once("://").map_or(url, |(_scheme, rest)| rest);
+    rest.split_once('/').map_or(rest, |(authority, _path)| authority)
+}
+
+/// Parses `ADDRESS` or `ADDRESS:PORT`, where the brackets around an IPv6 address are optional.
+fn guess_address(text: &str, usual_port: u16) -> Option<SocketAddr> {
+    let with_port = parse_with_port(text, usual_port);
+    // `2001:db8::1:9165` is also a valid address without a port.
+    if let Some(address) = with_port
+        && address.port() == usual_port
+    {
+        return Some(address);
+    }
+
+    match parse_ip(text) {
+        Some(ip) => Some(SocketAddr::new(ip, usual_port)),
+        None => with_port,
+    }
+}
+
+/// Parses `ADDRESS:PORT`, replacing an invalid port with `usual_port`.
+fn parse_with_port(text: &str, usual_port: u16) -> Option<SocketAddr> {
+    let (ip, port) = text.rsplit_once(':')?;
+    let port = match port.parse() {
+        Ok(0) | Err(_) => usual_port,
+        Ok(port) => port,
     };
-    let parts = word.split([',', ';']).filter(|part| !part.is_empty());
-    let corrected: Vec<String> = parts.map(correct_one).collect::<Option<_>>()?;
-    (!corrected.is_empty()).then(|| corrected.join(" "))
+    Some(SocketAddr::new(parse_ip(ip)?, port))
+}
+
+fn parse_ip(text: &str) -> Option<IpAddr> {
+    text.trim_matches(['[', ']']).parse().ok()
 }
 
 #[cfg(test)]

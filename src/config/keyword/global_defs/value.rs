@@ -275,34 +275,52 @@ pub(super) fn umask(draft: &mut GlobalDraft, line: &mut Line<'_, '_>) -> LineRes
 }
 
 fn mask(line: &Line<'_, '_>) -> Result<u16, Rejected> {
-    const BITS: [(&str, u16); 12] = [
-        ("IRUSR", 0o400),
-        ("IWUSR", 0o200),
-        ("IXUSR", 0o100),
-        ("IRWXU", 0o700),
-        ("IRGRP", 0o040),
-        ("IWGRP", 0o020),
-        ("IXGRP", 0o010),
-        ("IRWXG", 0o070),
-        ("IROTH", 0o004),
-        ("IWOTH", 0o002),
-        ("IXOTH", 0o001),
-        ("IRWXO", 0o007),
-    ];
     let word = line.first()?;
-    let bad = || expected(word, "a mask from 0 to 0777, or bits such as IRWXG|IRWXO");
-    if word.starts_with(|c: char| c.is_ascii_digit()) {
-        let value = match (word.strip_prefix("0x"), word.strip_prefix('0')) {
-            (Some(digits), _) => u16::from_str_radix(digits, 16),
-            (None, Some("")) => Ok(0),
-            (None, Some(digits)) => u16::from_str_radix(digits, 8),
-            (None, None) => word.parse(),
+    let mask = if word.starts_with(|c: char| c.is_ascii_digit()) {
+        numeric_mask(word)
+    } else {
+        // Spaces around `|` split the mask into several words.
+        let text: String = line.arguments().iter().map(|word| &**word).collect();
+        symbolic_mask(&text)
+    };
+    mask.ok_or_else(|| expected(word, "a mask from 0 to 0777, or bits such as IRWXG|IRWXO"))
+}
+
+/// Parses a hexadecimal, octal or decimal umask.
+fn numeric_mask(text: &str) -> Option<u16> {
+    let value = if let Some(digits) = text.strip_prefix("0x") {
+        u16::from_str_radix(digits, 16)
+    } else if let Some(digits) = text.strip_prefix('0')
+        && !digits.is_empty()
+    {
+        u16::from_str_radix(digits, 8)
+    } else {
+        text.parse()
+    };
+    value.ok().filter(|mask| *mask <= 0o777)
+}
+
+/// Parses a umask such as `IRWXG|IRWXO`.
+fn symbolic_mask(text: &str) -> Option<u16> {
+    let mut mask = 0;
+    for name in text.split('|') {
+        mask |= match name {
+            "IRUSR" => 0o400,
+            "IWUSR" => 0o200,
+            "IXUSR" => 0o100,
+            "IRWXU" => 0o700,
+            "IRGRP" => 0o040,
+            "IWGRP" => 0o020,
+            "IXGRP" => 0o010,
+            "IRWXG" => 0o070,
+            "IROTH" => 0o004,
+            "IWOTH" => 0o002,
+            "IXOTH" => 0o001,
+            "IRWXO" => 0o007,
+            _ => return None,
         };
-        return value.ok().filter(|mask| *mask <= 0o777).ok_or_else(bad);
     }
-    let text: String = line.arguments().iter().map(|word| &**word).collect();
-    let bit = |name| BITS.iter().find(|(known, _)| *known == name).map(|(_, bits)| *bits);
-    text.split('|').try_fold(0, |mask, name| Some(mask | bit(name)?)).ok_or_else(bad)
+    Some(mask)
 }
 
 /// Records a global script for validation after the whole configuration has been read.

@@ -20,7 +20,7 @@ use crate::context::Context;
 use crate::draft::{Located, Seen, ServerDraft};
 use crate::keyword::line::{I32, Line, Rejected, U32, plain_address};
 use crate::keyword::table::{Keyword, Table};
-use crate::tree::{Statement, Tree};
+use crate::tree::{SharedBody, Statement, Tree};
 
 type Row = Keyword<RealServer>;
 
@@ -78,14 +78,33 @@ pub(super) fn open(draft: &mut ServerDraft, statement: &Statement, context: &mut
 
 /// Parses the body of a real server, or reuses the cached result for an identical body.
 fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> RealServer {
+    let Some(body) = shared_body(statement) else {
+        return parse_body(address, statement, context);
+    };
     // For a link-local address, the validity of the body depends on the address, so bypass the cache.
-    let is_local = matches!(address, IpAddr::V6(address) if address.is_unicast_link_local());
-    let shared = statement.block.as_ref().and_then(|block| block.shared_body);
-    let text = shared.map(|shared| shared.text).filter(|_| !is_local);
-    let known = text.and_then(|text| context.defined.real_servers.get(&text));
-    if let Some(known) = known.filter(|known| Family::of(known.address) == Family::of(address)) {
-        return RealServer { address, ..known.clone() };
+    if matches!(address, IpAddr::V6(address) if address.is_unicast_link_local()) {
+        return parse_body(address, statement, context);
     }
+
+    if let Some(cached) = context.defined.real_servers.get(&body.text)
+        && Family::of(cached.address) == Family::of(address)
+    {
+        return RealServer { address, ..cached.clone() };
+    }
+
+    let problems_before = context.problems.count();
+    let server = parse_body(address, statement, context);
+    if context.problems.count() == problems_before {
+        context.defined.real_servers.insert(body.text, server.clone());
+    }
+    server
+}
+
+fn shared_body(statement: &Statement) -> Option<SharedBody> {
+    statement.block.as_ref()?.shared_body
+}
+
+fn parse_body(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> RealServer {
     let mut server = RealServer {
         address,
         port: 0,
@@ -98,13 +117,15 @@ fn read(address: IpAddr, statement: &Statement, context: &mut Context<'_>) -> Re
         notify_down: None,
         checkers: Checkers::default(),
     };
-    let skipped = shared.filter(|_| statement.children().is_empty());
-    let skipped = skipped.map(|shared| Tree::parse_body(context.lines, shared, &REAL_SERVER));
-    let statements = skipped.as_deref().unwrap_or(statement.children());
-    let problems = context.problems.count();
-    REAL_SERVER.apply(statements, &mut server, &mut Seen::default(), context);
-    if let Some(text) = text.filter(|_| context.problems.count() == problems) {
-        context.defined.real_servers.insert(text, server.clone());
+
+    if let Some(body) = shared_body(statement)
+        && statement.children().is_empty()
+    {
+        // The syntax tree omits the statements of a body that repeats an earlier one.
+        let statements = Tree::parse_body(context.lines, body, &REAL_SERVER);
+        REAL_SERVER.apply(&statements, &mut server, &mut Seen::default(), context);
+    } else {
+        REAL_SERVER.apply(statement.children(), &mut server, &mut Seen::default(), context);
     }
     server
 }

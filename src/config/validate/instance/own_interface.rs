@@ -135,27 +135,34 @@ fn address_interfaces(
     vrid: Vrid,
     prefix: &str,
 ) -> Vec<OwnInterface> {
-    let base = draft.interface.as_ref().map(|interface| interface.value.clone());
-    let requesting = draft.vips().filter(|a| a.on_vmac || draft.use_vmac_addr);
-    let parents =
-        requesting.filter_map(|a| Some((a.dev.clone().or_else(|| base.clone())?, a.prefix.family())));
-    let mut seen: HashSet<(IfName, Family)> = own
-        .filter(|own| matches!(own.kind, OwnKind::Vmac(_)))
-        .map(|own| (own.parent.clone(), own.family))
-        .into_iter()
-        .collect();
-    let wanted: Vec<_> = parents.filter(|parent| seen.insert(parent.clone())).collect();
-    let make = |(parent, family): (IfName, Family)| OwnInterface {
-        name: parent.clone(),
-        parent,
-        kind: OwnKind::Vmac(OwnInterface::virtual_mac(family, vrid)),
-        family,
-        keeps_ipv6: false,
-        copies_link_local: family == Family::V6,
-        group: None,
-        wish: NameWish { given: None, prefix: prefix.to_owned(), vrid },
-    };
-    wanted.into_iter().map(make).collect()
+    let mut covered: HashSet<(&IfName, Family)> = HashSet::new();
+    if let Some(own) = own
+        && matches!(own.kind, OwnKind::Vmac(_))
+    {
+        covered.insert((&own.parent, own.family));
+    }
+
+    let default_parent = draft.interface.as_ref().map(|interface| &interface.value);
+    let mut interfaces = Vec::new();
+    for vip in draft.vips().filter(|vip| vip.on_vmac || draft.use_vmac_addr) {
+        let Some(parent) = vip.dev.as_ref().or(default_parent) else { continue };
+        let family = vip.prefix.family();
+        if !covered.insert((parent, family)) {
+            continue;
+        }
+
+        interfaces.push(OwnInterface {
+            name: parent.clone(),
+            parent: parent.clone(),
+            kind: OwnKind::Vmac(OwnInterface::virtual_mac(family, vrid)),
+            family,
+            keeps_ipv6: false,
+            copies_link_local: family == Family::V6,
+            group: None,
+            wish: NameWish { given: None, prefix: prefix.to_owned(), vrid },
+        });
+    }
+    interfaces
 }
 
 /// Gives each VMAC and ipvlan the first name that is unused in the configuration. Names are checked against
