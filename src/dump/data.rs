@@ -1,6 +1,6 @@
 //! Renders the dump files `keepalived.data` and `keepalived_parent.data`. Empty sections are omitted.
 
-use vrrpd_model::config::GarpGroup;
+use vrrpd_model::config::{GarpGroup, Model};
 use vrrpd_proto::engine::Snapshot;
 
 use super::global::write_global;
@@ -25,43 +25,66 @@ pub(super) fn parent_data(snapshot: &Snapshot) -> String {
 
 /// Renders `keepalived.data`. The run-time state is only included if `with_state` is set.
 pub(super) fn vrrp_data(snapshot: &Snapshot, with_state: bool) -> String {
-    let model = &snapshot.model;
     let mut page = Page::new(snapshot);
     write_global(&mut page);
-    page.section_with("Gratuitous ARP delays", &model.announce_limits.groups, write_garp_group);
-    let statics = &model.statics;
-    let set = if with_state { " set" } else { "" };
-    let addresses = statics.addresses.iter().map(|one| format!("{}{set}", address(one, None)));
+    page.section_with("Gratuitous ARP delays", &snapshot.model.announce_limits.groups, write_garp_group);
+    write_statics(&mut page, with_state);
+    write_instances_and_groups(&mut page, with_state);
+    write_tracked_scripts(&mut page, with_state);
+    write_tracked_files_and_processes(&mut page, with_state);
+    write_tracked_bfd_sessions(&mut page, with_state);
+    page.section_with("Interfaces", snapshot.interfaces.all(), write_interface);
+    page.into_text()
+}
+
+fn write_statics(page: &mut Page, with_state: bool) {
+    let statics = &page.snapshot().model.statics;
+    let suffix = if with_state { " set" } else { "" };
+    let addresses = statics.addresses.iter().map(|entry| address(entry, None) + suffix);
     page.section_with("Static Addresses", addresses, Page::item);
     page.section_with("Static Routes", statics.routes.iter().map(route), Page::item);
     page.section_with("Static Rules", statics.rules.iter().map(rule), Page::item);
-    let groups = groups_by_member(model);
+}
+
+fn write_instances_and_groups(page: &mut Page, with_state: bool) {
+    let snapshot = page.snapshot();
+    let groups = groups_by_member(&snapshot.model);
     page.section_with("VRRP Topology", &snapshot.instances, |page, instance| {
         let group = groups.get(instance.settings.name.as_str()).copied();
         write_instance(page, with_state, instance, group);
     });
-    page.section_with("VRRP Sync groups", &model.sync_groups, |page, group| {
+    page.section_with("VRRP Sync groups", &snapshot.model.sync_groups, |page, group| {
         write_sync_group(page, with_state, group)
     });
+}
+
+fn write_tracked_scripts(page: &mut Page, with_state: bool) {
+    let snapshot = page.snapshot();
     // A script that no instance tracks never runs.
-    let is_tracked = |name: &str| {
-        let mut all = model.instances.iter().flat_map(|instance| &instance.track_scripts);
-        all.any(|tracked| tracked.name == name)
-    };
-    let checks = snapshot.checks.iter().filter(|check| is_tracked(&check.settings().name));
+    let checks = snapshot.checks.iter().filter(|check| is_tracked(&snapshot.model, &check.settings().name));
     page.section_with("VRRP Scripts", checks, |page, check| write_script(page, with_state, check));
-    page.section_with("VRRP Track files", &model.track_files, |page, file| {
+}
+
+fn is_tracked(model: &Model, script_name: &str) -> bool {
+    let mut entries = model.instances.iter().flat_map(|instance| &instance.track_scripts);
+    entries.any(|tracked| tracked.name == script_name)
+}
+
+fn write_tracked_files_and_processes(page: &mut Page, with_state: bool) {
+    let snapshot = page.snapshot();
+    page.section_with("VRRP Track files", &snapshot.model.track_files, |page, file| {
         write_track_file(page, with_state, file)
     });
     page.section_with("VRRP Track processes", &snapshot.quorums, |page, quorum| {
         write_process(page, with_state, quorum)
     });
-    let sessions = model.bfd_instances.iter().filter(|session| session.for_vrrp);
+}
+
+fn write_tracked_bfd_sessions(page: &mut Page, with_state: bool) {
+    let sessions = page.snapshot().model.bfd_instances.iter().filter(|session| session.for_vrrp);
     page.section_with("VRRP Track BFDs", sessions, |page, session| {
         write_bfd_session(page, with_state, session)
     });
-    page.section_with("Interfaces", snapshot.interfaces.all(), write_interface);
-    page.into_text()
 }
 
 fn write_garp_group(page: &mut Page, group: &GarpGroup) {

@@ -8,7 +8,7 @@ use vrrpd_model::config::{
     OwnKind, Preemption, SyncGroup, TrackScript, Transport, UnicastPeers, VirtualAddress, VrrpInstance,
 };
 use vrrpd_model::units::{Family, Priority, Version, master_down};
-use vrrpd_proto::engine::InstanceSnapshot;
+use vrrpd_proto::engine::{InstanceSnapshot, Snapshot};
 use vrrpd_proto::track::ScriptState;
 use vrrpd_proto::vrrp::{Fault, State};
 
@@ -74,33 +74,48 @@ fn write_state(page: &mut Page, instance: &InstanceSnapshot) {
     let settings = &*instance.settings;
     page.field("State", instance.state);
     if instance.state == State::Backup {
-        let (router, priority) = instance.master.unzip();
-        page.field("Master router", router.map_or_else(|| "(none)".to_owned(), |router| router.to_string()));
-        page.field("Master priority", priority.map_or(0, Priority::get));
-        if settings.version() == Version::V3 {
-            let interval = instance.master_interval.duration().as_millis();
-            page.field("Master advert interval", format_args!("{interval} milli-sec"));
-        }
+        write_master(page, instance);
     }
     match &settings.transport {
         Transport::Unicast(_) => page.list("Flags:", ["Using unicast"]),
         Transport::Multicast { .. } => page.note("Flags: none"),
     }
     page.field("Wantstate", instance.state);
+
     // Always 0, because an instance with a configuration error is never created.
     page.field("Number of config faults", 0);
     write_faults(page, &instance.faults);
-    let is_initializing = |tracked: &&TrackScript| {
-        let mut checks = snapshot.checks.iter();
-        let check = checks.find(|check| check.settings().name == tracked.name);
-        check.is_some_and(|check| check.state_with(tracked.weight) == ScriptState::Unknown)
-    };
-    page.field("Number of track scripts init", settings.track_scripts.iter().filter(is_initializing).count());
+    let initializing = settings.track_scripts.iter().filter(|tracked| is_initializing(snapshot, tracked));
+    page.field("Number of track scripts init", initializing.count());
+
     page.field("Last transition", date_time(snapshot, instance.since));
-    let deadline = instance.deadline.map_or_else(|| "DISABLED".to_owned(), |at| date_time(snapshot, at));
-    page.field("Read timeout", deadline);
+    match instance.deadline {
+        Some(deadline) => page.field("Read timeout", date_time(snapshot, deadline)),
+        None => page.field("Read timeout", "DISABLED"),
+    }
     let down = master_down(instance.priority, instance.master_interval, settings.down_timer_adverts);
     page.field("Master down timer", format_args!("{} usecs", down.as_micros()));
+}
+
+/// Writes the address, priority and advert interval of the master, as a backup has received them.
+fn write_master(page: &mut Page, instance: &InstanceSnapshot) {
+    if let Some((router, priority)) = instance.master {
+        page.field("Master router", router);
+        page.field("Master priority", priority.get());
+    } else {
+        page.field("Master router", "(none)");
+        page.field("Master priority", 0);
+    }
+
+    if instance.settings.version() == Version::V3 {
+        let interval = instance.master_interval.duration().as_millis();
+        page.field("Master advert interval", format_args!("{interval} milli-sec"));
+    }
+}
+
+fn is_initializing(snapshot: &Snapshot, tracked: &TrackScript) -> bool {
+    let check = snapshot.checks.iter().find(|check| check.settings().name == tracked.name);
+    check.is_some_and(|check| check.state_with(tracked.weight) == ScriptState::Unknown)
 }
 
 fn write_faults(page: &mut Page, faults: &[Fault]) {

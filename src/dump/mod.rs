@@ -8,6 +8,7 @@ mod global;
 mod health_check;
 mod instance;
 mod interface;
+mod ip_line;
 mod json;
 mod page;
 mod paths;
@@ -21,6 +22,7 @@ mod tests;
 mod tracked;
 mod values;
 mod virtual_server;
+mod virtual_server_group;
 mod writer;
 
 pub use bfd::bfd_data;

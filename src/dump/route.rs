@@ -1,11 +1,13 @@
 //! Formats routes and routing rules as keepalived's dumps do.
 
+use std::fmt::Display;
 use std::net::IpAddr;
 
 use vrrpd_model::config::{
     Encap, NextHop, Placing, Realms, Route, RouteMetric, RouteTable, Rule, RuleAction, Tunnel,
 };
 
+use super::ip_line::IpLine;
 use super::values::{enabled, prefix};
 
 /// The kernel's route type numbers, with keepalived's names.
@@ -44,34 +46,45 @@ const BOTTOM: u32 = 0x100;
 
 /// Formats a route as one line.
 pub(super) fn route(route: &Route) -> String {
-    let mut parts = vec![placing(route.placing).to_owned()];
-    parts.extend(KINDS.iter().find(|(kind, _)| *kind == route.kind.0).map(|(_, name)| (*name).to_owned()));
-    parts.push(prefix(route.destination));
-    parts.extend(route.from.map(|from| format!("from {}", prefix(from))));
-    parts.extend(route.source.map(|source| format!("src {source}")));
-    parts.extend((route.tos != 0).then(|| format!("tos {}", route.tos)));
-    parts.extend(route.encap.as_ref().map(encap));
-    parts.extend(route.gateway.map(via));
-    parts.extend(route.dev.as_ref().map(|dev| format!("dev {dev}")));
-    parts.extend(table(route));
+    let mut line = IpLine::default();
+    line.push(placing(route.placing));
+    if let Some(&(_, name)) = KINDS.iter().find(|(kind, _)| *kind == route.kind.0) {
+        line.push(name);
+    }
+    line.push(prefix(route.destination));
+    line.optional_field("from", route.from.map(prefix));
+    line.optional_field("src", route.source);
+    if route.tos != 0 {
+        line.field("tos", route.tos);
+    }
+
+    line.extend(route.encap.as_ref().map(encap));
+    line.extend(route.gateway.map(via));
+    line.optional_field("dev", route.dev.as_ref());
+    line.extend(table(route));
     // For a `no_track` route, keepalived prints the protocol only if it was configured.
-    let has_protocol = !route.no_track || route.protocol != Route::KEEPALIVED;
-    parts.extend(has_protocol.then(|| format!("proto {}", route.protocol)));
-    parts.extend(route.scope.map(|scope| format!("scope {scope}")));
-    parts.extend(route.metric.map(|metric| format!("metric {metric}")));
-    parts.extend(route.onlink.then(|| "onlink".to_owned()));
-    parts.extend(route.realms.map(realms));
-    parts.extend(route.expires.map(|seconds| format!("expires {seconds}sec")));
+    if !route.no_track || route.protocol != Route::KEEPALIVED {
+        line.field("proto", route.protocol);
+    }
+    line.optional_field("scope", route.scope);
+    line.optional_field("metric", route.metric);
+    line.flag("onlink", route.onlink);
+    line.extend(route.realms.map(realms));
+
+    if let Some(seconds) = route.expires {
+        line.push(format!("expires {seconds}sec"));
+    }
     if let Some(control) = &route.congestion_control {
         // keepalived prints no space before `lock`, and one after it.
-        parts.push(format!("congctl {}{}", control.name, if control.locked { "lock " } else { "" }));
+        line.push(format!("congctl {}{}", control.name, if control.locked { "lock " } else { "" }));
     }
-    parts.extend(metrics(route));
-    parts.extend(route.preference.map(preference));
-    parts.extend(route.ttl_propagate.map(|on| format!("ttl-propagate {}", enabled(on))));
-    parts.extend(route.next_hops.iter().map(next_hop));
-    parts.extend(route.no_track.then(|| "no_track".to_owned()));
-    parts.join(" ")
+    line.extend(metrics(route));
+    line.extend(route.preference.map(preference));
+    line.optional_field("ttl-propagate", route.ttl_propagate.map(enabled));
+
+    line.extend(route.next_hops.iter().map(next_hop));
+    line.flag("no_track", route.no_track);
+    line.into_text()
 }
 
 fn placing(placing: Placing) -> &'static str {
@@ -128,15 +141,18 @@ fn preference(number: u8) -> String {
 }
 
 fn next_hop(hop: &NextHop) -> String {
-    let mut parts = vec!["nexthop".to_owned()];
-    parts.extend(hop.gateway.map(via));
-    parts.extend(hop.dev.as_ref().map(|dev| format!("dev {dev}")));
-    parts.extend((hop.weight > 0).then(|| format!("weight {}", u16::from(hop.weight) + 1)));
-    parts.extend(hop.onlink.then(|| "onlink".to_owned()));
+    let mut line = IpLine::default();
+    line.push("nexthop");
+    line.extend(hop.gateway.map(via));
+    line.optional_field("dev", hop.dev.as_ref());
+    if hop.weight > 0 {
+        line.field("weight", u16::from(hop.weight) + 1);
+    }
+    line.flag("onlink", hop.onlink);
     // For a next hop, keepalived prints only the destination realm.
-    parts.extend(hop.realms.map(|realms| format!("realm {}", realms.to)));
-    parts.extend(hop.encap.as_ref().map(encap));
-    parts.join(" ")
+    line.optional_field("realm", hop.realms.map(|realms| realms.to));
+    line.extend(hop.encap.as_ref().map(encap));
+    line.into_text()
 }
 
 fn encap(encap: &Encap) -> String {
@@ -169,29 +185,38 @@ fn stack(labels: &[u32]) -> String {
 
 /// Formats a rule as one line.
 pub(super) fn rule(rule: &Rule) -> String {
-    let mut parts = Vec::new();
-    parts.extend(rule.invert.then(|| "not".to_owned()));
-    parts.push(format!("from {}", rule.from.map_or("all".to_owned(), prefix)));
-    parts.extend(rule.to.map(|to| format!("to {}", prefix(to))));
-    parts.push(format!("priority {} tos 0x{:x}", rule.priority, rule.tos));
-    parts.extend(mark(rule));
-    parts.extend(rule.incoming.as_ref().map(|name| format!("iif {name}")));
-    parts.extend(rule.outgoing.as_ref().map(|name| format!("oif {name}")));
-    parts.extend(rule.suppress_prefix_length.map(|length| format!("suppress_prefixlen {length}")));
-    parts.extend(rule.suppress_group.map(|group| format!("suppress_ifgroup {group}")));
-    parts.extend(rule.tunnel_id.map(|id| format!("tunnel-id {id}")));
-    parts.extend(rule.users.map(|(first, last)| format!("uidrange {first}-{last}")));
-    parts.extend((rule.action == RuleAction::L3mdev).then(|| "l3mdev".to_owned()));
+    let mut line = IpLine::default();
+    line.flag("not", rule.invert);
+    line.field("from", rule.from.map_or("all".to_owned(), prefix));
+    line.optional_field("to", rule.to.map(prefix));
+    line.field("priority", rule.priority);
+    line.push(format!("tos 0x{:x}", rule.tos));
+    line.extend(mark(rule));
+
+    line.optional_field("iif", rule.incoming.as_ref());
+    line.optional_field("oif", rule.outgoing.as_ref());
+    line.optional_field("suppress_prefixlen", rule.suppress_prefix_length);
+    line.optional_field("suppress_ifgroup", rule.suppress_group);
+    line.optional_field("tunnel-id", rule.tunnel_id);
+    line.optional_field("uidrange", rule.users.map(range));
+    line.flag("l3mdev", rule.action == RuleAction::L3mdev);
+
     // For a `no_track` rule, keepalived prints the protocol only if it was configured.
-    let has_protocol = !rule.no_track || rule.protocol != Route::KEEPALIVED;
-    parts.extend(has_protocol.then(|| format!("protocol {}", rule.protocol)));
-    parts.extend(rule.ip_protocol.map(|number| format!("ipproto {number}")));
-    parts.extend(rule.source_ports.map(|(first, last)| format!("sport {first}-{last}")));
-    parts.extend(rule.destination_ports.map(|(first, last)| format!("dport {first}-{last}")));
-    parts.extend(rule.realms.map(realms));
-    parts.push(action(rule.action));
-    parts.extend(rule.no_track.then(|| "no_track".to_owned()));
-    parts.join(" ")
+    if !rule.no_track || rule.protocol != Route::KEEPALIVED {
+        line.field("protocol", rule.protocol);
+    }
+    line.optional_field("ipproto", rule.ip_protocol);
+    line.optional_field("sport", rule.source_ports.map(range));
+    line.optional_field("dport", rule.destination_ports.map(range));
+    line.extend(rule.realms.map(realms));
+
+    line.push(action(rule.action));
+    line.flag("no_track", rule.no_track);
+    line.into_text()
+}
+
+fn range<T: Display>((first, last): (T, T)) -> String {
+    format!("{first}-{last}")
 }
 
 fn mark(rule: &Rule) -> Option<String> {

@@ -8,6 +8,8 @@ use vrrpd_model::config::{Prefix, TrackInterface, TrackScript, Tracked, VirtualA
 use vrrpd_model::units::{Family, Instant, Weight};
 use vrrpd_proto::engine::Snapshot;
 
+use super::ip_line::IpLine;
+
 /// Formats `ADDRESS/LENGTH`, omitting the length for a host address.
 pub(super) fn prefix(prefix: Prefix) -> String {
     if prefix == Prefix::host(prefix.address()) { prefix.address().to_string() } else { prefix.to_string() }
@@ -15,25 +17,28 @@ pub(super) fn prefix(prefix: Prefix) -> String {
 
 /// Formats a VIP of `instance`, or a static address if `instance` is `None`.
 pub(super) fn address(address: &VirtualAddress, instance: Option<&VrrpInstance>) -> String {
-    let mut parts = vec![prefix(address.prefix)];
-    parts.extend(address.broadcast.map(|broadcast| format!("brd {broadcast}")));
-    parts.push(format!("dev {}", device(address, instance)));
-    parts.extend(address.on_vmac.then(|| "use_vmac".to_owned()));
-    parts.push(format!("scope {}", scope(address.scope)));
-    parts.extend(address.label.as_ref().map(|label| format!("label {label}")));
-    parts.extend(address.peer.map(|peer| format!("peer {peer}/{}", address.prefix.length())));
-    let flags = address.flags;
-    let flags = [
-        (flags.home, "home"),
-        (flags.detect_duplicates, "-nodad"),
-        (flags.mngtmpaddr, "mngtmpaddr"),
-        (flags.noprefixroute, "noprefixroute"),
-        (flags.autojoin, "autojoin"),
-        (address.no_track, "no_track"),
-    ];
-    parts.extend(flags.into_iter().filter(|(is_set, _)| *is_set).map(|(_, name)| name.to_owned()));
-    parts.extend((address.prefix.family() == Family::V6).then(|| lifetime(address.preferred_lifetime)));
-    parts.join(" ")
+    let mut line = IpLine::default();
+    line.push(prefix(address.prefix));
+    line.optional_field("brd", address.broadcast);
+    line.field("dev", device(address, instance));
+    line.flag("use_vmac", address.on_vmac);
+    line.field("scope", scope(address.scope));
+    line.optional_field("label", address.label.as_ref());
+    if let Some(peer) = address.peer {
+        line.push(format!("peer {peer}/{}", address.prefix.length()));
+    }
+
+    line.flag("home", address.flags.home);
+    line.flag("-nodad", address.flags.detect_duplicates);
+    line.flag("mngtmpaddr", address.flags.mngtmpaddr);
+    line.flag("noprefixroute", address.flags.noprefixroute);
+    line.flag("autojoin", address.flags.autojoin);
+    line.flag("no_track", address.no_track);
+
+    if address.prefix.family() == Family::V6 {
+        line.push(lifetime(address.preferred_lifetime));
+    }
+    line.into_text()
 }
 
 /// Formats a VIP, followed by `set` if it is installed and `nftable_set` if the firewall also blocks it.

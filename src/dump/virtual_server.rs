@@ -4,10 +4,9 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use vrrpd_model::config::virtual_server::{
-    CONNECT_TIMEOUT, Checker, Checksum, DELAY_LOOP, Forwarding, GroupEntry, Protocol, RealServer, Service,
-    Tunnel,
+    CONNECT_TIMEOUT, Checker, Checksum, DELAY_LOOP, Forwarding, Protocol, RealServer, Service, Tunnel,
 };
-use vrrpd_model::config::{TableAtStop, VirtualServer, VirtualServerGroup};
+use vrrpd_model::config::{TableAtStop, VirtualServer};
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::{BalancerSnapshot, RealServerSnapshot, VirtualServerSnapshot};
 use vrrpd_proto::engine::Snapshot;
@@ -16,6 +15,7 @@ use super::global::{write_fifo, write_global};
 use super::health_check::{weight_of, write_check, write_track_file};
 use super::page::Page;
 use super::values::{enabled, on, precise_seconds, yes};
+use super::virtual_server_group::write_group;
 
 /// Renders `keepalived_check.data` from the state that the checker process reports.
 pub(super) fn check_data(snapshot: &Snapshot, balancer: &BalancerSnapshot) -> String {
@@ -93,54 +93,6 @@ fn write_tls(page: &mut Page) {
         if let Some(value) = value {
             page.top_level(format_args!("{key} : {value}"));
         }
-    }
-}
-
-fn write_group(page: &mut Page, group: &VirtualServerGroup, balancer: &BalancerSnapshot) {
-    let is_user =
-        |server: &VirtualServer| matches!(&server.service, Service::Group(name) if *name == group.name);
-    let servers = page.snapshot().model.virtual_servers.iter().zip(&balancer.servers);
-    let users: Vec<_> = servers.filter(|(server, _)| is_user(server)).collect();
-    let family_of = |server: &VirtualServer| server.family.unwrap_or(Family::V4);
-    let has = |family: Family| {
-        group.entries.iter().any(|entry| match entry.family() {
-            Some(own) => own == family,
-            None => users.iter().any(|(server, _)| family_of(server) == family),
-        })
-    };
-    let (four, six) = (yes(has(Family::V4)), yes(has(Family::V6)));
-    page.top_level("------< Virtual server group >------");
-    let families = format_args!("{}, IPv4 = {four}, IPv6 = {six}", group.name);
-    page.object("Virtual Server Group", families);
-    // Counts the real servers in the IPVS table, over the group's virtual servers that `chosen` selects.
-    let listed = |chosen: &dyn Fn(&VirtualServer) -> bool| -> usize {
-        let chosen = users.iter().filter(|(server, _)| chosen(server));
-        chosen.flat_map(|(_, state)| &state.reals).filter(|real| real.is_listed).count()
-    };
-    let by = |protocol: Protocol| listed(&|server| server.protocol == Some(protocol));
-    let by_protocol =
-        format!("Alive: {} tcp, {} udp, {} sctp", by(Protocol::Tcp), by(Protocol::Udp), by(Protocol::Sctp));
-    for entry in &group.entries {
-        match entry {
-            GroupEntry::Range { first, last, port } => {
-                let range = if first == last { first.to_string() } else { format!("{first}-{last}") };
-                let kind = if first == last { "VIP" } else { "VIP Range" };
-                page.field(kind, format_args!("{range}, VPORT = {port}"));
-                page.item(&by_protocol);
-            }
-            GroupEntry::Fwmark { mark, family } => {
-                let only = match family {
-                    Some(Family::V4) => " IPv4",
-                    Some(Family::V6) => " IPv6",
-                    None => "",
-                };
-                page.field("FWMARK", format_args!("{mark}{only}"));
-                let by = |family: Family| listed(&|server| family_of(server) == family);
-                let (four, six) = (by(Family::V4), by(Family::V6));
-                page.item(format_args!("Alive: {four} IPv4, {six} IPv6"));
-            }
-        }
-        page.item("reloaded = False");
     }
 }
 
