@@ -21,38 +21,73 @@ pub struct UnitSetting {
     pub is_reference: bool,
 }
 
+/// A parsed unit file or drop-in file.
+struct UnitFile {
+    /// The name of the unit that the file configures.
+    unit: String,
+    path: PathBuf,
+    assignments: Vec<Assignment>,
+}
+
+impl UnitFile {
+    fn read(unit: String, path: PathBuf) -> Self {
+        let assignments = assignments(&text_of(&path));
+        Self { unit, path, assignments }
+    }
+}
+
 /// Returns the settings that are lost, or refer to the wrong unit, when `vrrpd.service` replaces `keepalived.service`.
 pub fn keepalived_unit_settings() -> Vec<UnitSetting> {
-    let files = DIRECTORIES.iter().map(Path::new).flat_map(unit_files);
-    let files: Vec<_> = files.map(|(unit, file)| (unit, assignments(&text_of(&file)), file)).collect();
-    let of_vrrpd = files.iter().filter(|(unit, ..)| unit == VRRPD).flat_map(|(_, lines, _)| lines);
-    let of_vrrpd: Vec<_> = of_vrrpd.collect();
+    let mut settings = affected_assignments();
+    settings.extend(lost_dependencies("wants", "Wants"));
+    settings.extend(lost_dependencies("requires", "Requires"));
+    settings
+}
+
+fn affected_assignments() -> Vec<UnitSetting> {
+    let files: Vec<UnitFile> = DIRECTORIES.iter().map(Path::new).flat_map(unit_files).collect();
+    let of_vrrpd: Vec<&Assignment> =
+        files.iter().filter(|file| file.unit == VRRPD).flat_map(|file| &file.assignments).collect();
+
     let mut settings = Vec::new();
-    for (unit, lines, file) in &files {
-        settings.extend(lines.iter().filter(|one| is_affected(unit, one, &of_vrrpd)).map(|one| {
-            UnitSetting {
-                file: file.clone(),
-                line: one.line,
-                key: one.key.clone(),
-                is_reference: unit != KEEPALIVED,
+    for file in &files {
+        for assignment in &file.assignments {
+            if is_affected(&file.unit, assignment, &of_vrrpd) {
+                settings.push(UnitSetting {
+                    file: file.path.clone(),
+                    line: assignment.line,
+                    key: assignment.key.clone(),
+                    is_reference: file.unit != KEEPALIVED,
+                });
             }
-        }));
-    }
-    for (suffix, key) in [("wants", "Wants"), ("requires", "Requires")] {
-        let links = |unit| {
-            let directories = DIRECTORIES.map(|one| Path::new(one).join(format!("{unit}.{suffix}")));
-            directories.into_iter().flat_map(|one| names_in(&one).into_iter().map(move |name| one.join(name)))
-        };
-        let lost =
-            links(KEEPALIVED).filter(|one| links(VRRPD).all(|copy| copy.file_name() != one.file_name()));
-        settings.extend(lost.map(|file| UnitSetting {
-            file,
-            line: 0,
-            key: key.to_owned(),
-            is_reference: false,
-        }));
+        }
     }
     settings
+}
+
+/// Returns a setting named `key` for each link in `keepalived.service.SUFFIX` that `vrrpd.service.SUFFIX` lacks.
+fn lost_dependencies(suffix: &str, key: &str) -> Vec<UnitSetting> {
+    let of_vrrpd = dependency_links(VRRPD, suffix);
+    let mut settings = Vec::new();
+    for link in dependency_links(KEEPALIVED, suffix) {
+        let is_copied = of_vrrpd.iter().any(|copy| copy.file_name() == link.file_name());
+        if !is_copied {
+            settings.push(UnitSetting { file: link, line: 0, key: key.to_owned(), is_reference: false });
+        }
+    }
+    settings
+}
+
+/// Lists the links in all directories named `UNIT.SUFFIX`.
+fn dependency_links(unit: &str, suffix: &str) -> Vec<PathBuf> {
+    let mut links = Vec::new();
+    for parent in DIRECTORIES {
+        let directory = Path::new(parent).join(format!("{unit}.{suffix}"));
+        for name in names_in(&directory) {
+            links.push(directory.join(name));
+        }
+    }
+    links
 }
 
 /// Returns the link that enables `keepalived.service`, if `vrrpd.service` is enabled too.
@@ -83,15 +118,17 @@ fn is_affected(unit: &str, Assignment { key, value, .. }: &Assignment, of_vrrpd:
     }
 }
 
-/// Lists the service files and the drop-in files in a directory, each with the name of its unit.
-fn unit_files(directory: &Path) -> Vec<(String, PathBuf)> {
+/// Reads the service files and the drop-in files in a directory.
+fn unit_files(directory: &Path) -> Vec<UnitFile> {
     let mut files = Vec::new();
     for name in names_in(directory) {
         let path = directory.join(&name);
         if let Some(unit) = name.strip_suffix(".d") {
-            files.extend(drop_ins([path]).into_iter().map(|file| (unit.to_owned(), file)));
+            for drop_in in drop_ins([path]) {
+                files.push(UnitFile::read(unit.to_owned(), drop_in));
+            }
         } else if name.ends_with(".service") && !path.is_symlink() {
-            files.push((name, path));
+            files.push(UnitFile::read(name, path));
         }
     }
     files

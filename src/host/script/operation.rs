@@ -49,18 +49,20 @@ pub enum Operation {
 impl Operation {
     pub(super) fn of(line: &Line) -> Option<Self> {
         // These commands get their target through a pipe or a command substitution.
-        let has = |names: &[&str]| line.commands().flatten().any(|word| names.contains(&file_name(word)));
-        let selects = |words| runs(words, &GREP, &KEEPALIVED_NAMES) && !runs(words, &GREP, &["-v"]);
-        if has(&["ps"]) && line.commands().any(selects) {
+        if has_any_word(line, &["ps"]) && line.commands().any(greps_for_keepalived) {
             return Some(Self::NamesKeepalived);
         }
-        let kills_main = || has(&["keepalived.pid"]) && has(&["-9", "-KILL", "-SIGKILL", "KILL"]);
-        let only_queries = || has(&["-0", "-USR1", "-USR2"]);
-        if has(&["kill", "pkill"]) && (has(&["vrrp.pid"]) && !only_queries() || kills_main()) {
+        if kills_through_pid_file(line) {
             return Some(Self::KillsProcess);
         }
-        let runs_long = || !line.is_background() && line.commands().any(runs_long);
-        line.commands().find_map(Self::of_command).or_else(|| runs_long().then_some(Self::RunsLong))
+
+        if let Some(operation) = line.commands().find_map(Self::of_command) {
+            return Some(operation);
+        }
+        if !line.is_background() && line.commands().any(runs_long) {
+            return Some(Self::RunsLong);
+        }
+        None
     }
 
     fn of_command(words: &[String]) -> Option<Self> {
@@ -81,6 +83,27 @@ impl Operation {
             None
         }
     }
+}
+
+/// Whether a word of `line` is one of `names`, ignoring the directory of a path.
+fn has_any_word(line: &Line, names: &[&str]) -> bool {
+    line.commands().flatten().any(|word| names.contains(&file_name(word)))
+}
+
+fn greps_for_keepalived(words: &[String]) -> bool {
+    runs(words, &GREP, &KEEPALIVED_NAMES) && !runs(words, &GREP, &["-v"])
+}
+
+fn kills_through_pid_file(line: &Line) -> bool {
+    if !has_any_word(line, &["kill", "pkill"]) {
+        return false;
+    }
+
+    let only_queries = has_any_word(line, &["-0", "-USR1", "-USR2"]);
+    let signals_vrrp_process = has_any_word(line, &["vrrp.pid"]) && !only_queries;
+    let sends_sigkill = has_any_word(line, &["-9", "-KILL", "-SIGKILL", "KILL"]);
+    let kills_main_process = has_any_word(line, &["keepalived.pid"]) && sends_sigkill;
+    signals_vrrp_process || kills_main_process
 }
 
 /// Whether one of `programs` is followed by one of `arguments`. Words such as `if` or `sudo` may come first.
