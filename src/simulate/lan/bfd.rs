@@ -21,30 +21,58 @@ pub(super) struct BfdPacket {
 
 /// Pairs the BFD sessions of all hosts. `before` is the pairing before the last reload.
 pub(super) fn pair_sessions(hosts: &[&Model], before: &[BfdPeers]) -> Vec<BfdPeers> {
-    let mut all: Vec<BfdPeers> = vec![BfdPeers::new(); hosts.len()];
-    let watched: Vec<HashSet<IpAddr>> = hosts
-        .iter()
-        .map(|model| model.bfd_instances.iter().map(|session| session.neighbor).collect())
-        .collect();
-    for (host, one) in hosts.iter().enumerate().filter(|(_, one)| !one.bfd_instances.is_empty()) {
+    let mut peers: Vec<BfdPeers> = vec![BfdPeers::new(); hosts.len()];
+    let watched: Vec<HashSet<IpAddr>> = hosts.iter().copied().map(neighbor_addresses).collect();
+    for (host, model) in hosts.iter().enumerate() {
+        if model.bfd_instances.is_empty() {
+            continue;
+        }
+
         let mut candidates: Vec<_> =
             hosts.iter().map(|other| Candidates::new(other, &watched[host])).collect();
-        for session in &one.bfd_instances {
-            if all[host].contains_key(&session.name) {
+        for session in &model.bfd_instances {
+            if peers[host].contains_key(&session.name) {
                 continue;
             }
-            // A host that monitors the session's neighbor address cannot own that address. This rules out `host` too.
-            let mut others = (0..hosts.len()).filter(|other| !watched[*other].contains(&session.neighbor));
-            let end = others.find_map(|other| Some((other, candidates[other].find(session, &all[other])?)));
-            if let Some((other, theirs)) = end {
-                all[host].insert(session.name.clone(), Some((other, theirs.name.clone())));
-                all[other].insert(theirs.name.clone(), Some((host, session.name.clone())));
+
+            if let Some(remote) = find_remote_end(session, &mut candidates, &watched, &peers) {
+                peers[host].insert(session.name.clone(), Some((remote.host, remote.session.clone())));
+                peers[remote.host].insert(remote.session, Some((host, session.name.clone())));
             } else if before.get(host).is_some_and(|ends| ends.contains_key(&session.name)) {
-                all[host].insert(session.name.clone(), None);
+                peers[host].insert(session.name.clone(), None);
             }
         }
     }
-    all
+    peers
+}
+
+fn neighbor_addresses(model: &Model) -> HashSet<IpAddr> {
+    model.bfd_instances.iter().map(|session| session.neighbor).collect()
+}
+
+/// The other end of a BFD session.
+struct RemoteEnd {
+    host: usize,
+    session: String,
+}
+
+/// Returns the first unpaired session that can be the other end of `session`. The slices are indexed by host number.
+fn find_remote_end(
+    session: &BfdInstance,
+    candidates: &mut [Candidates<'_>],
+    watched: &[HashSet<IpAddr>],
+    peers: &[BfdPeers],
+) -> Option<RemoteEnd> {
+    for (host, candidates) in candidates.iter_mut().enumerate() {
+        // A host that monitors the neighbor address cannot own that address. This rules out the session's own host too.
+        if watched[host].contains(&session.neighbor) {
+            continue;
+        }
+        if let Some(remote) = candidates.find(session, &peers[host]) {
+            return Some(RemoteEnd { host, session: remote.name.clone() });
+        }
+    }
+    None
 }
 
 /// Whether a BFD session is multihop, its source address if it has one, and its neighbor address. Every session is also

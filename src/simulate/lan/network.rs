@@ -23,8 +23,15 @@ pub struct Network {
     /// The hosts whose firewalls drop all incoming adverts.
     pub firewalls: Vec<usize>,
     hosts: usize,
-    /// The paths that drop all packets, as (network segment, sending host, receiving host).
-    cuts: BTreeSet<(usize, usize, usize)>,
+    cuts: BTreeSet<Cut>,
+}
+
+/// A path that drops all packets from host `from` to host `to`.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Cut {
+    segment: usize,
+    from: usize,
+    to: usize,
 }
 
 impl Network {
@@ -45,22 +52,28 @@ impl Network {
 
     /// Drops packets from host `from` to host `to` on `segment`. The opposite direction is not affected.
     pub fn cut(&mut self, segment: usize, from: usize, to: usize) {
-        self.cuts.insert((segment, from, to));
+        self.cuts.insert(Cut { segment, from, to });
     }
 
     /// Delivers packets from host `from` to host `to` again, undoing [`Self::cut`].
     pub fn restore(&mut self, segment: usize, from: usize, to: usize) {
-        self.cuts.remove(&(segment, from, to));
+        self.cuts.remove(&Cut { segment, from, to });
     }
 
     /// Partitions a network segment. Two hosts reach each other only if one of the groups in `islands`
     /// contains both.
     pub fn partition(&mut self, segment: usize, islands: &[&[usize]]) {
-        self.cuts.retain(|(other, ..)| *other != segment);
-        let together = |a, b| islands.iter().any(|island| island.contains(&a) && island.contains(&b));
-        let pairs = (0..self.hosts).flat_map(|from| (0..self.hosts).map(move |to| (from, to)));
-        let apart = pairs.filter(|&(from, to)| !together(from, to));
-        self.cuts.extend(apart.map(|(from, to)| (segment, from, to)));
+        self.cuts.retain(|cut| cut.segment != segment);
+
+        for from in 0..self.hosts {
+            for to in 0..self.hosts {
+                let share_island =
+                    islands.iter().any(|island| island.contains(&from) && island.contains(&to));
+                if !share_island {
+                    self.cut(segment, from, to);
+                }
+            }
+        }
     }
 
     /// Removes all cuts and partitions from the network.
@@ -70,7 +83,7 @@ impl Network {
 
     /// Whether packets from host `from` reach host `to` on `segment`.
     pub fn reaches(&self, segment: usize, from: usize, to: usize) -> bool {
-        !self.cuts.contains(&(segment, from, to))
+        !self.cuts.contains(&Cut { segment, from, to })
     }
 
     /// Returns random transit times for one packet: none if it is lost, two if it is duplicated.

@@ -1,11 +1,12 @@
 //! A simulated etcd with leases. It can lose or delay requests and responses and lose its leader, but never
 //! loses data.
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::EtcdQuery;
-use vrrpd_proto::takeover::lease::{Challenger, FencingRecord, LeaseId, Query, Response};
+use vrrpd_proto::takeover::lease::{Challenge, Challenger, FencingRecord, LeaseId, Query, Response};
 
 /// How long etcd keeps a node's request to take over a lease.
 const CHALLENGE_TTL: Duration = Duration::from_secs(4);
@@ -26,16 +27,50 @@ pub struct Etcd {
     pub latency: Duration,
     /// End of the leader election in progress.
     electing_until: Option<Instant>,
-    /// The leases that the simulated etcd has granted, as (ID, expiry time, TTL).
-    leases: Vec<(LeaseId, Instant, Duration)>,
-    /// The etcd keys that record which node holds each lease, as (`vrrp_takeover` name, lease ID, node).
-    holders: Vec<(String, LeaseId, String)>,
-    /// The fencing records of nodes that may still run services, by `vrrp_takeover` name.
-    records: Vec<(String, FencingRecord)>,
-    /// Requests to take over a lease, as (`vrrp_takeover` name, requesting node, expiry time).
-    challenges: Vec<(String, Challenger, Instant)>,
+    leases: Vec<Lease>,
+    holders: Vec<HolderKey>,
+    records: Vec<RecordKey>,
+    challenges: Vec<ChallengeKey>,
     /// Whether the node that holds a lease ignores requests to take it over, as older versions of vrrpd do.
     pub ignores_requests: bool,
+}
+
+/// A lease that the simulated etcd has granted.
+#[derive(Debug)]
+struct Lease {
+    id: LeaseId,
+    expires: Instant,
+    ttl: Duration,
+}
+
+/// The etcd key that records which node holds the lease of a `vrrp_takeover` block.
+#[derive(Debug)]
+struct HolderKey {
+    takeover: String,
+    lease: LeaseId,
+    node: String,
+}
+
+/// The etcd key with the fencing record of a node that may still run services.
+#[derive(Debug)]
+struct RecordKey {
+    takeover: String,
+    record: FencingRecord,
+}
+
+/// The etcd key with a node's request to take over a lease.
+#[derive(Debug)]
+struct ChallengeKey {
+    takeover: String,
+    challenger: Challenger,
+    expires: Instant,
+}
+
+impl RecordKey {
+    /// Whether this is the fencing record of the node that sent `query`.
+    fn belongs_to_sender(&self, query: &EtcdQuery) -> bool {
+        self.takeover == query.takeover && query.fencing_name.as_ref() == Some(&self.record.node)
+    }
 }
 
 impl Etcd {
@@ -49,8 +84,8 @@ impl Etcd {
     pub(super) fn start_election(&mut self, now: Instant, time: Duration) {
         let ends = now + time;
         self.electing_until = Some(ends);
-        for (_, lease, _) in self.leases.iter_mut().filter(|(_, ends, _)| *ends > now) {
-            *lease = ends + Duration::from_secs(6).max(lease.since(now));
+        for lease in self.leases.iter_mut().filter(|lease| lease.expires > now) {
+            lease.expires = ends + Duration::from_secs(6).max(lease.expires.since(now));
         }
     }
 
@@ -61,103 +96,174 @@ impl Etcd {
 
     /// Executes one etcd request at the simulation time `now`.
     pub(super) fn execute(&mut self, now: Instant, query: &EtcdQuery) -> Response {
-        self.leases.retain(|(_, ends, _)| *ends > now);
-        self.holders.retain(|(_, lease, _)| self.leases.iter().any(|(other, ..)| other == lease));
-        self.challenges.retain(|(.., ends)| *ends > now);
-        let holder = self.holders.iter().find(|(takeover, ..)| *takeover == query.takeover);
-        let held_by = holder.map_or(Response::Free, |(.., node)| Response::HeldBy(node.clone()));
+        self.expire(now);
+        if self.is_full && needs_space(query.query) {
+            return Response::Failed("etcd is full".to_owned());
+        }
+
+        let takeover = &query.takeover;
         match query.query {
-            Query::Acquire(_)
-            | Query::Challenge(..)
-            | Query::WriteRecord(_)
-            | Query::CreateRecord(_)
-            | Query::Probe(_)
-                if self.is_full =>
-            {
-                Response::Failed("etcd is full".to_owned())
-            }
-            Query::Release(id) => {
-                self.records.retain(|(_, record)| record.lease != id || query.fencing_name.is_none());
-                self.leases.retain(|(other, ..)| *other != id);
-                Response::Free
-            }
+            Query::ReadHolder | Query::Probe(_) => self.read_holder(query),
+            Query::Acquire(id) if self.holder(takeover).is_none() => self.grant(now, id, query),
             // Acquiring a lease that the node already holds renews it with its original TTL.
-            Query::Renew(id) | Query::Acquire(id) if holder.is_some_and(|(_, lease, _)| *lease == id) => {
-                let lease = self.leases.iter_mut().find(|(other, ..)| *other == id);
-                lease.map_or(Response::Free, |(_, ends, ttl)| {
-                    *ends = now + *ttl;
-                    let best = best_challenger(&self.challenges, query).filter(|_| !self.ignores_requests);
-                    best.map_or(Response::Granted(*ttl), |challenger| Response::Challenged(*ttl, challenger))
-                })
-            }
-            Query::Acquire(id) if holder.is_none() => {
-                debug_assert!(self.leases.iter().all(|(other, ..)| *other != id), "a number is used again");
-                self.leases.push((id, now + query.etcd.ttl, query.etcd.ttl));
-                self.holders.push((query.takeover.clone(), id, query.node.clone()));
-                self.write_record(id, query);
-                self.challenges.retain(|(takeover, ..)| *takeover != query.takeover);
-                Response::Granted(query.etcd.ttl)
-            }
-            Query::ListRecords | Query::WriteRecord(_) | Query::CreateRecord(_) | Query::DeleteRecord(_) => {
-                let held = holder.map(|(_, lease, _)| *lease);
-                match query.query {
-                    Query::WriteRecord(id) if held == Some(id) => self.write_record(id, query),
-                    Query::CreateRecord(id) if !self.has_record(query) => self.write_record(id, query),
-                    Query::DeleteRecord(id) => self.records.retain(|(_, record)| {
-                        record.lease != id
-                            || (held == Some(id) && query.fencing_name.as_ref() != Some(&record.node))
-                    }),
-                    _ => {}
+            Query::Acquire(id) | Query::Renew(id) => self.renew(now, id, takeover),
+            Query::Release(id) => self.release(id, query),
+            Query::Challenge(_, challenge) => self.challenge(now, challenge, query),
+            Query::ListRecords => self.list_records(takeover),
+            Query::WriteRecord(id) => {
+                if self.is_held_with(takeover, id) {
+                    self.write_record(id, query);
                 }
-                let matching = self.records.iter().filter(|(takeover, _)| *takeover == query.takeover);
-                Response::Records(matching.map(|(_, record)| record.clone()).collect())
+                self.list_records(takeover)
             }
-            Query::Challenge(_, claim) if holder.is_some() => {
-                let challenger =
-                    query.node.parse().ok().map(|address| Challenger { address, challenge: claim });
-                self.challenges.retain(|(takeover, other, _)| {
-                    *takeover != query.takeover
-                        || Some(other.address) != challenger.map(|challenger| challenger.address)
-                });
-                self.challenges.extend(
-                    challenger.map(|challenger| (query.takeover.clone(), challenger, now + CHALLENGE_TTL)),
-                );
-                held_by
+            Query::CreateRecord(id) => {
+                if !self.has_record(query) {
+                    self.write_record(id, query);
+                }
+                self.list_records(takeover)
             }
-            Query::ReadHolder | Query::Probe(_) if holder.is_none() => {
-                let node_of = |challenger: &Challenger| challenger.address.to_string();
-                let has_challenged = self.challenges.iter().any(|(takeover, challenger, _)| {
-                    *takeover == query.takeover && node_of(challenger) == query.node
-                });
-                let best = best_challenger(&self.challenges, query).filter(|_| !has_challenged);
-                best.map_or(Response::Free, |challenger| Response::HeldBy(node_of(&challenger)))
+            Query::DeleteRecord(id) => {
+                self.delete_record(id, query);
+                self.list_records(takeover)
             }
-            Query::ReadHolder
-            | Query::Probe(_)
-            | Query::Challenge(..)
-            | Query::Acquire(_)
-            | Query::Renew(_) => held_by,
         }
     }
 
+    /// Removes expired leases and challenges, and the holder keys whose lease no longer exists.
+    fn expire(&mut self, now: Instant) {
+        self.leases.retain(|lease| lease.expires > now);
+        self.holders.retain(|holder| has_lease(&self.leases, holder.lease));
+        self.challenges.retain(|key| key.expires > now);
+    }
+
+    fn holder(&self, takeover: &str) -> Option<&HolderKey> {
+        self.holders.iter().find(|holder| holder.takeover == takeover)
+    }
+
+    fn is_held_with(&self, takeover: &str, lease: LeaseId) -> bool {
+        self.holder(takeover).is_some_and(|holder| holder.lease == lease)
+    }
+
+    fn holder_response(&self, takeover: &str) -> Response {
+        match self.holder(takeover) {
+            Some(holder) => Response::HeldBy(holder.node.clone()),
+            None => Response::Free,
+        }
+    }
+
+    fn read_holder(&self, query: &EtcdQuery) -> Response {
+        if let Some(holder) = self.holder(&query.takeover) {
+            return Response::HeldBy(holder.node.clone());
+        }
+
+        // A free lease is reserved for the nodes that have requested it.
+        let has_challenged =
+            self.challengers(&query.takeover).any(|challenger| challenger.address.to_string() == query.node);
+        match self.best_challenger(&query.takeover) {
+            Some(best) if !has_challenged => Response::HeldBy(best.address.to_string()),
+            _ => Response::Free,
+        }
+    }
+
+    fn grant(&mut self, now: Instant, id: LeaseId, query: &EtcdQuery) -> Response {
+        debug_assert!(!has_lease(&self.leases, id), "a lease ID is used again");
+        let ttl = query.etcd.ttl;
+        self.leases.push(Lease { id, expires: now + ttl, ttl });
+        self.holders.push(HolderKey {
+            takeover: query.takeover.clone(),
+            lease: id,
+            node: query.node.clone(),
+        });
+        self.write_record(id, query);
+        self.challenges.retain(|key| key.takeover != query.takeover);
+        Response::Granted(ttl)
+    }
+
+    fn renew(&mut self, now: Instant, id: LeaseId, takeover: &str) -> Response {
+        if !self.is_held_with(takeover, id) {
+            return self.holder_response(takeover);
+        }
+        let Some(lease) = self.leases.iter_mut().find(|lease| lease.id == id) else { return Response::Free };
+
+        let ttl = lease.ttl;
+        lease.expires = now + ttl;
+        match self.best_challenger(takeover) {
+            Some(challenger) if !self.ignores_requests => Response::Challenged(ttl, challenger),
+            _ => Response::Granted(ttl),
+        }
+    }
+
+    fn release(&mut self, id: LeaseId, query: &EtcdQuery) -> Response {
+        if query.fencing_name.is_some() {
+            self.records.retain(|key| key.record.lease != id);
+        }
+        self.leases.retain(|lease| lease.id != id);
+        Response::Free
+    }
+
+    /// Stores a node's request to take over a held lease, replacing that node's earlier request.
+    fn challenge(&mut self, now: Instant, challenge: Challenge, query: &EtcdQuery) -> Response {
+        if self.holder(&query.takeover).is_some()
+            && let Ok(address) = query.node.parse::<IpAddr>()
+        {
+            self.challenges.retain(|key| key.takeover != query.takeover || key.challenger.address != address);
+            self.challenges.push(ChallengeKey {
+                takeover: query.takeover.clone(),
+                challenger: Challenger { address, challenge },
+                expires: now + CHALLENGE_TTL,
+            });
+        }
+        self.holder_response(&query.takeover)
+    }
+
+    fn challengers(&self, takeover: &str) -> impl Iterator<Item = Challenger> {
+        self.challenges.iter().filter(move |key| key.takeover == takeover).map(|key| key.challenger)
+    }
+
+    /// Returns the highest-priority node that has requested the lease of `takeover`.
+    fn best_challenger(&self, takeover: &str) -> Option<Challenger> {
+        self.challengers(takeover)
+            .max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
+    }
+
+    fn list_records(&self, takeover: &str) -> Response {
+        let keys = self.records.iter().filter(|key| key.takeover == takeover);
+        Response::Records(keys.map(|key| key.record.clone()).collect())
+    }
+
     fn has_record(&self, query: &EtcdQuery) -> bool {
-        self.records.iter().any(|(takeover, record)| {
-            *takeover == query.takeover && query.fencing_name.as_ref() == Some(&record.node)
-        })
+        self.records.iter().any(|key| key.belongs_to_sender(query))
     }
 
     fn write_record(&mut self, lease: LeaseId, query: &EtcdQuery) {
         let Some(node) = &query.fencing_name else { return };
-        self.records.retain(|(takeover, record)| (takeover, &record.node) != (&query.takeover, node));
-        self.records.push((query.takeover.clone(), FencingRecord { node: node.clone(), lease }));
+        self.records.retain(|key| !key.belongs_to_sender(query));
+        let record = FencingRecord { node: node.clone(), lease };
+        self.records.push(RecordKey { takeover: query.takeover.clone(), record });
+    }
+
+    /// Deletes the fencing record of `lease`. While that lease is held, only the record's own node can delete it.
+    fn delete_record(&mut self, lease: LeaseId, query: &EtcdQuery) {
+        let is_held = self.is_held_with(&query.takeover, lease);
+        self.records.retain(|key| {
+            let is_protected = is_held && query.fencing_name.as_ref() != Some(&key.record.node);
+            key.record.lease != lease || is_protected
+        });
     }
 }
 
-/// Returns the highest-priority node that has requested the lease of the `vrrp_takeover` block named in
-/// `query`.
-fn best_challenger(challenges: &[(String, Challenger, Instant)], query: &EtcdQuery) -> Option<Challenger> {
-    let matching = challenges.iter().filter(|(takeover, ..)| *takeover == query.takeover);
-    matching
-        .map(|(_, challenger, _)| *challenger)
-        .max_by_key(|challenger| (challenger.challenge.priority, challenger.address))
+fn has_lease(leases: &[Lease], id: LeaseId) -> bool {
+    leases.iter().any(|lease| lease.id == id)
+}
+
+/// Whether etcd rejects `query` while its NOSPACE alarm is active.
+fn needs_space(query: Query) -> bool {
+    matches!(
+        query,
+        Query::Acquire(_)
+            | Query::Challenge(..)
+            | Query::WriteRecord(_)
+            | Query::CreateRecord(_)
+            | Query::Probe(_)
+    )
 }

@@ -76,17 +76,25 @@ fn index_routers(model: &Model) -> Routers<'_> {
 
 /// Returns every interface that the configuration refers to and does not create itself.
 fn interface_names(model: &Model) -> Vec<IfName> {
+    let mut names = Vec::new();
+    for instance in &model.instances {
+        names.extend(interfaces_used_by(instance));
+    }
+    names.extend(model.statics.addresses.iter().filter_map(|address| address.dev.clone()));
+
+    // Remove duplicates, and the interfaces that the daemon creates.
     let mut seen: HashSet<IfName> = model.own_interfaces().into_iter().map(|own| own.name).collect();
-    let of_instance = |instance: &VrrpInstance| {
-        let tracked = instance.track_interfaces.iter().map(|tracked| &tracked.name);
-        let addresses = instance.all_addresses().filter_map(|address| address.dev.as_ref());
-        let routes = instance.routes.iter().filter_map(|route| route.dev.as_ref());
-        let others = tracked.chain(addresses).chain(routes).cloned();
-        interface_of(instance).into_iter().chain(others).collect::<Vec<_>>()
-    };
-    let of_instances = model.instances.iter().flat_map(|instance| of_instance(instance));
-    let statics = model.statics.addresses.iter().filter_map(|address| address.dev.clone());
-    of_instances.chain(statics).filter(|name| seen.insert(name.clone())).collect()
+    names.retain(|name| seen.insert(name.clone()));
+    names
+}
+
+fn interfaces_used_by(instance: &VrrpInstance) -> Vec<IfName> {
+    let mut names = Vec::new();
+    names.extend(interface_of(instance));
+    names.extend(instance.track_interfaces.iter().map(|tracked| tracked.name.clone()));
+    names.extend(instance.all_addresses().filter_map(|address| address.dev.clone()));
+    names.extend(instance.routes.iter().filter_map(|route| route.dev.clone()));
+    names
 }
 
 /// Returns the interface on which an instance sends. A unicast instance that names none gets `eth0`.

@@ -20,7 +20,7 @@ use super::event::{Effect, Event};
 use super::record::Record;
 use super::report::{Traffic, VirtualServer};
 use super::time::{Time, periods};
-use super::traffic::{Timeline, merge};
+use super::traffic::{ServerChange, Timeline, merge};
 use crate::lan::START_TIME;
 
 /// Duration of a health check that succeeds.
@@ -80,53 +80,78 @@ pub(super) fn real_servers<'m>(models: impl Iterator<Item = &'m Model>) -> BTree
 
 /// Runs the load balancers of all nodes, and returns the timeline of each virtual server.
 pub(super) fn balance(models: &[Model], events: &[Event], record: &Record, end: Time) -> Vec<VirtualServer> {
-    let Record { owners, sessions, .. } = record;
     let mut timelines: Vec<Vec<Timeline>> = Vec::new();
     for (node, model) in models.iter().enumerate() {
-        let mut inputs = vec![(Time::default(), Input::Starts)];
-        inputs.extend(events.iter().flat_map(|event| inputs_of(event, node)));
-        // Only `ha_suspend` depends on the addresses that the node holds.
-        let suspends = model.virtual_servers.iter().any(|server| server.ha_suspend);
-        for (address, owners) in owners.iter().filter(|_| suspends) {
-            inputs.extend(
-                owners.iter().map(|(at, nodes)| (*at, Input::Holds(*address, nodes.contains(&node)))),
-            );
-        }
-        let here = sessions.iter().filter(|session| session.node == node);
-        inputs.extend(here.map(|session| (session.at, Input::Session(session.name.clone(), session.up))));
-        inputs.sort_by_key(|(at, _)| *at);
         let mut director = Director::new(model);
-        for (at, input) in &inputs {
-            director.run_until(*at);
-            director.apply(input);
+        for (at, input) in node_inputs(node, model, events, record) {
+            director.run_until(at);
+            director.apply(&input);
         }
         director.run_until(end);
         timelines.push(director.timelines);
     }
-    let mut servers: BTreeMap<String, SharedServer<'_>> = BTreeMap::new();
+
+    let mut servers = Vec::new();
+    for (name, server) in servers_by_name(models, &timelines) {
+        servers.push(VirtualServer { name, spans: client_traffic(&server, record, end) });
+    }
+    servers
+}
+
+/// Returns all inputs for the load balancer of `node`, sorted by time.
+fn node_inputs(node: usize, model: &Model, events: &[Event], record: &Record) -> Vec<(Time, Input)> {
+    let mut inputs = vec![(Time::default(), Input::Starts)];
+    for event in events {
+        inputs.extend(inputs_of(event, node));
+    }
+
+    // Only `ha_suspend` depends on the addresses that the node holds.
+    if model.virtual_servers.iter().any(|server| server.ha_suspend) {
+        for (address, owners) in &record.owners {
+            for (at, nodes) in owners {
+                inputs.push((*at, Input::Holds(*address, nodes.contains(&node))));
+            }
+        }
+    }
+
+    for session in record.sessions.iter().filter(|session| session.node == node) {
+        inputs.push((session.at, Input::Session(session.name.clone(), session.up)));
+    }
+
+    inputs.sort_by_key(|(at, _)| *at);
+    inputs
+}
+
+/// Matches the virtual servers of all nodes by name. `timelines` is indexed by node, and then by virtual server.
+fn servers_by_name<'t>(
+    models: &[Model],
+    timelines: &'t [Vec<Timeline>],
+) -> BTreeMap<String, SharedServer<'t>> {
+    let mut servers = BTreeMap::new();
     for (node, model) in models.iter().enumerate() {
         for (index, (name, _)) in balancer::titles(model).enumerate() {
             let address = match model.virtual_servers.get(index).map(|server| &server.service) {
                 Some(Service::Address { address, .. }) => Some(*address),
                 _ => None,
             };
-            let one =
-                servers.entry(name).or_insert_with(|| SharedServer { address, tables: BTreeMap::new() });
-            one.tables.insert(node, &timelines[node][index]);
+            let server = servers.entry(name).or_insert(SharedServer { address, tables: BTreeMap::new() });
+            server.tables.insert(node, &timelines[node][index]);
         }
     }
-    let virtual_server = |(name, server): (String, SharedServer<'_>)| {
-        let owners = server.address.and_then(|address| owners.get(&address));
-        let timeline = merge(owners, &server.tables);
-        let spans = periods(&timeline, end).map(|(from, to, (nodes, changes))| Traffic {
-            from,
-            to,
-            directors: record.names(nodes),
-            changes: changes.clone(),
-        });
-        VirtualServer { name, spans: spans.collect() }
-    };
-    servers.into_iter().map(virtual_server).collect()
+    servers
+}
+
+/// Returns which nodes and real servers the clients of `server` reach over time.
+fn client_traffic(server: &SharedServer<'_>, record: &Record, end: Time) -> Vec<Traffic> {
+    let owners = server.address.and_then(|address| record.owners.get(&address));
+    let timeline = merge(owners, &server.tables);
+
+    let mut spans = Vec::new();
+    for (from, to, period) in periods(&timeline, end) {
+        let directors = record.names(&period.nodes);
+        spans.push(Traffic { from, to, directors, changes: period.changes.clone() });
+    }
+    spans
 }
 
 /// Returns the inputs that a scenario event causes for the load balancer of `node`, if any.
@@ -281,7 +306,7 @@ impl<'m> Director<'m> {
     fn record(&mut self, service: ServiceId, destination: DestinationId, weight: u32) {
         let at = Time(self.now.since(START_TIME));
         for (index, name) in self.servers.get(&(service, destination)).into_iter().flatten() {
-            self.timelines[*index].push((at, (name.clone(), weight > 0)));
+            self.timelines[*index].push((at, ServerChange { name: name.clone(), gets_traffic: weight > 0 }));
         }
     }
 }

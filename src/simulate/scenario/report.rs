@@ -107,12 +107,34 @@ impl VirtualServer {
         let mut real_servers = BTreeSet::new();
         let mut results = Vec::with_capacity(self.spans.len());
         for span in &self.spans {
-            for (name, gets_traffic) in &span.changes {
+            for ServerChange { name, gets_traffic } in &span.changes {
                 set_member(&mut real_servers, name, *gets_traffic);
             }
             results.push(describe(span, &real_servers));
         }
         results
+    }
+
+    /// Whether the real server `real` gets traffic from this virtual server at the time `at`.
+    pub(super) fn sends_traffic_to(&self, real: &str, at: Time) -> bool {
+        let mut gets_traffic = false;
+        for span in self.spans.iter().take_while(|span| span.from <= at) {
+            for change in &span.changes {
+                if change.name == real {
+                    gets_traffic = change.gets_traffic;
+                }
+            }
+        }
+        gets_traffic
+    }
+
+    /// Returns the length of the longest period in which clients reached a node but no real server, if there was one.
+    pub(super) fn longest_outage(&self) -> Option<Time> {
+        let outages = self.map_spans(|span, real_servers| {
+            let is_outage = !span.directors.is_empty() && real_servers.is_empty();
+            if is_outage { Some(span.length()) } else { None }
+        });
+        outages.into_iter().flatten().max()
     }
 }
 

@@ -1,6 +1,7 @@
 //! Runs a scenario: starts all nodes together, applies the events at their times, and builds the report.
 
 use std::collections::BTreeSet;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use vrrpd_model::config::Model;
@@ -57,75 +58,51 @@ impl Transition<'_> {
     }
 }
 
+/// A VIP and the name of its instance.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Vip {
+    address: IpAddr,
+    instance: String,
+}
+
+/// The results of running a scenario on the simulated LAN.
+struct LanRun {
+    record: Record,
+    applied_events: Vec<report::Event>,
+}
+
 /// Simulates `nodes` according to `plan`.
 ///
 /// # Errors
 /// An argument cannot be parsed, or names something that does not exist in the configurations.
 pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
-    let names: Vec<String> = nodes.iter().map(|node| node.name.clone()).collect();
-    let event = |(kind, argument): &(Kind, String)| {
-        Event::parse(*kind, argument, &names).map_err(|error| error.in_option(kind.option(), argument))
-    };
-    let events: Vec<Event> = plan.events.iter().map(event).collect::<Result<_, _>>()?;
-    let transitions = schedule(&events, &plan.events);
-    let last = transitions.last().map(|change| change.at).unwrap_or_default();
-    let length = match &plan.length {
-        Some(argument) => Time::parse(argument).map_err(Error::Length)?,
-        None => Time(last.0 + DEFAULT_TAIL),
-    };
-    if let Some(late) = transitions.iter().find(|change| change.at > length) {
-        return Err(late.error(ArgumentError::AfterEnd(length)));
-    }
-    let models = || nodes.iter().map(|node| &node.model);
-    let expectation = |argument: &String| {
-        Expectation::parse(argument, &names, models(), length)
-            .map_err(|error| error.in_option("--expect", argument))
-    };
-    let expectations: Vec<Expectation> =
-        plan.expectations.iter().map(expectation).collect::<Result<_, _>>()?;
-    let reals = real_servers(models());
-    for (event, (kind, argument)) in events.iter().zip(&plan.events) {
-        if let Effect::Server { real, .. } = &event.effect
-            && !reals.contains(real)
-        {
-            return Err(ArgumentError::unknown_real_server(*real, &reals).in_option(kind.option(), argument));
-        }
-    }
-    let models_with_servers: Vec<Model> =
-        if reals.is_empty() { Vec::new() } else { models().cloned().collect() };
-    let mut addresses = BTreeSet::new();
-    for instance in models().flat_map(|model| &model.instances) {
-        addresses.extend(instance.all_addresses().map(|vip| (vip.prefix.address(), instance.name.clone())));
-    }
-    let has_fast_handover = models().any(|model| model.global.has_fast_handover);
-    let overlap = if has_fast_handover { Handover::MAX_OVERLAP } else { Duration::ZERO };
+    let (names, models): (Vec<String>, Vec<Model>) =
+        nodes.into_iter().map(|node| (node.name, node.model)).unzip();
 
-    let machines = wire(nodes.into_iter().map(|node| node.model))?;
-    let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
-    let record = Record::new(names.clone(), addresses.iter().map(|(address, _)| *address));
-    let mut lan = Lan::new(machines, SEED, record)?;
-    sample(&mut lan, Record::sample_addresses);
-    for node in 0..names.len() {
-        lan.start(node)?;
+    let events = parse_events(plan, &names)?;
+    let transitions = schedule(&events, &plan.events);
+    let length = scenario_length(plan, &transitions)?;
+    let expectations = parse_expectations(plan, &names, &models, length)?;
+    let reals = real_servers(models.iter());
+    check_server_events(plan, &events, &reals)?;
+
+    let vips = all_vips(&models);
+    let overlap = allowed_overlap(&models);
+    // The LAN consumes the models, so copy them if there are load balancers to simulate afterwards.
+    let balancer_models = if reals.is_empty() { Vec::new() } else { models.clone() };
+    let LanRun { record, applied_events } = run_lan(models, &names, &vips, &transitions, length)?;
+
+    let mut addresses = Vec::new();
+    for Vip { address, instance } in vips {
+        addresses.push(Address { address, instance, spans: record.spans(address, length, overlap) });
     }
-    let mut applied = Vec::new();
-    for change in &transitions {
-        lan.run_until(START_TIME + change.at.0);
-        let effect = apply(&mut lan, change, &interfaces).map_err(|reason| change.error(reason))?;
-        applied.push(report::Event { at: change.at, what: describe(change, &names) + &effect });
-        sample(&mut lan, Record::sample);
-    }
-    lan.run_until(START_TIME + length.0);
-    let record = lan.observer;
-    let address =
-        |(address, instance)| Address { address, instance, spans: record.spans(address, length, overlap) };
     let mut report = Report {
         schema: 1,
         seconds: length,
         nodes: names,
-        events: applied,
-        addresses: addresses.into_iter().map(address).collect(),
-        virtual_servers: balance(&models_with_servers, &events, &record, length),
+        events: applied_events,
+        addresses,
+        virtual_servers: balance(&balancer_models, &events, &record, length),
         changes: record.changes,
         notify_calls: record.notify_calls,
         expectations: Vec::new(),
@@ -134,6 +111,105 @@ pub fn run_scenario(nodes: Vec<Node>, plan: &Plan) -> Result<Report, Error> {
     };
     report.expectations = expectations.iter().map(|expectation| expectation.evaluate(&report)).collect();
     Ok(report)
+}
+
+fn parse_events(plan: &Plan, names: &[String]) -> Result<Vec<Event>, Error> {
+    let mut events = Vec::new();
+    for (kind, argument) in &plan.events {
+        match Event::parse(*kind, argument, names) {
+            Ok(event) => events.push(event),
+            Err(error) => return Err(error.in_option(kind.option(), argument)),
+        }
+    }
+    Ok(events)
+}
+
+/// Returns how long to simulate. An event after the end is an error.
+fn scenario_length(plan: &Plan, transitions: &[Transition<'_>]) -> Result<Time, Error> {
+    let Some(argument) = &plan.length else {
+        let last = transitions.last().map(|transition| transition.at).unwrap_or_default();
+        return Ok(Time(last.0 + DEFAULT_TAIL));
+    };
+
+    let length = Time::parse(argument).map_err(Error::Length)?;
+    if let Some(late) = transitions.iter().find(|transition| transition.at > length) {
+        return Err(late.error(ArgumentError::AfterEnd(length)));
+    }
+    Ok(length)
+}
+
+fn parse_expectations(
+    plan: &Plan,
+    names: &[String],
+    models: &[Model],
+    length: Time,
+) -> Result<Vec<Expectation>, Error> {
+    let mut expectations = Vec::new();
+    for argument in &plan.expectations {
+        match Expectation::parse(argument, names, models.iter(), length) {
+            Ok(expectation) => expectations.push(expectation),
+            Err(error) => return Err(error.in_option("--expect", argument)),
+        }
+    }
+    Ok(expectations)
+}
+
+/// Rejects an event for a real server that is not in `reals`.
+fn check_server_events(plan: &Plan, events: &[Event], reals: &BTreeSet<SocketAddr>) -> Result<(), Error> {
+    for (event, (kind, argument)) in events.iter().zip(&plan.events) {
+        if let Effect::Server { real, .. } = &event.effect
+            && !reals.contains(real)
+        {
+            return Err(ArgumentError::unknown_real_server(*real, reals).in_option(kind.option(), argument));
+        }
+    }
+    Ok(())
+}
+
+fn all_vips(models: &[Model]) -> BTreeSet<Vip> {
+    let mut vips = BTreeSet::new();
+    for instance in models.iter().flat_map(|model| &model.instances) {
+        for vip in instance.all_addresses() {
+            vips.insert(Vip { address: vip.prefix.address(), instance: instance.name.clone() });
+        }
+    }
+    vips
+}
+
+/// Returns how long two nodes may hold a VIP on purpose during a handover.
+fn allowed_overlap(models: &[Model]) -> Duration {
+    let has_fast_handover = models.iter().any(|model| model.global.has_fast_handover);
+    if has_fast_handover { Handover::MAX_OVERLAP } else { Duration::ZERO }
+}
+
+/// Starts all nodes on a simulated LAN, applies each transition at its time, and runs until `length` has passed.
+fn run_lan(
+    models: Vec<Model>,
+    names: &[String],
+    vips: &BTreeSet<Vip>,
+    transitions: &[Transition<'_>],
+    length: Time,
+) -> Result<LanRun, Error> {
+    let machines = wire(models)?;
+    let interfaces: Vec<Vec<Interface>> = machines.iter().map(|machine| machine.interfaces.clone()).collect();
+    let record = Record::new(names.to_vec(), vips.iter().map(|vip| vip.address));
+    let mut lan = Lan::new(machines, SEED, record)?;
+
+    sample(&mut lan, Record::sample_addresses);
+    for node in 0..names.len() {
+        lan.start(node)?;
+    }
+
+    let mut applied_events = Vec::new();
+    for transition in transitions {
+        lan.run_until(START_TIME + transition.at.0);
+        let note = apply(&mut lan, transition, &interfaces).map_err(|reason| transition.error(reason))?;
+        applied_events.push(report::Event { at: transition.at, what: describe(transition, names) + &note });
+        sample(&mut lan, Record::sample);
+    }
+
+    lan.run_until(START_TIME + length.0);
+    Ok(LanRun { record: lan.observer, applied_events })
 }
 
 /// Returns the beginnings and ends of all events, sorted by time.

@@ -169,16 +169,22 @@ impl<W: Observer> Lan<W> {
     /// Returns the network segment on which an advert is sent. An advert without an interface uses the
     /// segment of its peer.
     fn outgoing_segment(&self, from: usize, sent: &Transmission) -> Option<usize> {
-        let has_peer = |segment| {
-            let mut others = self.hosts.iter().enumerate().filter(|(to, _)| *to != from);
-            others.any(|(_, host)| host.interface_for(segment, sent.destination).is_some())
-        };
-        let mut ports = self.hosts[from].ports.iter().filter(|port| port.link.up);
-        let port = match sent.interface {
-            Some(index) => ports.find(|port| port.link.index == index),
-            None => ports.find(|port| has_peer(port.segment)),
-        };
-        port.map(|port| port.segment)
+        for port in self.hosts[from].ports.iter().filter(|port| port.link.up) {
+            let is_outgoing = match sent.interface {
+                Some(index) => port.link.index == index,
+                None => self.has_receiver(port.segment, from, sent.destination),
+            };
+            if is_outgoing {
+                return Some(port.segment);
+            }
+        }
+        None
+    }
+
+    /// Whether a host other than `sender` has an interface on `segment` that receives packets for `destination`.
+    fn has_receiver(&self, segment: usize, sender: usize, destination: IpAddr) -> bool {
+        let mut hosts = self.hosts.iter().enumerate();
+        hosts.any(|(number, host)| number != sender && host.interface_for(segment, destination).is_some())
     }
 
     fn perform_service(&mut self, host: usize, command: &ServiceCommand) {
