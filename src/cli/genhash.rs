@@ -1,7 +1,6 @@
 //! Parses the options that follow `-T` or `--genhash`, which are those of keepalived's `genhash`.
 
 use std::ffi::{OsStr, OsString};
-use std::fmt::Display;
 use std::net::IpAddr;
 use std::str::FromStr;
 use std::time::Duration;
@@ -107,36 +106,34 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
     if !flags.operands.is_empty() {
         return Err(format!("Unexpected argument(s): {}", flags.operands.join(OsStr::new(" ")).display()));
     }
-    let (Some(server), Some(port), Some(url), false) = (flags.server, flags.port, flags.url, flags.help)
-    else {
+    // An empty message prints only the help.
+    if flags.help {
+        return Err(String::new());
+    }
+    let (Some(server), Some(port), Some(url)) = (flags.server, flags.port, flags.url) else {
         return Err(String::new());
     };
-    let address: IpAddr = value(&server, |arg| format!("server should be an IP, not {arg}"))?;
-    let port = value(&port, |arg| format!("invalid port number '{arg}'"))?;
-    if port == 0 {
-        return Err("invalid port number '0'".to_owned());
-    }
-    let mark = flags.fwmark.map(|mark| value(&mark, |arg| format!("invalid fwmark '{arg}'")));
-    let timeout = flags.timeout.map(|arg| timeout(&arg));
-    let protocol = match flags.protocol.as_ref().map(|arg| arg.to_string_lossy()).as_deref() {
-        None | Some("1.0") => HttpProtocol::V1_0,
-        Some("1.0c" | "1.0C") => HttpProtocol::V1_0Close,
-        Some("1.1") => HttpProtocol::V1_1,
-        Some(other) => return Err(format!("invalid HTTP protocol version '{other}'")),
+
+    let address = parse_address(&server)?;
+    let port = parse_port(&port)?;
+    let protocol = match flags.protocol {
+        Some(arg) => parse_protocol(&arg)?,
+        None => HttpProtocol::V1_0,
     };
-    let target = Target {
-        address,
-        port,
-        source: None,
-        source_port: 0,
-        interface: None,
-        fwmark: mark.transpose()?.unwrap_or(0),
-        timeout: timeout.transpose()?.unwrap_or(DEFAULT_TIMEOUT),
+    let fwmark = match flags.fwmark {
+        Some(arg) => parse_fwmark(&arg)?,
+        None => 0,
     };
+    let timeout = match flags.timeout {
+        Some(arg) => parse_timeout(&arg)?,
+        None => DEFAULT_TIMEOUT,
+    };
+
+    let target = Target { address, port, source: None, source_port: 0, interface: None, fwmark, timeout };
     let virtualhost = flags.use_virtualhost.map(|name| name.to_string_lossy().into_owned());
     let probe = UrlProbe {
         tls: flags.use_ssl,
-        sni: virtualhost.clone().filter(|_| flags.use_sni),
+        sni: if flags.use_sni { virtualhost.clone() } else { None },
         virtualhost,
         protocol,
         tls_compliant: false,
@@ -145,14 +142,38 @@ fn read(args: impl IntoIterator<Item = OsString>) -> Result<Genhash, String> {
     Ok(Genhash { target, probe, verbose: flags.verbose })
 }
 
-fn timeout(arg: &OsStr) -> Result<Duration, String> {
+fn parse_address(arg: &OsStr) -> Result<IpAddr, String> {
+    parse_value(arg).ok_or_else(|| format!("server should be an IP, not {}", arg.display()))
+}
+
+fn parse_port(arg: &OsStr) -> Result<u16, String> {
+    match parse_value(arg) {
+        None => Err(format!("invalid port number '{}'", arg.display())),
+        Some(0) => Err("invalid port number '0'".to_owned()),
+        Some(port) => Ok(port),
+    }
+}
+
+fn parse_protocol(arg: &OsStr) -> Result<HttpProtocol, String> {
+    match arg.to_string_lossy().as_ref() {
+        "1.0" => Ok(HttpProtocol::V1_0),
+        "1.0c" | "1.0C" => Ok(HttpProtocol::V1_0Close),
+        "1.1" => Ok(HttpProtocol::V1_1),
+        other => Err(format!("invalid HTTP protocol version '{other}'")),
+    }
+}
+
+fn parse_fwmark(arg: &OsStr) -> Result<u32, String> {
+    parse_value(arg).ok_or_else(|| format!("invalid fwmark '{}'", arg.display()))
+}
+
+fn parse_timeout(arg: &OsStr) -> Result<Duration, String> {
     // keepalived accepts a plus sign, and at most `u32::MAX` seconds.
     let timeout = arg.to_str().and_then(|arg| parse_duration(arg.strip_prefix('+').unwrap_or(arg)));
     let timeout = timeout.filter(|timeout| u32::try_from(timeout.as_secs()).is_ok());
     timeout.ok_or_else(|| format!("invalid timeout '{}'", arg.display()))
 }
 
-fn value<T: FromStr>(arg: &OsString, message: impl Fn(&dyn Display) -> String) -> Result<T, String> {
-    let value = arg.to_str().and_then(|arg| arg.parse().ok());
-    value.ok_or_else(|| message(&arg.display()))
+fn parse_value<T: FromStr>(arg: &OsStr) -> Option<T> {
+    arg.to_str()?.parse().ok()
 }

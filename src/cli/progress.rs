@@ -114,18 +114,28 @@ fn describe_waiting_peer(cluster: &ClusterStatus, own: &Node) -> Option<String> 
 }
 
 fn describe_instance(instance: &Instance) -> String {
-    let peer = instance.master.as_ref().filter(|master| !master.is_self).and_then(|master| master.address);
-    let notes = [
-        Some(format!("{} is {}", instance.name, instance.state.to_ascii_uppercase())),
-        peer.map(|address| format!("the master is {address}")),
-        instance.maintenance.as_ref().map(|_| "in maintenance".to_owned()),
-        instance.hold.as_ref().map(|_| "held by a switchover".to_owned()),
-        instance
-            .waits_for
-            .as_ref()
-            .map(|pending| format!("waiting for service {} ({})", pending.service, pending.task)),
-        instance.waits_for_fence.as_ref().map(|fence| format!("waiting for {}", describe_wait(&fence.node))),
-        instance.missing_lease.as_ref().map(|_| "waiting for the etcd lease".to_owned()),
-    ];
-    notes.into_iter().flatten().collect::<Vec<_>>().join(", ")
+    let mut notes = vec![format!("{} is {}", instance.name, instance.state.to_ascii_uppercase())];
+    if let Some(master) = &instance.master
+        && !master.is_self
+        && let Some(address) = master.address
+    {
+        notes.push(format!("the master is {address}"));
+    }
+    if instance.maintenance.is_some() {
+        notes.push("in maintenance".to_owned());
+    }
+    if instance.hold.is_some() {
+        notes.push("held by a switchover".to_owned());
+    }
+
+    if let Some(pending) = &instance.waits_for {
+        notes.push(format!("waiting for service {} ({})", pending.service, pending.task));
+    }
+    if let Some(fence) = &instance.waits_for_fence {
+        notes.push(format!("waiting for {}", describe_wait(&fence.node)));
+    }
+    if instance.missing_lease.is_some() {
+        notes.push("waiting for the etcd lease".to_owned());
+    }
+    notes.join(", ")
 }
