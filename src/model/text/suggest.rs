@@ -10,31 +10,19 @@ pub fn nearest<'n>(word: &str, names: impl IntoIterator<Item = &'n str>) -> Opti
         10..=64 => 3,
         _ => return None,
     };
-    let word = word.to_lowercase();
-    let candidates = names
-        .into_iter()
-        .map(|name| (distance(&word, &name.to_lowercase()), name))
-        .filter(|(edits, _)| *edits <= max_distance);
-    candidates.min_by_key(|(edits, _)| *edits).map(|(_, name)| name)
-}
 
-/// Edit distance from `a` to `b`, counting insertions, deletions, substitutions and adjacent transpositions.
-fn distance(a: &str, b: &str) -> usize {
-    let (a, b): (Vec<char>, Vec<char>) = (a.chars().collect(), b.chars().collect());
-    let mut before: Vec<usize> = Vec::new();
-    let mut row: Vec<usize> = (0..=b.len()).collect();
-    for (i, &x) in a.iter().enumerate() {
-        let mut next = vec![i + 1];
-        for (j, &y) in b.iter().enumerate() {
-            let mut cost = (row[j] + usize::from(x != y)).min(row[j + 1] + 1).min(next[j] + 1);
-            if i > 0 && j > 0 && x == b[j - 1] && a[i - 1] == y {
-                cost = cost.min(before[j - 1] + 1);
-            }
-            next.push(cost);
+    let word = word.to_lowercase();
+    let mut best = None;
+    let mut best_distance = max_distance + 1;
+    for name in names {
+        // This distance counts two swapped letters as one edit.
+        let distance = strsim::osa_distance(&word, &name.to_lowercase());
+        if distance < best_distance {
+            best = Some(name);
+            best_distance = distance;
         }
-        before = std::mem::replace(&mut row, next);
     }
-    row.last().copied().unwrap_or(a.len())
+    best
 }
 
 #[cfg(test)]
