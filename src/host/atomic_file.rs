@@ -1,10 +1,11 @@
 //! Replaces a file atomically: a reader gets the complete old or new content. A symlink is replaced, not followed.
 
 use std::fs::{self, File, OpenOptions};
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
+
+use crate::random::random_u64;
 
 /// The next content of a file, in a temporary file beside it. Dropping it without a commit changes nothing.
 #[derive(Debug)]
@@ -18,7 +19,7 @@ impl<'a> AtomicFile<'a> {
     /// Replaces a file that other programs read. The umask determines its mode.
     pub fn publish(target: &'a Path, content: &[u8]) -> io::Result<()> {
         // Other users may write to the directory, so they must not be able to predict the name.
-        let path = with_suffix(target, &format!("{:016x}", RandomState::new().build_hasher().finish()));
+        let path = with_suffix(target, &format!("{:016x}", random_u64()));
         let mut new = Self::create(target, path, &mut OpenOptions::new())?;
         new.file.write_all(content)?;
         // Closing after the rename sends `IN_CLOSE_WRITE` for the final name, which readers of dumps wait for.

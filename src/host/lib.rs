@@ -20,6 +20,7 @@ mod links;
 pub mod netlink;
 mod offline;
 mod program;
+mod random;
 pub mod resources;
 pub mod script;
 mod systemd;
@@ -39,6 +40,7 @@ pub use self::keepalived_unit::{UnitSetting, competing_unit_link, keepalived_uni
 pub use self::links::Link;
 pub use self::offline::Offline;
 pub use self::program::{BadProgram, Program, find_program};
+pub use self::random::random_u64;
 pub use self::systemd::UnitWarning;
 pub use self::this_host::ThisHost;
 pub use crate::netlink::Kind;

@@ -2,10 +2,10 @@
 
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::os::unix::ffi::OsStringExt;
 use std::rc::Rc;
 
+use vrrpd_host::random_u64;
 use vrrpd_model::units::any_bytes;
 
 use super::limits::MAX_LINE_BYTES;
@@ -32,7 +32,7 @@ struct Rng {
 
 impl Rng {
     fn next(&self) -> u64 {
-        let Some(state) = self.state.get() else { return RandomState::new().build_hasher().finish() };
+        let Some(state) = self.state.get() else { return random_u64() };
         // splitmix64
         let next = state.wrapping_add(0x9e37_79b9_7f4a_7c15);
         self.state.set(Some(next));

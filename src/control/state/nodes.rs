@@ -1,10 +1,10 @@
 //! The last replies of the nodes that `nodes` lists, and which of the addresses belong to the same daemon.
 
-use std::hash::{BuildHasher, RandomState};
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
 use chrono::{TimeDelta, Utc};
+use vrrpd_host::random_u64;
 
 use crate::api::Timestamp;
 use crate::nodes::{Contact, NodeReport, NodeView};
@@ -35,7 +35,7 @@ struct Entry {
 
 impl Default for PolledNodes {
     fn default() -> Self {
-        let daemon_id = format!("{:016x}", RandomState::new().hash_one(std::process::id()));
+        let daemon_id = format!("{:016x}", random_u64());
         Self { daemon_id, listeners: Vec::new(), entries: Vec::new() }
     }
 }

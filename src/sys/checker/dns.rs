@@ -1,8 +1,7 @@
 //! `DNS_CHECK`: passes if a query is answered without an error (RFC 1035).
 
-use std::hash::{BuildHasher, Hasher, RandomState};
-
 use socket2::{Protocol, Type};
+use vrrpd_host::random_u64;
 use vrrpd_model::config::virtual_server::DnsType;
 use vrrpd_model::units::any_bytes::bytes_of;
 use vrrpd_proto::balancer::Target;
@@ -34,7 +33,7 @@ pub(super) async fn check(target: &Target, kind: DnsType, name: Option<&str>) ->
 
 /// Sends one DNS query and waits for its response, without a time limit.
 pub(super) async fn resolve(target: &Target, kind: DnsType, name: Option<&str>) -> Result<(), ProbeError> {
-    let id = RandomState::new().build_hasher().finish() as u16;
+    let id = random_u64() as u16;
     let query = query(id, kind, name.unwrap_or_default())?;
     let socket = socket(target, Type::DGRAM, Protocol::UDP)?;
     exchange(&socket, &query, |response| evaluate(id, response)).await

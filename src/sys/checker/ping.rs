@@ -1,11 +1,11 @@
 //! `PING_CHECK`: passes if an ICMP echo request is answered (RFC 792, RFC 4443).
 
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::net::IpAddr;
 use std::ops::Range;
 
 use pnet::util::checksum;
 use socket2::{Protocol, Type};
+use vrrpd_host::random_u64;
 use vrrpd_proto::balancer::Target;
 
 use super::datagram::{exchange, socket};
@@ -56,7 +56,7 @@ impl Types {
     pub(super) fn request(self) -> Vec<u8> {
         let mut message = vec![0; HEADER + DATA];
         message[0] = self.request;
-        let random = RandomState::new().build_hasher().finish().to_be_bytes();
+        let random = random_u64().to_be_bytes();
         message[4..HEADER].copy_from_slice(&random[..4]);
         let sum = checksum(&message, 1).to_be_bytes();
         message[2..4].copy_from_slice(&sum);

@@ -4,9 +4,9 @@
 //! tracking accept the peer's adverts as replies, and a packet to a local address would enter through `lo`.
 
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
 use std::net::IpAddr;
 
+use vrrpd_host::random_u64;
 use vrrpd_proto::doctor::{Check, Destination, Endpoint, EndpointTests, PeerTest, Plan, TestResult};
 
 use super::conntrack;
@@ -41,13 +41,7 @@ impl<'a> TestPackets<'a> {
             let sources = endpoint.source.iter().chain(peers(endpoint));
             tests.extend(sources.filter_map(|source| Some((packet(groups, endpoint, *source)?, None))));
         }
-        Self {
-            plan,
-            groups,
-            tests: tests.into_iter().collect(),
-            first_id: RandomState::new().hash_one(()),
-            next: 0,
-        }
+        Self { plan, groups, tests: tests.into_iter().collect(), first_id: random_u64(), next: 0 }
     }
 
     /// Starts a round, which repeats the packets that have not been delivered yet.

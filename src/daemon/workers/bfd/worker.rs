@@ -1,7 +1,6 @@
 //! The event loop of the BFD process: a plain `ppoll` loop, which avoids the per-packet overhead of tokio.
 
 use std::collections::HashMap;
-use std::hash::{BuildHasher, Hasher, RandomState};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
@@ -14,6 +13,7 @@ use nix::poll::{PollFd, PollFlags, ppoll};
 use nix::sys::signal::SigSet;
 use nix::sys::signalfd::{SfdFlags, SignalFd};
 use tracing::{info, warn};
+use vrrpd_host::random_u64;
 use vrrpd_model::config::{GlobalDefs, Model};
 use vrrpd_model::units::{Instant, LogLimit};
 use vrrpd_proto::bfd::{Action, Session, SessionAction, Sessions};
@@ -305,9 +305,9 @@ impl Worker {
         self.sessions.end_removed(now, &sessions, &mut self.actions);
         self.publish_changes(now);
         self.send_packets();
-        self.sessions.reload(now, sessions, saved.into_iter().map(|one| one.session).collect(), random);
+        self.sessions.reload(now, sessions, saved.into_iter().map(|one| one.session).collect(), random_u64);
         let port = |session: &Session| {
-            ports.get(&session.discriminator()).copied().unwrap_or_else(|| (random() >> 48) as u16)
+            ports.get(&session.discriminator()).copied().unwrap_or_else(|| (random_u64() >> 48) as u16)
         };
         self.sockets.arrange(self.sessions.all(), port);
         self.scopes.reload(now, interfaces, &mut self.sessions);
@@ -340,11 +340,6 @@ impl Worker {
         };
         self.reporter.queue_dump(bfd_data(&snapshot, self.sessions.all(), self.sessions.discarded()));
     }
-}
-
-fn random() -> u64 {
-    // The standard library seeds `RandomState` from the kernel's random number generator.
-    RandomState::new().build_hasher().finish()
 }
 
 /// Waits at most `timeout` for one of the sockets. Returns for each of them whether it is ready.

@@ -1,10 +1,10 @@
 //! The runs for which the checker process awaits a result from a check client. They outlive a client that fails.
 
 use std::collections::BTreeSet;
-use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use rustc_hash::FxHashMap;
+use vrrpd_host::random_u64;
 use vrrpd_model::units::Instant;
 
 use crate::daemon::ipc::check_client::{Job, RunId, RunReport, RunRequest};
@@ -79,7 +79,7 @@ impl Runs {
 
     /// Queues the client's runs again, after it has been replaced on purpose.
     pub(super) fn repeat(&mut self, now: Instant) {
-        self.requeue(|_, _| now);
+        self.requeue(|_| now);
     }
 
     /// Queues the client's runs again, after it has crashed or hung.
@@ -87,19 +87,18 @@ impl Runs {
     /// One server's reply may be the cause. Runs that meet several failures are therefore spread over a growing period,
     /// in which the harmless ones complete. The harmful one is finally repeated only about twice a minute.
     pub(super) fn repeat_after_failure(&mut self, now: Instant) {
-        let random = RandomState::new();
-        self.requeue(|id, failures| {
+        self.requeue(|failures| {
             *failures = failures.saturating_add(1);
             let Some(doublings) = failures.checked_sub(2) else { return now };
             let period = FIRST_DELAY.saturating_mul(2_u32.saturating_pow(doublings)).min(MAX_DELAY);
-            now + period / 256 * u32::from(random.hash_one(id).to_le_bytes()[0])
+            now + period / 256 * u32::from(random_u64().to_le_bytes()[0])
         });
     }
 
-    fn requeue(&mut self, mut schedule: impl FnMut(RunId, &mut u32) -> Instant) {
+    fn requeue(&mut self, mut schedule: impl FnMut(&mut u32) -> Instant) {
         self.cancelled.clear();
         for (id, run) in self.runs.iter_mut().filter(|(_, run)| run.due.is_none()) {
-            let due = schedule(*id, &mut run.failures);
+            let due = schedule(&mut run.failures);
             run.due = Some(due);
             self.queue.insert((due, *id));
         }
