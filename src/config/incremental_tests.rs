@@ -50,13 +50,14 @@ const OTHERS: [&str; 16] = [
 const SERVICES: [&str; 5] = ["192.0.2.1 80", "192.0.2.2 80", "192.0.2.3 80", "group G", "fwmark 5"];
 const IDS: [&str; 2] = ["node1", "node2"];
 
-/// A deterministic pseudo-random number generator.
-struct Rng(u64);
+/// Generates random blocks and edits.
+struct Generator {
+    rng: fastrand::Rng,
+}
 
-impl Rng {
-    fn below(&mut self, sides: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % sides
+impl Generator {
+    fn below(&mut self, limit: usize) -> usize {
+        self.rng.usize(..limit)
     }
 
     fn one_of<'a>(&mut self, all: &[&'a str]) -> &'a str {
@@ -146,16 +147,18 @@ fn summary(reading: &Reading) -> String {
 fn an_incremental_read_equals_a_full_read() {
     let (mut left_out, mut read, mut wrong) = (0, 0, 0);
     for seed in 0..300 {
-        let mut rng = Rng(seed);
-        let mut blocks: Vec<String> = (0..2 + rng.below(6)).map(|_| rng.block()).collect();
+        let mut generator = Generator { rng: fastrand::Rng::with_seed(seed) };
+        let mut blocks: Vec<String> = (0..2 + generator.below(6)).map(|_| generator.block()).collect();
         let mut before = Known::default();
         for _ in 0..8 {
             let more = "=== body.conf\nweight 4\n=== more.conf\n";
             let included =
-                rng.one_of(&["", "virtual_server 192.0.2.9 80 {\nreal_server 10.0.0.9 80 {\n}\n}\n"]);
+                generator.one_of(&["", "virtual_server 192.0.2.9 80 {\nreal_server 10.0.0.9 80 {\n}\n}\n"]);
             let text = blocks.concat() + more + included;
-            let request =
-                Request { config_id: IDS[rng.below(8) / 7], ..Request::offline(Path::new(Memory::MAIN)) };
+            let request = Request {
+                config_id: IDS[generator.below(8) / 7],
+                ..Request::offline(Path::new(Memory::MAIN))
+            };
             let files = Memory::of(text.as_bytes());
             let first = read_from(&files, &request, &Offline);
             let again = read_update_from(&files, &request, &Offline, &before.texts);
@@ -166,7 +169,7 @@ fn an_incremental_read_equals_a_full_read() {
             read += known.servers.len();
             wrong += usize::from(!first.problems.is_empty());
             before = known;
-            (0..=rng.below(2)).for_each(|_| rng.change(&mut blocks));
+            (0..=generator.below(2)).for_each(|_| generator.change(&mut blocks));
         }
     }
     assert!(

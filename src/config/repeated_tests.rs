@@ -25,30 +25,20 @@ const BODIES: [&str; 14] = [
 const ADDRESSES: [&str; 7] =
     ["10.0.0.1 80", "10.0.0.2 80", "10.0.0.3 8080", "10.0.0.4", "2001:db8::1 80", "fe80::1 80", "nowhere 80"];
 
-/// A deterministic pseudo-random number generator.
-struct Rng(u64);
-
-impl Rng {
-    fn below(&mut self, sides: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-        (self.0 >> 33) as usize % sides
-    }
-}
-
 /// Generates a configuration of virtual servers whose `real_server` blocks have random contents. The text `mark` is
 /// inserted after the opening brace of each such block.
 fn text(seed: u64, mark: &str) -> String {
-    let mut rng = Rng(seed);
-    let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.below(BODIES.len())]).collect();
+    let mut rng = fastrand::Rng::with_seed(seed);
+    let bodies: Vec<&str> = (0..3).map(|_| BODIES[rng.usize(..BODIES.len())]).collect();
     let mut text = String::new();
     for server in 0..4 {
         text += &format!("virtual_server 192.0.2.{server} 80 {{\nprotocol TCP\nlb_algo rr\n");
-        if rng.below(2) == 0 {
+        if rng.usize(..2) == 0 {
             text += "lb_kind NAT\n";
         }
-        for _ in 0..rng.below(6) {
-            let (address, body) = (ADDRESSES[rng.below(ADDRESSES.len())], bodies[rng.below(3)]);
-            let indent = ["", "  "][rng.below(2)];
+        for _ in 0..rng.usize(..6) {
+            let (address, body) = (ADDRESSES[rng.usize(..ADDRESSES.len())], bodies[rng.usize(..3)]);
+            let indent = ["", "  "][rng.usize(..2)];
             text += &format!("{indent}real_server {address} {{{mark}\n{body}{indent}}}\n");
         }
         text += "lb_kind TUN\n}\n";

@@ -73,18 +73,20 @@ fn run(time: Duration, seed: u64) -> io::Result<()> {
     cluster.ownership.take_episode();
     let descriptors = cluster.nodes[0].descriptors()?;
 
-    let (end, mut random, mut order) = (Instant::now() + time, Random(seed), Vec::new());
+    let end = Instant::now() + time;
+    let mut random = fastrand::Rng::with_seed(seed);
+    let mut order = Vec::new();
     let mut records = FAULTS.map(|_| Record::default());
     while Instant::now() < end {
         if order.is_empty() {
             order = (0..FAULTS.len()).collect();
         }
-        let nth = order.swap_remove(random.below(order.len()));
-        cluster.ownership.observe_for(random.up_to(STABLE_TIME));
+        let nth = order.swap_remove(random.usize(..order.len()));
+        cluster.ownership.observe_for(random_duration(&mut random, STABLE_TIME));
         run_fault(
             &mut cluster,
             &FAULTS[nth],
-            random.up_to(MAX_FAULT_DURATION),
+            random_duration(&mut random, MAX_FAULT_DURATION),
             descriptors,
             &mut records[nth],
         )?;
@@ -164,22 +166,6 @@ fn report(records: &[Record]) -> io::Result<()> {
     Ok(())
 }
 
-/// A seeded random number generator (SplitMix64).
-struct Random(u64);
-
-impl Random {
-    fn next(&mut self) -> u64 {
-        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
-    }
-
-    fn below(&mut self, limit: usize) -> usize {
-        (self.next() % limit as u64) as usize
-    }
-
-    fn up_to(&mut self, longest: Duration) -> Duration {
-        longest.mul_f64(self.below(1000) as f64 / 1000.0)
-    }
+fn random_duration(random: &mut fastrand::Rng, longest: Duration) -> Duration {
+    longest.mul_f64(random.f64())
 }

@@ -134,7 +134,8 @@ fn with_first_number(line: &str, number: &str) -> String {
     format!("{}{number}{}", &line[..start], &line[end..])
 }
 
-/// A SplitMix64 random number generator.
+/// A SplitMix64 random number generator. `differences.tsv` lists mutations by number, so the sequence must not change,
+/// as that of a library could with an update.
 struct Random(u64);
 
 impl Random {
