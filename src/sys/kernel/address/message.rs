@@ -1,13 +1,14 @@
 //! Builds netlink address messages with exactly the attributes that keepalived sends.
 
+use std::net::{Ipv4Addr, Ipv6Addr};
+
 use netlink_packet_route::address::{
-    AddressAttribute, AddressFlags, AddressHeader, AddressMessage, AddressProtocol, AddressScope, CacheInfo,
+    AddressAttribute, AddressFlags, AddressMessage, AddressProtocol, AddressScope, CacheInfo,
 };
+use rtnetlink::AddressMessageBuilder;
 use vrrpd_model::config::VirtualAddress;
 use vrrpd_model::units::Family;
 use vrrpd_proto::vrrp::InterfaceAddress;
-
-use crate::kernel::route::netlink_family;
 
 /// keepalived's `IFA_PROTO` value, by which `ip addr` and other daemons recognize its addresses.
 const KEEPALIVED: AddressProtocol = AddressProtocol::Other(18);
@@ -58,14 +59,16 @@ pub(super) fn to_remove(placed: &InterfaceAddress) -> AddressMessage {
 
 fn message(placed: &InterfaceAddress) -> AddressMessage {
     let prefix = placed.address.prefix;
-    let mut message = AddressMessage::default();
-    message.header = AddressHeader {
-        family: netlink_family(prefix.family()),
-        prefix_len: prefix.length(),
-        scope: AddressScope::from(placed.address.scope),
-        index: placed.interface.get(),
-        ..AddressHeader::default()
+    let index = placed.interface.get();
+    let mut message = match prefix.family() {
+        Family::V4 => AddressMessageBuilder::<Ipv4Addr>::new().index(index).build(),
+        Family::V6 => AddressMessageBuilder::<Ipv6Addr>::new().index(index).build(),
     };
+
+    // The builder's `address` does not fit: it adds a broadcast address that keepalived does not set, has no `peer`, and
+    // omits `IFA_LOCAL` for the multicast addresses of `autojoin`.
+    message.header.prefix_len = prefix.length();
+    message.header.scope = AddressScope::from(placed.address.scope);
     message
 }
 

@@ -13,9 +13,9 @@ pub(super) use matching::{
 use netlink_packet_core::{NLM_F_APPEND, NLM_F_CREATE, NLM_F_EXCL};
 use netlink_packet_route::AddressFamily;
 use netlink_packet_route::route::{
-    RouteAttribute, RouteFlags, RouteHeader, RouteMessage, RouteNextHop, RouteNextHopFlags, RouteProtocol,
-    RouteRealm, RouteScope, RouteType,
+    RouteAttribute, RouteHeader, RouteMessage, RouteNextHop, RouteProtocol, RouteRealm, RouteScope, RouteType,
 };
+use rtnetlink::{RouteMessageBuilder, RouteNextHopBuilder};
 use vrrpd_model::config::{NextHop, Placing, Prefix, Realms, Route, RouteKind};
 use vrrpd_model::units::{Family, IfIndex};
 use vrrpd_proto::vrrp::InterfaceRoute;
@@ -35,13 +35,12 @@ pub(super) struct RouteKey {
 /// The message that adds a route.
 pub(super) fn to_add(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     let route = &placed.route;
-    let mut message = message(placed, table);
-    message.header.scope = RouteScope::from(route.scope.unwrap_or(widest_scope(route)));
-    message.header.kind = RouteType::from(route.kind.0);
+    let scope = route.scope.unwrap_or(widest_scope(route));
+    let mut builder = builder(placed, table).scope(scope.into()).kind(route.kind.0.into());
     if route.onlink {
-        message.header.flags = RouteFlags::Onlink;
+        builder = builder.onlink();
     }
-    message
+    builder.build()
 }
 
 /// The widest scope that the kernel accepts for this route type: `global`, except for local, broadcast and
@@ -72,12 +71,10 @@ pub(super) fn add_flags(route: &Route) -> u16 {
 /// daemon's route.
 pub(super) fn to_remove(placed: &InterfaceRoute, table: u32) -> RouteMessage {
     let route = &placed.route;
-    let mut message = message(placed, table);
     // Match any scope and any type, unless they are configured.
-    message.header.scope = route.scope.map_or(RouteScope::NoWhere, RouteScope::from);
+    let scope = route.scope.map_or(RouteScope::NoWhere, RouteScope::from);
     let kind = if route.kind == RouteKind::UNICAST { RouteType::Unspec } else { route.kind.0.into() };
-    message.header.kind = kind;
-    message
+    builder(placed, table).scope(scope).kind(kind).build()
 }
 
 /// The dump request for the routes of one address family and routing protocol.
@@ -90,6 +87,7 @@ pub(super) fn request(family: Family, protocol: u8) -> RouteMessage {
 
 /// The request for the route that the kernel would use to reach `destination`.
 pub(crate) fn lookup(destination: IpAddr) -> RouteMessage {
+    // The builder presets a table, protocol and type, which the kernel's strict checking rejects in a lookup.
     let mut request = RouteMessage::default();
     request.header.address_family = netlink_family(Family::of(destination));
     request.header.destination_prefix_length = Prefix::host(destination).length();
@@ -125,50 +123,85 @@ pub(super) fn key(route: &Route, table: u32) -> RouteKey {
 }
 
 /// The header and attributes that adding and removing a route have in common.
-fn message(placed: &InterfaceRoute, table: u32) -> RouteMessage {
+fn builder(placed: &InterfaceRoute, table: u32) -> RouteMessageBuilder {
     let route = &placed.route;
-    let short = u8::try_from(table).ok();
-    let mut message = RouteMessage::default();
-    message.header = RouteHeader {
-        address_family: netlink_family(route.family()),
-        destination_prefix_length: route.destination.length(),
-        source_prefix_length: route.from.map_or(0, Prefix::length),
-        tos: route.tos,
-        table: short.unwrap_or(RouteHeader::RT_TABLE_UNSPEC),
-        protocol: RouteProtocol::from(route.protocol),
-        ..RouteHeader::default()
-    };
-    let attributes = &mut message.attributes;
-    attributes.extend(short.is_none().then_some(RouteAttribute::Table(table)));
-    attributes.push(RouteAttribute::Destination(route.destination.address().into()));
-    attributes.extend(route.from.map(|from| RouteAttribute::Source(from.address().into())));
-    attributes.extend(route.source.map(|source| RouteAttribute::PrefSource(source.into())));
-    attributes.extend(route.gateway.map(|gateway| RouteAttribute::Gateway(gateway.into())));
-    attributes.extend(route.encap.iter().flat_map(encap::attributes));
-    attributes.extend(placed.interface.map(|index| RouteAttribute::Oif(index.get())));
-    attributes.extend(route.metric.map(RouteAttribute::Priority));
-    attributes.extend(route.realms.map(|realms| RouteAttribute::Realm(realm(realms))));
-    attributes.extend(route.expires.map(RouteAttribute::Expires));
-    attributes.extend(route.preference.map(|preference| RouteAttribute::Preference(preference.into())));
-    attributes.extend(route.ttl_propagate.map(|on| RouteAttribute::TtlPropagate(u8::from(on).into())));
-    attributes.extend(metrics::attribute(route));
-    if !route.next_hops.is_empty() {
-        let hops = route.next_hops.iter().zip(placed.hops.iter().copied());
-        attributes.push(RouteAttribute::MultiPath(hops.map(|(hop, index)| next_hop(hop, index)).collect()));
+    let mut builder = RouteMessageBuilder::<IpAddr>::new();
+    // For a table above 255, the builder would leave the main table in the header.
+    builder.get_mut().header.table = RouteHeader::RT_TABLE_UNSPEC;
+    builder = builder.table_id(table).tos(route.tos).protocol(route.protocol.into());
+    set_addresses(builder.get_mut(), route);
+
+    if let Some(encap) = &route.encap {
+        builder.get_mut().attributes.extend(encap::attributes(encap));
     }
-    message
+    if let Some(interface) = placed.interface {
+        builder = builder.output_interface(interface.get());
+    }
+    if let Some(metric) = route.metric {
+        builder = builder.priority(metric);
+    }
+    if let Some(realms) = route.realms {
+        builder = builder.realm(realm(realms));
+    }
+    if let Some(seconds) = route.expires {
+        builder = builder.expires(seconds);
+    }
+    if let Some(preference) = route.preference {
+        builder.get_mut().attributes.push(RouteAttribute::Preference(preference.into()));
+    }
+    if let Some(propagates) = route.ttl_propagate {
+        builder = builder.ttl_propagate(propagates);
+    }
+    builder.get_mut().attributes.extend(metrics::attribute(route));
+
+    if !route.next_hops.is_empty() {
+        let mut hops = Vec::with_capacity(route.next_hops.len());
+        for (hop, &interface) in route.next_hops.iter().zip(placed.hops.iter()) {
+            hops.push(next_hop(route.family(), hop, interface));
+        }
+        builder = builder.multipath(hops);
+    }
+    builder
 }
 
-fn next_hop(hop: &NextHop, interface: Option<IfIndex>) -> RouteNextHop {
-    let mut message = RouteNextHop::default();
-    message.hops = hop.weight;
-    message.interface_index = interface.map_or(0, IfIndex::get);
-    if hop.onlink {
-        message.flags = RouteNextHopFlags::Onlink;
+/// Sets the address family and the addresses of a route. The builder's methods for an `IpAddr` can fail, whereas the
+/// callers leave it to the kernel to reject a route.
+fn set_addresses(message: &mut RouteMessage, route: &Route) {
+    message.header.address_family = netlink_family(route.family());
+    message.header.destination_prefix_length = route.destination.length();
+    message.attributes.push(RouteAttribute::Destination(route.destination.address().into()));
+
+    if let Some(from) = route.from {
+        message.header.source_prefix_length = from.length();
+        message.attributes.push(RouteAttribute::Source(from.address().into()));
     }
-    message.attributes.extend(hop.gateway.map(|gateway| RouteAttribute::Gateway(gateway.into())));
-    message.attributes.extend(hop.encap.iter().flat_map(encap::attributes));
-    message.attributes.extend(hop.realms.map(|realms| RouteAttribute::Realm(realm(realms))));
+    if let Some(source) = route.source {
+        message.attributes.push(RouteAttribute::PrefSource(source.into()));
+    }
+    if let Some(gateway) = route.gateway {
+        message.attributes.push(RouteAttribute::Gateway(gateway.into()));
+    }
+}
+
+fn next_hop(family: Family, hop: &NextHop, interface: Option<IfIndex>) -> RouteNextHop {
+    let mut builder = RouteNextHopBuilder::new(netlink_family(family)).weight(hop.weight);
+    if let Some(interface) = interface {
+        builder = builder.interface(interface.get());
+    }
+    if hop.onlink {
+        builder = builder.onlink();
+    }
+
+    let mut message = builder.build();
+    if let Some(gateway) = hop.gateway {
+        message.attributes.push(RouteAttribute::Gateway(gateway.into()));
+    }
+    if let Some(encap) = &hop.encap {
+        message.attributes.extend(encap::attributes(encap));
+    }
+    if let Some(realms) = hop.realms {
+        message.attributes.push(RouteAttribute::Realm(realm(realms)));
+    }
     message
 }
 
