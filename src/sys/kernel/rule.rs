@@ -6,7 +6,7 @@ use netlink_packet_route::rule::{
     RuleUidRange,
 };
 use vrrpd_model::config::{Prefix, Rule, RuleAction};
-use vrrpd_model::units::{Family, IfName};
+use vrrpd_model::units::Family;
 
 use super::route::{family_of, netlink_family, realm};
 
@@ -109,35 +109,50 @@ fn action(action: RuleAction) -> NetlinkAction {
 
 /// Returns the netlink attributes of a policy routing rule, except its routing table.
 fn attributes(rule: &Rule) -> Vec<RuleAttribute> {
-    let name = |name: &IfName| name.as_str().to_owned();
-    let ports = |range: Option<(u16, u16)>| range.map(|(start, end)| RulePortRange { start, end });
-    let (goto, l3mdev) = match rule.action {
-        RuleAction::Goto(target) => (Some(target), false),
-        RuleAction::L3mdev => (None, true),
-        _ => (None, false),
-    };
-    let users = rule.users.map(|(start, end)| RuleUidRange { start, end });
-    [
-        rule.from.map(|from| RuleAttribute::Source(from.address())),
-        rule.to.map(|to| RuleAttribute::Destination(to.address())),
-        Some(RuleAttribute::Priority(rule.priority)),
-        rule.mark.map(RuleAttribute::FwMark),
-        rule.mask.map(RuleAttribute::FwMask),
-        rule.realms.map(|realms| RuleAttribute::Realm(realm(realms))),
-        rule.suppress_prefix_length.map(RuleAttribute::SuppressPrefixLen),
-        rule.suppress_group.map(RuleAttribute::SuppressIfGroup),
-        rule.incoming.as_ref().map(name).map(RuleAttribute::Iifname),
-        rule.outgoing.as_ref().map(name).map(RuleAttribute::Oifname),
-        rule.tunnel_id.map(RuleAttribute::TunId),
-        l3mdev.then_some(RuleAttribute::L3MDev(true)),
-        users.map(RuleAttribute::UidRange),
-        Some(RuleAttribute::Protocol(rule.protocol.into())),
-        rule.ip_protocol.map(|protocol| RuleAttribute::IpProtocol(protocol.into())),
-        ports(rule.source_ports).map(RuleAttribute::SourcePortRange),
-        ports(rule.destination_ports).map(RuleAttribute::DestinationPortRange),
-        goto.map(RuleAttribute::Goto),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
+    let mut attributes = Vec::new();
+    if let Some(from) = rule.from {
+        attributes.push(RuleAttribute::Source(from.address()));
+    }
+    if let Some(to) = rule.to {
+        attributes.push(RuleAttribute::Destination(to.address()));
+    }
+
+    attributes.push(RuleAttribute::Priority(rule.priority));
+    attributes.extend(rule.mark.map(RuleAttribute::FwMark));
+    attributes.extend(rule.mask.map(RuleAttribute::FwMask));
+    if let Some(realms) = rule.realms {
+        attributes.push(RuleAttribute::Realm(realm(realms)));
+    }
+    attributes.extend(rule.suppress_prefix_length.map(RuleAttribute::SuppressPrefixLen));
+    attributes.extend(rule.suppress_group.map(RuleAttribute::SuppressIfGroup));
+
+    if let Some(interface) = &rule.incoming {
+        attributes.push(RuleAttribute::Iifname(interface.as_str().to_owned()));
+    }
+    if let Some(interface) = &rule.outgoing {
+        attributes.push(RuleAttribute::Oifname(interface.as_str().to_owned()));
+    }
+    attributes.extend(rule.tunnel_id.map(RuleAttribute::TunId));
+    if rule.action == RuleAction::L3mdev {
+        attributes.push(RuleAttribute::L3MDev(true));
+    }
+    if let Some((start, end)) = rule.users {
+        attributes.push(RuleAttribute::UidRange(RuleUidRange { start, end }));
+    }
+    attributes.push(RuleAttribute::Protocol(rule.protocol.into()));
+
+    if let Some(protocol) = rule.ip_protocol {
+        attributes.push(RuleAttribute::IpProtocol(protocol.into()));
+    }
+    if let Some((start, end)) = rule.source_ports {
+        attributes.push(RuleAttribute::SourcePortRange(RulePortRange { start, end }));
+    }
+    if let Some((start, end)) = rule.destination_ports {
+        attributes.push(RuleAttribute::DestinationPortRange(RulePortRange { start, end }));
+    }
+
+    if let RuleAction::Goto(target) = rule.action {
+        attributes.push(RuleAttribute::Goto(target));
+    }
+    attributes
 }

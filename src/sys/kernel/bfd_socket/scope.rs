@@ -111,30 +111,46 @@ impl ScopeResolver {
     /// Finds the interface of a BFD session: the one with the session's source address, or else the only one
     /// with a link-local address.
     fn infer_interface(&mut self, session: &BfdInstance) -> Result<Scope, ScopeError> {
-        let ambiguous = ScopeError::AmbiguousInterface(session.neighbor);
-        let mut indexes = self.interfaces_with(|own| Some(own.address) == session.source);
-        if !session.source.is_some_and(is_ipv6_link_local) {
-            // A global address on a loopback or dummy interface does not show which link the neighbor is on.
-            indexes.retain(|index| self.link(*index).is_some_and(|link| link.multicast));
-            if indexes.is_empty() {
-                indexes = self.interfaces_with(|own| is_ipv6_link_local(own.address));
+        let candidates = self.candidate_interfaces(session);
+        if candidates.len() > MAX_CANDIDATES {
+            return Err(ScopeError::AmbiguousInterface(session.neighbor));
+        }
+
+        let mut links = Vec::new();
+        for &index in &candidates {
+            let Some(link) = self.link(index) else { continue };
+            // A VMAC has a copy of its parent's link-local address and is on the same link.
+            if let Some(stacking) = link.stacking
+                && let Some(parent) = stacking.parent
+                && candidates.contains(&parent)
+            {
+                continue;
+            }
+            if self.process_vrf.is_none() || link.vrf == self.process_vrf {
+                links.push(link);
             }
         }
-        if indexes.len() > MAX_CANDIDATES {
-            return Err(ambiguous);
-        }
-        let mut links: Vec<Link> = indexes.iter().filter_map(|index| self.link(*index)).collect();
-        links.retain(|link| {
-            // A VMAC has a copy of its parent's link-local address and is on the same link.
-            let is_on_candidate =
-                link.stacking.and_then(|over| over.parent).is_some_and(|up| indexes.contains(&up));
-            !is_on_candidate && self.process_vrf.is_none_or(|vrf| link.vrf == Some(vrf))
-        });
+
         match &links[..] {
             [] => Ok(Scope::default()),
             [link] => Ok(self.scope_of(link)),
-            _ => Err(ambiguous),
+            _ => Err(ScopeError::AmbiguousInterface(session.neighbor)),
         }
+    }
+
+    /// Returns the interfaces that the neighbor of a BFD session may be on.
+    fn candidate_interfaces(&mut self, session: &BfdInstance) -> BTreeSet<IfIndex> {
+        let mut with_source = self.interfaces_with(|own| Some(own.address) == session.source);
+        if session.source.is_some_and(is_ipv6_link_local) {
+            return with_source;
+        }
+
+        // A global address on a loopback or dummy interface does not show which link the neighbor is on.
+        with_source.retain(|index| self.link(*index).is_some_and(|link| link.multicast));
+        if with_source.is_empty() {
+            return self.interfaces_with(|own| is_ipv6_link_local(own.address));
+        }
+        with_source
     }
 
     /// Finds the VRF of a BFD session: the one with the session's source address, or else with the subnet of

@@ -40,32 +40,44 @@ pub fn choose_names(model: &mut Model) -> io::Result<()> {
 }
 
 fn choose(own: &OwnInterface, links: &[Link], taken: &HashSet<&IfName>, instance: &str) -> Option<IfName> {
-    let parent = links.iter().find(|link| link.name == own.parent);
-    let over_parent = |link: &&Link| {
-        parent.is_some_and(|parent| link.stacking.is_some_and(|over| over.parent == Some(parent.index)))
-    };
-    let found =
-        links.iter().filter(over_parent).find(|link| is_kind(own, link) && !taken.contains(&link.name));
     let is_vmac = matches!(own.kind, OwnKind::Vmac(_));
-    if let Some(found) = found.filter(|found| is_vmac || found.name == own.name) {
+    if let Some(found) = find_existing(own, links, taken)
+        && (is_vmac || found.name == own.name)
+    {
         if found.name != own.name {
             info!("({instance}) Found matching interface {}", found.name);
         }
         return Some(found.name.clone());
     }
-    let given = own.wish.given.as_ref();
-    let is_replaceable = |link: &Link| given == Some(&link.name) && same_kind(own, link);
-    let is_free = |name: &IfName| {
-        !taken.contains(name) && links.iter().all(|link| link.name != *name || is_replaceable(link))
-    };
-    let name = own.candidates().find(is_free);
-    if let Some(given) = given.filter(|given| name.as_ref() != Some(given)) {
+
+    let name = own.candidates().find(|name| !taken.contains(name) && is_available(name, own, links));
+    if let Some(given) = &own.wish.given
+        && name.as_ref() != Some(given)
+    {
         warn!(
             "({instance}) interface {given} already exists and is not this instance's VMAC or ipvlan; using \
              another name"
         );
     }
     name
+}
+
+/// Finds an interface on the parent of `own` that matches it, and whose name is not `taken`.
+fn find_existing<'l>(own: &OwnInterface, links: &'l [Link], taken: &HashSet<&IfName>) -> Option<&'l Link> {
+    let parent = links.iter().find(|link| link.name == own.parent)?;
+    for link in links {
+        let Some(stacking) = link.stacking else { continue };
+        if stacking.parent == Some(parent.index) && is_kind(own, link) && !taken.contains(&link.name) {
+            return Some(link);
+        }
+    }
+    None
+}
+
+/// Whether no interface has this name, or only an interface that `own` may replace.
+fn is_available(name: &IfName, own: &OwnInterface, links: &[Link]) -> bool {
+    let is_configured = own.wish.given.as_ref() == Some(name);
+    links.iter().all(|link| link.name != *name || (is_configured && same_kind(own, link)))
 }
 
 /// Whether the existing `link` is of the same type as the configured VMAC or ipvlan. MAC addresses are not compared.

@@ -377,33 +377,42 @@ impl RoutingTables {
         let Ok(found) = lookup::dump_same_key(&mut self.requests, placed, table) else {
             return self.plain_removal(placed).into_iter().collect();
         };
-        let (ours, rest): (Vec<_>, Vec<_>) =
+        let (mut ours, rest): (Vec<_>, Vec<_>) =
             found.into_iter().partition(|found| route::describes(found, placed));
-        // A kernel route that also matches another entry is removed only if that entry has a route of its
-        // own.
-        let others = others.iter().filter_map(|other| match other {
-            Routing::Route(other) => Some(&**other),
-            Routing::Rule(_) => None,
-        });
-        let (with_own, without_own): (Vec<_>, Vec<_>) =
-            others.partition(|other| rest.iter().any(|found| route::describes(found, other)));
-        let is_free = |found: &&RouteMessage| !without_own.iter().any(|other| route::describes(found, other));
-        let remove = |found| (RouteNetlinkMessage::DelRoute(route::to_remove_exact(found)), 0);
-        let mut requests = Vec::new();
-        for free in ours.iter().filter(is_free) {
-            // The kernel removes the first route that matches the request, so move other matching routes
-            // behind ours.
-            for found in rest.iter().filter(|found| route::has_all_of(found, free)) {
-                let Some(wanted) = with_own.iter().find(|other| route::describes(found, other)) else {
-                    continue;
-                };
-                let Ok(table) = self.table(wanted) else { continue };
-                let again = RouteNetlinkMessage::NewRoute(route::to_add(wanted, table));
-                requests.extend([remove(found), (again, NLM_F_CREATE | NLM_F_APPEND)]);
+
+        // A kernel route that also matches another entry is removed only if that entry has a route of its own.
+        let mut with_own_route: Vec<&InterfaceRoute> = Vec::new();
+        for other in others {
+            let Routing::Route(other) = other else { continue };
+            if rest.iter().any(|found| route::describes(found, other)) {
+                with_own_route.push(other);
+            } else {
+                ours.retain(|found| !route::describes(found, other));
             }
-            requests.push(remove(free));
+        }
+
+        let mut requests = Vec::new();
+        for unused in &ours {
+            // The kernel removes the first route that matches the request, so move other matching routes behind ours.
+            for found in &rest {
+                if route::has_all_of(found, unused) {
+                    requests.extend(self.move_to_end(found, &with_own_route));
+                }
+            }
+            requests.push(exact_removal(unused));
         }
         requests
+    }
+
+    /// The requests that remove the kernel route `found` and append it again, if it is one of the `configured` routes.
+    fn move_to_end(&mut self, found: &RouteMessage, configured: &[&InterfaceRoute]) -> Vec<Request> {
+        let Some(placed) = configured.iter().find(|placed| route::describes(found, placed)) else {
+            return Vec::new();
+        };
+        let Ok(table) = self.table(placed) else { return Vec::new() };
+
+        let addition = RouteNetlinkMessage::NewRoute(route::to_add(placed, table));
+        vec![exact_removal(found), (addition, NLM_F_CREATE | NLM_F_APPEND)]
     }
 
     /// Stops retrying a route or rule that `owner` has released.
@@ -470,6 +479,11 @@ impl RoutingTables {
             warn!("{}: cannot restore the source address: {error}", placed.route);
         }
     }
+}
+
+/// The request that removes a route as the kernel has reported it.
+fn exact_removal(found: &RouteMessage) -> Request {
+    (RouteNetlinkMessage::DelRoute(route::to_remove_exact(found)), 0)
 }
 
 /// Whether a request to remove `placed` may remove `other` instead, which has the same [`Key`].
