@@ -4,6 +4,55 @@
 //!
 //! The stable API is [`main`], [`units`], [`packet`], [`config`], [`script::SCRIPT_ROLE`] and [`daemon::has_role`]. Everything
 //! else is public only for the tests and may change.
+//!
+//! # Examples
+//!
+//! Compute with [`units`] how long a backup waits before it takes over:
+//!
+//! ```
+//! use vrrpd::units::{AdvertInterval, Centiseconds, Priority, master_down};
+//!
+//! let priority = Priority::new(128).unwrap();
+//! let interval = AdvertInterval::V3(Centiseconds::new(100).unwrap());
+//! assert_eq!(master_down(priority, interval, 3).as_millis(), 3500);
+//!
+//! // Priority 0 is reserved for the advert of a MASTER that resigns.
+//! assert_eq!(Priority::new(0), None);
+//! ```
+//!
+//! Encode and decode an advert with [`packet`]:
+//!
+//! ```
+//! use std::net::IpAddr;
+//!
+//! use vrrpd::packet::vrrp::{self, Addresses, Advert, ChecksumForm, Requirements};
+//! use vrrpd::packet::{Authentication, Datagram, RequiredAuthentication};
+//! use vrrpd::units::{AdvertInterval, Centiseconds, Family, Vrid, WirePriority};
+//!
+//! let source = IpAddr::from([192, 0, 2, 1]);
+//! let group = IpAddr::from([224, 0, 0, 18]);
+//! let vip = IpAddr::from([192, 0, 2, 100]);
+//! let advert = Advert {
+//!     vrid: Vrid::new(51).unwrap(),
+//!     priority: WirePriority::from_byte(150),
+//!     interval: AdvertInterval::V3(Centiseconds::new(100).unwrap()),
+//!     addresses: Addresses::new(Family::V4, [vip]).unwrap(),
+//! };
+//! let mut bytes = Vec::new();
+//! advert.encode(&Authentication::None, ChecksumForm::PseudoHeader, source, group, &mut bytes);
+//!
+//! let requirements = Requirements {
+//!     family: Family::V4,
+//!     interval: advert.interval,
+//!     proof: RequiredAuthentication::None,
+//!     multicast: true,
+//!     old_group: None,
+//! };
+//! let received = vrrp::decode(&Datagram::new(source, group, &bytes), &requirements)?;
+//! assert_eq!(received.priority, advert.priority);
+//! assert!(received.listing.iter().eq([vip]));
+//! # Ok::<(), vrrpd::packet::DecodeError>(())
+//! ```
 
 #![cfg_attr(not(test), deny(clippy::disallowed_methods))]
 
@@ -16,6 +65,34 @@ pub use vrrpd_model::units;
 pub use vrrpd_proto::packet;
 
 /// Reads keepalived.conf into a validated [`Model`](config::model::Model) and a list of problems.
+///
+/// # Examples
+///
+/// A misspelled keyword is reported with its line, and the rest of the file is still read:
+///
+/// ```
+/// use vrrpd::config::{Request, read};
+///
+/// let text = "vrrp_instance web {
+///     interface eth0
+///     virtual_router_id 51
+///     pirority 150
+///     virtual_ipaddress {
+///         192.0.2.100/24
+///     }
+/// }
+/// ";
+/// let file = tempfile::NamedTempFile::new()?;
+/// std::fs::write(&file, text)?;
+///
+/// // An offline request does not check that this host has eth0.
+/// let reading = read(&Request::offline(file.path()));
+/// assert_eq!(reading.problems[0].line, 4);
+///
+/// let model = reading.model.expect("the file is readable");
+/// assert_eq!(model.instances[0].vrid.get(), 51);
+/// # Ok::<(), std::io::Error>(())
+/// ```
 pub mod config {
     /// The deprecated former name of [`ProblemKind`]. It is a re-export because variants cannot be imported through a type alias.
     pub use vrrpd_config::ProblemKind as Fault;
@@ -44,6 +121,16 @@ use crate::cli::Action;
 /// The daemon executes its own binary to start child processes and scripts. A program that embeds it must therefore call this
 /// function in two more cases: with its own unchanged arguments if the first one is [`script::SCRIPT_ROLE`], and with the same
 /// `args` as in the parent if [`daemon::has_role`] returns true.
+///
+/// # Examples
+///
+/// ```
+/// use std::ffi::OsString;
+/// use std::process::ExitCode;
+///
+/// let args = ["vrrpd", "--version"].map(OsString::from);
+/// assert_eq!(vrrpd::main(args.into_iter()), ExitCode::SUCCESS);
+/// ```
 pub fn main(mut args: impl Iterator<Item = OsString>) -> ExitCode {
     // Block signals first, so that one sent during startup is handled later instead of killing the daemon.
     daemon::block_all_signals();
