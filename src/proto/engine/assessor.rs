@@ -16,7 +16,7 @@ use super::index::Index;
 use super::instances::Instances;
 use super::tracking::Tracking;
 use crate::takeover::coordinator::Coordinator;
-use crate::vrrp::{AdminState, Fault, InstanceConditions, Reason};
+use crate::vrrp::{AdminState, Fault, InstanceConditions, Reason, Slot};
 
 /// Everything that determines the priority and faults of the instances.
 #[derive(Clone, Copy)]
@@ -34,14 +34,14 @@ pub(super) struct Assessor<'a> {
 impl<'a> Assessor<'a> {
     /// Returns an instance's priority, faults and advert interface, with its sync group, administrative state
     /// and `vrrp_takeover` block taken into account.
-    pub(super) fn assess(&self, slot: usize) -> InstanceConditions {
+    pub(super) fn assess(&self, slot: Slot) -> InstanceConditions {
         self.restrict(slot, self.assess_own(slot))
     }
 
     /// Returns an instance's priority, faults and advert interface as determined by the host's interfaces and
     /// tracked objects. Uses the newest configuration, even if a reload in progress has not reached the
     /// instance yet.
-    pub(super) fn assess_own(&self, slot: usize) -> InstanceConditions {
+    pub(super) fn assess_own(&self, slot: Slot) -> InstanceConditions {
         let settings = &self.model.instances[slot];
         let has_socket_failed = self.instances.socket_retry_at(slot).is_some();
         let mut own = assess::assess(settings, has_socket_failed, &self.host_view(slot));
@@ -58,7 +58,7 @@ impl<'a> Assessor<'a> {
 
     /// Adds the restrictions from an instance's sync group, administrative state and `vrrp_takeover` block to
     /// `conditions`.
-    pub(super) fn restrict(&self, slot: usize, mut conditions: InstanceConditions) -> InstanceConditions {
+    pub(super) fn restrict(&self, slot: Slot, mut conditions: InstanceConditions) -> InstanceConditions {
         self.groups.restrict(slot, &mut conditions);
         if !self.admin.is_empty() {
             // The most restrictive administrative state in a sync group applies to all its members.
@@ -76,22 +76,22 @@ impl<'a> Assessor<'a> {
     /// Whether an instance's VIPs belong to virtual servers, and IPVS has rejected all of those. Returns
     /// `false` if any virtual server of the instance's sync group works, because FAULT would release every
     /// VIP of the group, usually on all nodes.
-    fn has_only_failed_servers(&self, slot: usize, unserved: &FailedVirtualServers) -> bool {
+    fn has_only_failed_servers(&self, slot: Slot, unserved: &FailedVirtualServers) -> bool {
         // The index is checked too, because no checker process updates `unserved` once the last virtual server is removed.
         let Some(failed) = &unserved.addresses else {
             return self.index.is_balanced(&self.model.instances[slot]);
         };
-        let balanced = |slot: usize| self.index.balanced_vips(&self.model.instances[slot]);
+        let balanced = |slot: Slot| self.index.balanced_vips(&self.model.instances[slot]);
         let mut group = self.groups.unit(slot).into_iter().flat_map(balanced);
         balanced(slot).next().is_some() && group.all(|address| failed.contains(&address))
     }
 
     /// Identifies the socket that an instance needs for receiving adverts, whether or not it is open.
-    pub(super) fn wanted_socket(&self, slot: usize) -> Option<Listen> {
+    pub(super) fn wanted_socket(&self, slot: Slot) -> Option<Listen> {
         Some(self.instances.socket_for(slot, &self.assess(slot).path?))
     }
 
-    pub(super) fn host_view(&self, slot: usize) -> HostView<'a> {
+    pub(super) fn host_view(&self, slot: Slot) -> HostView<'a> {
         let instance = &self.instances[slot];
         let is_kept =
             |source: &IpAddr| instance.is_master() && self.host.reconfiguration().keeps_source(*source);
@@ -109,7 +109,7 @@ impl<'a> Assessor<'a> {
     }
 
     /// Returns what may have caused an instance's last state change.
-    pub(super) fn circumstances(&self, slot: usize) -> Circumstances<'a> {
+    pub(super) fn circumstances(&self, slot: Slot) -> Circumstances<'a> {
         let instance = &self.instances[slot];
         let command_of = |slot| self.admin.get(self.instances.id(slot)).map(|admin| &*admin.info);
         let command = match instance.election().reason() {

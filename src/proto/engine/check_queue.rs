@@ -56,14 +56,14 @@ impl CheckQueue {
     /// Resizes the queue for `checks` track scripts, none of which is due. Scripts that are already running still count
     /// towards the concurrency limit.
     pub(super) fn reset(&mut self, checks: usize) {
-        self.schedule = Schedule::with_slots(checks);
-        self.running = Schedule::with_slots(checks);
+        self.schedule = Schedule::stopped(checks);
+        self.running = Schedule::stopped(checks);
     }
 
-    /// Sets when the track script at index `slot` is due, or when it times out if `is_running`. `None` means never.
-    pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>, is_running: bool) {
-        self.schedule.set(slot, deadline.filter(|_| !is_running));
-        self.running.set(slot, deadline.filter(|_| is_running));
+    /// Sets when the track script at index `check` is due, or when it times out if `is_running`. `None` means never.
+    pub(super) fn set(&mut self, check: usize, deadline: Option<Instant>, is_running: bool) {
+        self.schedule.set(check, deadline.filter(|_| !is_running));
+        self.running.set(check, deadline.filter(|_| is_running));
     }
 
     /// Returns when the next track script may start or times out.
@@ -74,12 +74,12 @@ impl CheckQueue {
 
     /// Returns the index of the next track script that is due at `now`, and whether the concurrency limit delayed it.
     pub(super) fn next(&mut self, now: Instant) -> Option<(usize, bool)> {
-        if let Some(slot) = self.running.due(now) {
-            return Some((slot, false));
+        if let Some(check) = self.running.due(now) {
+            return Some((check, false));
         }
-        let (slot, due) = self.schedule.first()?;
+        let (check, due) = self.schedule.first()?;
         let free = self.free_at();
-        (due.max(free) <= now).then_some((slot, free > due))
+        (due.max(free) <= now).then_some((check, free > due))
     }
 
     fn free_at(&self) -> Instant {
@@ -146,15 +146,15 @@ mod tests {
     fn crowd() -> CheckQueue {
         let mut queue = CheckQueue::default();
         queue.reset(100);
-        (0..100).for_each(|slot| queue.set(slot, Some(at(0)), false));
+        (0..100).for_each(|check| queue.set(check, Some(at(0)), false));
         queue
     }
 
     fn begin(queue: &mut CheckQueue, now: Instant) -> usize {
         let mut started = 0;
-        while let Some((slot, _)) = queue.next(now) {
-            queue.record_spawn(now, ScriptId(u32::try_from(slot).unwrap()));
-            queue.set(slot, None, false);
+        while let Some((check, _)) = queue.next(now) {
+            queue.record_spawn(now, ScriptId(u32::try_from(check).unwrap()));
+            queue.set(check, None, false);
             started += 1;
         }
         started
@@ -203,7 +203,7 @@ mod tests {
         assert_eq!(queue.next(at(0)), Some((0, false)));
         begin(&mut queue, at(0));
         assert_eq!(queue.next(at(1_000)), Some((8, true)));
-        (0..100).for_each(|slot| queue.set(slot, None, false));
+        (0..100).for_each(|check| queue.set(check, None, false));
         queue.set(7, Some(at(2_000)), false);
         assert_eq!(queue.next(at(2_900)), Some((7, false)), "however late we are");
     }

@@ -105,7 +105,7 @@ fn a_time_limit_follows_a_suspend_but_no_step_of_the_wall_clock() {
     // Returns the time limit on both clocks after `event`.
     let mut limit_after = |event| {
         engine.handle(start, event, &mut Vec::new());
-        let info = &engine.operator.admin().get(engine.elections.instances().id(0)).unwrap().info;
+        let info = &engine.operator.admin().get(engine.elections.instances().id(Slot::new(0))).unwrap().info;
         (
             engine.operator.admin().deadline().unwrap().since(start),
             Duration::from_secs(info.until.unwrap() - at),

@@ -34,7 +34,7 @@ use crate::takeover::coordinator::{Coordinator, MemberCommand, TakeoverEntry};
 use crate::track::Interfaces;
 use crate::vrrp::{
     self, Conflict, Effects, Election, Handover, Instance, InstanceConditions, InstanceId, InterfaceAddress,
-    NoticeKind, ResumeState, State, StepDown, SwitchoverRole,
+    NoticeKind, ResumeState, Slot, State, StepDown, SwitchoverRole,
 };
 
 /// A method of [`Election`] that may change its state.
@@ -93,12 +93,12 @@ impl Elections {
         &self.impairments
     }
 
-    pub(super) fn masters(&self) -> Vec<usize> {
-        (0..self.instances.len()).filter(|slot| self.instances[*slot].is_master()).collect()
+    pub(super) fn masters(&self) -> Vec<Slot> {
+        self.instances.slots().filter(|slot| self.instances[*slot].is_master()).collect()
     }
 
     /// Notifies the state of an instance's sync group, if that has changed.
-    pub(super) fn notify_group(&mut self, slot: usize, out: &mut Vec<Action>) {
+    pub(super) fn notify_group(&mut self, slot: Slot, out: &mut Vec<Action>) {
         self.groups.notify(slot, &self.instances, out);
     }
 
@@ -106,11 +106,11 @@ impl Elections {
         self.groups.notify_all(&self.instances, out);
     }
 
-    /// Calls `act` on the instance at index `slot`, and forwards the instance's actions. The caller
+    /// Calls `act` on the instance in `slot`, and forwards the instance's actions. The caller
     /// must update the instance's sync group.
     pub(super) fn run_instance(
         &mut self,
-        slot: usize,
+        slot: Slot,
         cx: &mut Environment<'_>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
@@ -154,7 +154,7 @@ impl Elections {
     /// Like [`Self::run_instance`], for the instance's election.
     fn run_election(
         &mut self,
-        slot: usize,
+        slot: Slot,
         cx: &mut Environment<'_>,
         act: impl FnOnce(&mut Election, Instant, &mut dyn Effects),
     ) {
@@ -165,7 +165,7 @@ impl Elections {
     }
 
     /// Makes the members of one sync group, or a single instance, perform `transition`, and then notifies the group.
-    fn run_together(&mut self, slots: &[usize], cx: &mut Environment<'_>, transition: Transition) {
+    fn run_together(&mut self, slots: &[Slot], cx: &mut Environment<'_>, transition: Transition) {
         for slot in slots {
             self.run_election(*slot, cx, transition);
         }
@@ -175,7 +175,7 @@ impl Elections {
     }
 
     /// Adds the root cause to the buffered notification of the state change that an instance has just made.
-    fn attach_cause(&mut self, slot: usize, cx: &Environment<'_>) {
+    fn attach_cause(&mut self, slot: Slot, cx: &Environment<'_>) {
         let is_entry = |action: &vrrp::Action| matches!(action, vrrp::Action::Notify(notice) if matches!(notice.kind, NoticeKind::Entered(_)));
         let Some(index) = self.instance_actions.iter().rposition(is_entry) else { return };
         let mut causes = std::mem::take(&mut self.causes);
@@ -213,7 +213,7 @@ impl Elections {
     /// other members step down as `how` specifies.
     pub(super) fn run_member(
         &mut self,
-        slot: usize,
+        slot: Slot,
         how: StepDown,
         cx: &mut Environment<'_>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
@@ -268,7 +268,7 @@ impl Elections {
     }
 
     /// Handles all expired timers of an instance.
-    fn run_instance_timer(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn run_instance_timer(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let now = cx.now;
         let election = self.instances[slot].election();
         if election.is_due_to_claim(now) && !election.waits_for_lease() {
@@ -283,7 +283,7 @@ impl Elections {
 
     /// Handles the expired master-down timer of a backup. It becomes MASTER only when its whole sync group is ready and
     /// it has its etcd lease.
-    fn handle_master_down(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn handle_master_down(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let election = self.instances[slot].election();
         let siblings = self.groups.siblings(slot);
         let is_ready = |sibling: &Instance| sibling.is_master() || sibling.election().is_ready_to_claim();
@@ -408,7 +408,7 @@ impl Elections {
 
     pub(super) fn on_socket_failed(&mut self, listen: Listen, cx: &mut Environment<'_>) {
         self.instances.record_failed_socket(listen);
-        for slot in 0..self.instances.len() {
+        for slot in self.instances.slots() {
             if self.instances.socket(slot) == Some(listen) {
                 self.instances.schedule_socket_retry(slot, cx.now);
                 self.reassess(slot, cx);
@@ -418,7 +418,7 @@ impl Elections {
 
     pub(super) fn on_socket_opened(&mut self, listen: Listen, cx: &mut Environment<'_>) {
         self.instances.record_open_socket(listen);
-        for slot in 0..self.instances.len() {
+        for slot in self.instances.slots() {
             if self.instances.socket_retry_at(slot).is_some()
                 && self.assessor(cx).wanted_socket(slot) == Some(listen)
             {
@@ -433,7 +433,7 @@ impl Elections {
     /// program is a network manager or services run here. `kind` and `lost` describe the resource for the log.
     pub(super) fn on_resource_deleted(
         &mut self,
-        slot: usize,
+        slot: Slot,
         kind: &str,
         lost: &dyn Display,
         by_manager: bool,
@@ -468,7 +468,7 @@ impl Elections {
 
     /// Recomputes the priority and faults of an instance, and those of its whole sync group if the group's
     /// health has changed.
-    pub(super) fn reassess(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    pub(super) fn reassess(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let own = self.assessor(cx).assess_own(slot);
         self.record_impairments(slot, &own, self.instances.pending(slot).is_some(), cx);
         let has_group_changed = self.groups.record_health(slot, &own);
@@ -483,7 +483,7 @@ impl Elections {
 
     /// Like [`Self::reassess`], after a tracked object may have changed. A reload calls no election, because it can
     /// withhold a weight until the first result of a new check.
-    pub(super) fn reassess_tracked(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    pub(super) fn reassess_tracked(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let before = self.instances[slot].election().priority();
         self.reassess(slot, cx);
         if self.instances[slot].election().priority() != before {
@@ -493,7 +493,7 @@ impl Elections {
         }
     }
 
-    fn apply_conditions(&mut self, slot: usize, conditions: InstanceConditions, cx: &mut Environment<'_>) {
+    fn apply_conditions(&mut self, slot: Slot, conditions: InstanceConditions, cx: &mut Environment<'_>) {
         let now = cx.now;
         if self.instances.pending(slot).is_some() {
             return;
@@ -511,7 +511,7 @@ impl Elections {
 
     /// Recomputes the priority and faults of one instance without updating its sync group. The caller does this for
     /// every member of the group, so that each one sends its own priority 0 advert.
-    pub(super) fn reassess_without_group(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    pub(super) fn reassess_without_group(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let now = cx.now;
         let conditions = self.assessor(cx).assess(slot);
         self.run_instance(slot, cx, |instance, out| instance.update(now, conditions, out));
@@ -519,7 +519,7 @@ impl Elections {
 
     /// Records the health of all sync group members, before any of them acts on a new configuration.
     pub(super) fn assess_groups(&mut self, cx: &Environment<'_>) {
-        for slot in 0..self.instances.len() {
+        for slot in self.instances.slots() {
             if self.groups.is_member(slot) {
                 let own = self.assessor(cx).assess_own(slot);
                 self.groups.record_health(slot, &own);
@@ -528,7 +528,7 @@ impl Elections {
     }
 
     /// Like [`Assessor::assess`], for an instance that is being started or reconfigured.
-    fn assess_new_settings(&mut self, slot: usize, cx: &Environment<'_>) -> InstanceConditions {
+    fn assess_new_settings(&mut self, slot: Slot, cx: &Environment<'_>) -> InstanceConditions {
         let own = self.assessor(cx).assess_own(slot);
         self.record_impairments(slot, &own, true, cx);
         self.assessor(cx).restrict(slot, own)
@@ -536,7 +536,7 @@ impl Elections {
 
     fn record_impairments(
         &mut self,
-        slot: usize,
+        slot: Slot,
         own: &InstanceConditions,
         is_initial: bool,
         cx: &Environment<'_>,
@@ -546,7 +546,7 @@ impl Elections {
     }
 
     /// Ends the hold of an instance and its sync group if the master's priority has fallen since the switchover.
-    fn review_hold(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn review_hold(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let (id, election) = (self.instances.id(slot), self.instances[slot].election());
         // A switchover in progress judges the peer itself.
         if cx.operator.admin().is_empty() || election.switchover_role() != SwitchoverRole::Idle {
@@ -567,8 +567,8 @@ impl Elections {
 
     /// Applies changed administrative states (maintenance or switchover) to the given instances and their
     /// sync groups.
-    pub(super) fn apply_admin_states(&mut self, slots: &[usize], cx: &mut Environment<'_>) {
-        let mut affected: Vec<usize> = slots.iter().flat_map(|slot| self.groups.unit(*slot)).collect();
+    pub(super) fn apply_admin_states(&mut self, slots: &[Slot], cx: &mut Environment<'_>) {
+        let mut affected: Vec<Slot> = slots.iter().flat_map(|slot| self.groups.unit(*slot)).collect();
         affected.sort_unstable();
         affected.dedup();
         for slot in &affected {
@@ -611,7 +611,7 @@ impl Elections {
     /// Executes a command from the coordinator of the instance's `vrrp_takeover` block.
     pub(super) fn run_member_command(
         &mut self,
-        slot: usize,
+        slot: Slot,
         command: MemberCommand,
         cx: &mut Environment<'_>,
     ) {
@@ -637,12 +637,12 @@ impl Elections {
 
 /// `fast_handover` for a whole sync group.
 impl Elections {
-    fn is_overlapping(&self, slot: usize) -> bool {
+    fn is_overlapping(&self, slot: Slot) -> bool {
         self.instances[slot].election().handover().is_some_and(Handover::is_overlapping)
     }
 
     /// Calls an election for every member, because a backup group takes over only when all its timers have expired.
-    fn call_election(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn call_election(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let members = self.groups.unit(slot);
         if members.iter().all(|member| self.instances[*member].election().may_call_election(cx.now)) {
             self.run_together(&members, cx, Election::call_election);
@@ -651,9 +651,9 @@ impl Elections {
 
     /// Shortens the overlap once the successor has announced the VIPs of every member. The first overlap that ends
     /// releases the whole group.
-    fn drain_if_announced(&mut self, slot: usize, now: Instant) {
+    fn drain_if_announced(&mut self, slot: Slot, now: Instant) {
         let is_announced =
-            |slot: &usize| self.instances[*slot].election().handover().is_some_and(Handover::is_announced);
+            |slot: &Slot| self.instances[*slot].election().handover().is_some_and(Handover::is_announced);
         if is_announced(&slot)
             && self.groups.with_siblings(slot).iter().all(is_announced)
             && let Some(handover) = self.instances[slot].election_mut().handover_mut()
@@ -697,7 +697,7 @@ impl Elections {
         self.assess_groups(cx);
         let first = cx.out.len();
         // Masters resume before the other instances remove the VIPs of an earlier run, which may be the same ones.
-        let mut slots: Vec<usize> = (0..self.instances.len()).collect();
+        let mut slots: Vec<Slot> = self.instances.slots().collect();
         slots.sort_by_key(|slot| previous[*slot].is_none_or(|saved| saved.state != State::Master));
         for slot in slots {
             self.start_instance(slot, previous[slot], cx);
@@ -705,7 +705,7 @@ impl Elections {
         self.groups.notify_start(first, &self.instances, cx.out);
     }
 
-    fn start_instance(&mut self, slot: usize, previous: Option<&ResumeState>, cx: &mut Environment<'_>) {
+    fn start_instance(&mut self, slot: Slot, previous: Option<&ResumeState>, cx: &mut Environment<'_>) {
         let now = cx.now;
         let conditions = self.assess_new_settings(slot, cx);
         let resources = assess::resources(self.instances[slot].settings(), cx.host.interfaces());
@@ -757,7 +757,7 @@ impl Elections {
         }
     }
 
-    fn retire(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn retire(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let next = self.assessor(cx).assess_own(slot);
         self.run_instance(slot, cx, |instance, out| instance.retire(&next, out));
     }
@@ -770,9 +770,9 @@ impl Elections {
     /// host.
     fn keep_instance(
         &mut self,
-        slot: usize,
+        slot: Slot,
         cx: &mut Environment<'_>,
-        update: fn(&mut Self, usize, &mut Environment<'_>),
+        update: fn(&mut Self, Slot, &mut Environment<'_>),
     ) {
         let instance = &self.instances[slot];
         let before = instance.state();
@@ -788,7 +788,7 @@ impl Elections {
         }
     }
 
-    fn reconfigure_instance(&mut self, slot: usize, cx: &mut Environment<'_>) {
+    fn reconfigure_instance(&mut self, slot: Slot, cx: &mut Environment<'_>) {
         let now = cx.now;
         let settings = cx.model.instances[slot].clone();
         info!("({}) configuration changed", settings.name);
@@ -808,7 +808,7 @@ impl Elections {
     /// [`Self::continue_stop`] stops them.
     pub(super) fn begin_stop(&mut self, cx: &mut Environment<'_>) {
         let mut stopping = Vec::new();
-        for (slot, wait) in self.waits_at_stop().into_iter().enumerate() {
+        for (slot, wait) in Slot::enumerate(self.waits_at_stop()) {
             self.instances.cancel_socket_retry(slot);
             if cx.model.global.process.keep_at_stop || !self.instances[slot].election().can_offer_vips(cx.now)
             {
@@ -825,10 +825,10 @@ impl Elections {
 
     /// Stops the masters whose handover has ended, each with its sync group, and runs the remaining timers.
     pub(super) fn continue_stop(&mut self, cx: &mut Environment<'_>) {
-        let has_ended = |slot: &usize| {
+        let has_ended = |slot: &Slot| {
             self.instances[*slot].election().handover().is_some_and(|handover| handover.deadline() <= cx.now)
         };
-        let mut stopping: Vec<usize> = (0..self.instances.len()).filter(has_ended).collect();
+        let mut stopping: Vec<Slot> = self.instances.slots().filter(has_ended).collect();
         for members in self.groups.member_lists() {
             if members.iter().any(has_ended) {
                 stopping.extend(members);
@@ -841,7 +841,7 @@ impl Elections {
         self.run_timers(cx);
     }
 
-    fn stop_instances(&mut self, slots: &[usize], cx: &mut Environment<'_>) {
+    fn stop_instances(&mut self, slots: &[Slot], cx: &mut Environment<'_>) {
         let now = cx.now;
         let first = cx.out.len();
         for slot in slots {

@@ -35,7 +35,7 @@ use crate::takeover::coordinator::{Context, Coordinator, TakeoverEffect, Takeove
 use crate::takeover::services::Condition;
 use crate::track::{Link, LinkAddress};
 use crate::vrrp::{
-    self, Instance, InstanceId, InterfaceAddress, LeaseStatus, ResumeState, Routing, State, StepDown,
+    self, Instance, InstanceId, InterfaceAddress, LeaseStatus, ResumeState, Routing, Slot, State, StepDown,
 };
 
 /// The smallest change of the wall clock that counts as a jump. A smaller change may be NTP slewing, which
@@ -91,7 +91,7 @@ impl Engine {
             clock_log: LogLimit::new(LOG_INTERVAL),
         };
         engine.configure(now, model, &mut Vec::new());
-        for slot in 0..engine.elections.instances().len() {
+        for slot in engine.elections.instances().slots() {
             engine.elections.instances_mut().clear_pending(slot);
         }
         engine
@@ -318,7 +318,7 @@ impl Engine {
             Event::Clock(unix_at_zero) => self.set_clock(now, unix_at_zero, out),
             Event::Ipvs(status) => {
                 self.host.set_balancer(status);
-                self.reassess_all(now, 0..self.elections.instances().len(), out);
+                self.reassess_all(now, self.elections.instances().slots(), out);
             }
             Event::Reload(model) => self.begin_reload(now, *model, out),
             Event::Command(command) => self.accept_command(now, command, out),
@@ -400,7 +400,7 @@ impl Engine {
     fn run_instance(
         &mut self,
         now: Instant,
-        slot: usize,
+        slot: Slot,
         out: &mut Vec<Action>,
         act: impl FnOnce(&mut Instance, &mut Vec<vrrp::Action>),
     ) {
@@ -408,7 +408,7 @@ impl Engine {
     }
 
     /// Recomputes the priority and faults of the given instances. Does nothing before [`Event::Start`].
-    fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = usize>, out: &mut Vec<Action>) {
+    fn reassess_all(&mut self, now: Instant, slots: impl IntoIterator<Item = Slot>, out: &mut Vec<Action>) {
         if self.is_running() {
             for slot in slots {
                 self.with_elections(now, out, |all, cx| all.reassess_tracked(slot, cx));
@@ -493,7 +493,7 @@ impl Engine {
         });
         self.elections.withhold_vips(now, &self.takeovers);
         self.operator.services_mut().apply_unmanaged(&mut self.takeovers);
-        for (slot, saved) in previous.iter().enumerate() {
+        for (slot, saved) in Slot::enumerate(&previous) {
             if saved.is_some_and(|saved| saved.state == State::Master) || self.takeovers.is_resuming(slot) {
                 self.tracking.assume_no_faults(slot);
             }
@@ -589,7 +589,7 @@ impl Engine {
         // The kernel drops the routes of a link that goes down, even if a delay hides the change from the instances.
         if came_up {
             self.host.statics().restore_on(index, out);
-            for slot in 0..self.elections.instances().len() {
+            for slot in self.elections.instances().slots() {
                 self.run_instance(now, slot, out, |instance, out| {
                     instance.vips().restore_routing(index, out)
                 });
@@ -644,7 +644,7 @@ impl Engine {
         if !has_returned {
             return;
         }
-        for slot in 0..self.elections.instances().len() {
+        for slot in self.elections.instances().slots() {
             let vips =
                 vips_ahead_of(&added, self.elections.instances()[slot].vips().held(), self.host.interfaces());
             if !vips.is_empty() {
@@ -711,7 +711,7 @@ impl Engine {
         by_manager: bool,
         out: &mut Vec<Action>,
     ) {
-        for slot in 0..self.elections.instances().len() {
+        for slot in self.elections.instances().slots() {
             if self.elections.instances()[slot].vips().held_routing().contains(deleted) {
                 let kind = format!("virtual {deleted}");
                 self.with_elections(now, out, |all, cx| {
@@ -725,10 +725,10 @@ impl Engine {
     /// Restores what a network manager has removed from masters, and faults those whose source address has not returned.
     fn finish_reconfiguration(&mut self, now: Instant, out: &mut Vec<Action>) {
         if self.host.expire_sources(now, &self.model) {
-            self.reassess_all(now, 0..self.elections.instances().len(), out);
+            self.reassess_all(now, self.elections.instances().slots(), out);
         }
         let Some(masters) = self.host.reconfiguration_mut().take_due(now) else { return };
-        for slot in 0..self.elections.instances().len() {
+        for slot in self.elections.instances().slots() {
             if masters.contains(&self.elections.instances().id(slot)) {
                 let why = "a network manager removed a VIP, route or rule; restoring it";
                 self.run_instance(now, slot, out, |instance, out| instance.restore_resources(now, why, out));
@@ -754,7 +754,7 @@ impl Engine {
     fn on_late_wakeup(&mut self, now: Instant, delay: Duration) {
         self.tracking.probe_deadlines().record_stall(now, delay);
         let instances = self.elections.instances_mut();
-        for slot in 0..instances.len() {
+        for slot in instances.slots() {
             if instances[slot].election_mut().handle_late_wakeup(now, delay) {
                 instances.reschedule(slot);
             }

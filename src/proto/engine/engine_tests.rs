@@ -279,7 +279,7 @@ fn vip_moved_between_instances_is_removed_once_before_it_is_added() {
 #[test]
 fn failed_socket_is_retried_until_it_opens() {
     let mut engine = started([multicast(51, &["10.0.0.100"]), multicast(52, &["10.0.0.101"])]);
-    let listen = engine.elections.instances().socket(0).unwrap();
+    let listen = engine.elections.instances().socket(Slot::new(0)).unwrap();
     let actions = handle(&mut engine, 100, Event::ListenFailed(listen));
     assert_eq!(releases(&actions), 2);
     assert_eq!(states(&engine), [State::Fault, State::Fault]);
@@ -296,7 +296,7 @@ fn failed_socket_is_retried_until_it_opens() {
 #[test]
 fn socket_that_is_unused_when_it_opens_is_closed() {
     let mut engine = started([multicast(51, &["10.0.0.100"])]);
-    let listen = engine.elections.instances().socket(0).unwrap();
+    let listen = engine.elections.instances().socket(Slot::new(0)).unwrap();
     handle(&mut engine, 100, Event::ListenFailed(listen));
     handle(&mut engine, 1_100, Event::Due);
     handle(&mut engine, 1_101, Event::LinkGone(listen.interface.unwrap()));

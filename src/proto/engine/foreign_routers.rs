@@ -16,7 +16,7 @@ use super::index::Index;
 use super::instances::Instances;
 use crate::packet::vrrp::{peek, stated_interval};
 use crate::packet::{Datagram, format_addresses};
-use crate::vrrp::{Conflict, Instance};
+use crate::vrrp::{Conflict, Instance, Slot};
 
 /// Minimum time between two log messages about the same virtual router.
 const LOG_INTERVAL: Duration = Duration::from_secs(3600);
@@ -39,8 +39,8 @@ enum Message {
 pub(super) struct ForeignRouters {
     log_limit: LogLimit<(Message, Vrid)>,
     inspect_limit: LogLimit<()>,
-    /// The sender and time of the last packet that each master has received, by the index of the instance.
-    delivered: FxHashMap<usize, (IpAddr, Instant)>,
+    /// The sender and time of the last packet that each master has received.
+    delivered: FxHashMap<Slot, (IpAddr, Instant)>,
 }
 
 impl Default for ForeignRouters {
@@ -58,7 +58,7 @@ impl ForeignRouters {
     }
 
     /// Records that a master has received a packet on its own socket.
-    pub(super) fn record_delivery(&mut self, now: Instant, slot: usize, from: IpAddr) {
+    pub(super) fn record_delivery(&mut self, now: Instant, slot: Slot, from: IpAddr) {
         self.delivered.insert(slot, (from, now));
     }
 
@@ -70,7 +70,7 @@ impl ForeignRouters {
         datagram: &Datagram<'_>,
         index: &Index,
         instances: &Instances,
-    ) -> Option<(usize, IpAddr)> {
+    ) -> Option<(Slot, IpAddr)> {
         if !self.may_inspect(now) {
             return None;
         }
@@ -119,7 +119,7 @@ impl ForeignRouters {
 
     /// Whether `instance` has sent an advert that arrived on another socket, or receives it too. A backup that
     /// receives no adverts soon becomes MASTER, so nothing needs to be recorded for backups.
-    fn is_copy(&self, now: Instant, slot: usize, instance: &Instance, datagram: &Datagram<'_>) -> bool {
+    fn is_copy(&self, now: Instant, slot: Slot, instance: &Instance, datagram: &Datagram<'_>) -> bool {
         let is_recent = |(from, at): &(IpAddr, Instant)| {
             *from == datagram.source && now.since(*at) < stated_interval(datagram) * 2
         };
@@ -133,8 +133,8 @@ impl ForeignRouters {
     }
 }
 
-/// Returns the index of the instance among `slots` that has `vip` and an open receive socket.
-fn listening_instance(instances: &Instances, slots: &[usize], vip: IpAddr) -> Option<usize> {
+/// Returns the instance among `slots` that has `vip` and an open receive socket.
+fn listening_instance(instances: &Instances, slots: &[Slot], vip: IpAddr) -> Option<Slot> {
     let mut listening = slots.iter().copied().filter(|slot| instances.socket(*slot).is_some());
     listening.find(|slot| instances[*slot].settings().all_addresses().any(|own| own.prefix.address() == vip))
 }

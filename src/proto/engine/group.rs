@@ -12,9 +12,11 @@ use vrrpd_model::config::{Model, NotifyScripts};
 
 use super::action::Action;
 use super::instances::Instances;
-use crate::vrrp::{self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, State, Subject};
+use crate::vrrp::{
+    self, Fault, InstanceConditions, InstanceId, Notice, NoticeKind, Reason, Slot, State, Subject,
+};
 
-/// All `vrrp_sync_group` blocks. Members are identified by `slot`, their index in the configuration.
+/// All `vrrp_sync_group` blocks.
 #[derive(Debug, Default)]
 pub(super) struct SyncGroups {
     groups: Vec<Group>,
@@ -26,8 +28,8 @@ pub(super) struct SyncGroups {
 struct Group {
     id: InstanceId,
     name: Arc<str>,
-    /// The indexes of the group's members, in the order in which the group lists them.
-    members: Vec<usize>,
+    /// The slots of the group's members, in the order in which the group lists them.
+    members: Vec<Slot>,
     /// The IDs of the members, by which a reload recognizes a renamed group.
     member_ids: Vec<InstanceId>,
     scripts: Arc<NotifyScripts>,
@@ -70,7 +72,7 @@ impl SyncGroups {
     /// [`Self::record_health`] must follow for every member.
     pub(super) fn configure(&mut self, model: &Model, instances: &mut Instances) {
         let names = model.instances.iter().map(|instance| instance.name.as_str());
-        let slots: HashMap<&str, usize> = names.zip(0..).collect();
+        let slots: HashMap<&str, Slot> = names.zip(instances.slots()).collect();
         let mut before: HashMap<Arc<str>, Group> =
             self.groups.drain(..).map(|group| (group.name.clone(), group)).collect();
         self.members =
@@ -83,7 +85,7 @@ impl SyncGroups {
             former_group.extend(group.member_ids.iter().map(|id| (*id, &*group.name)));
         }
         for (settings, previous) in model.sync_groups.iter().zip(same_name) {
-            let members: Vec<usize> =
+            let members: Vec<Slot> =
                 settings.members.iter().filter_map(|name| slots.get(name.as_str()).copied()).collect();
             for slot in &members {
                 self.members[*slot].group = Some(self.groups.len());
@@ -102,53 +104,53 @@ impl SyncGroups {
                 health: Health::default(),
             });
         }
-        for (slot, instance) in instances.iter_mut().enumerate() {
+        for (slot, instance) in Slot::enumerate(instances.iter_mut()) {
             instance.election_mut().set_grouped(self.is_member(slot));
         }
     }
 
-    pub(super) fn is_member(&self, slot: usize) -> bool {
+    pub(super) fn is_member(&self, slot: Slot) -> bool {
         self.index_of(slot).is_some()
     }
 
     /// Returns the name of the instance's group.
-    pub(super) fn name(&self, slot: usize) -> Option<Arc<str>> {
+    pub(super) fn name(&self, slot: Slot) -> Option<Arc<str>> {
         self.index_of(slot).map(|group| self.groups[group].name.clone())
     }
 
-    /// Returns the indexes of the members of the group `name`, if there is such a group.
-    pub(super) fn members_of(&self, name: &str) -> Option<&[usize]> {
+    /// Returns the slots of the members of the group `name`, if there is such a group.
+    pub(super) fn members_of(&self, name: &str) -> Option<&[Slot]> {
         self.groups.iter().find(|group| *group.name == *name).map(|group| group.members.as_slice())
     }
 
-    /// Returns the indexes of the members of each group.
-    pub(super) fn member_lists(&self) -> impl Iterator<Item = &[usize]> {
+    /// Returns the slots of the members of each group.
+    pub(super) fn member_lists(&self) -> impl Iterator<Item = &[Slot]> {
         self.groups.iter().map(|group| group.members.as_slice())
     }
 
     /// Returns the other members of the instance's sync group, in the order in which the group lists them.
-    pub(super) fn siblings(&self, slot: usize) -> Vec<usize> {
+    pub(super) fn siblings(&self, slot: Slot) -> Vec<Slot> {
         self.with_siblings(slot).iter().copied().filter(|other| *other != slot).collect()
     }
 
     /// Returns the instance, followed by the other members of its sync group.
-    pub(super) fn unit(&self, slot: usize) -> Vec<usize> {
+    pub(super) fn unit(&self, slot: Slot) -> Vec<Slot> {
         std::iter::once(slot).chain(self.siblings(slot)).collect()
     }
 
     /// Whether the instance is in a group of which any member is MASTER.
     #[inline]
-    pub(super) fn has_master(&self, slot: usize, instances: &Instances) -> bool {
+    pub(super) fn has_master(&self, slot: Slot, instances: &Instances) -> bool {
         self.with_siblings(slot).iter().any(|slot| instances[*slot].is_master())
     }
 
     /// Returns the first member of the instance's sync group that has a fault of its own.
-    pub(super) fn failed_member(&self, slot: usize) -> Option<usize> {
+    pub(super) fn failed_member(&self, slot: Slot) -> Option<Slot> {
         self.with_siblings(slot).iter().copied().find(|member| self.members[*member].health.has_fault)
     }
 
     /// Records a member's own faults. Returns whether the health of its sync group has changed.
-    pub(super) fn record_health(&mut self, slot: usize, own: &InstanceConditions) -> bool {
+    pub(super) fn record_health(&mut self, slot: Slot, own: &InstanceConditions) -> bool {
         let Some(group) = self.index_of(slot) else { return false };
         let health = Health::of(own);
         if std::mem::replace(&mut self.members[slot].health, health) == health {
@@ -162,7 +164,7 @@ impl SyncGroups {
 
     /// Passes the health of a sync group on to one member's `conditions`: the member enters FAULT if another
     /// member has a fault, and waits while another member waits for a track script.
-    pub(super) fn restrict(&self, slot: usize, conditions: &mut InstanceConditions) {
+    pub(super) fn restrict(&self, slot: Slot, conditions: &mut InstanceConditions) {
         let Some(group) = self.index_of(slot).map(|group| &self.groups[group]) else { return };
         conditions.waiting |= group.health.is_waiting;
         if group.health.has_fault && conditions.faults.is_empty() {
@@ -192,7 +194,7 @@ impl SyncGroups {
 
     /// Emits a notification for the instance's sync group if all its members are in the same state, and that
     /// state has not been reported yet.
-    pub(super) fn notify(&mut self, slot: usize, instances: &Instances, out: &mut Vec<Action>) {
+    pub(super) fn notify(&mut self, slot: Slot, instances: &Instances, out: &mut Vec<Action>) {
         if let Some(group) = self.index_of(slot) {
             out.extend(self.groups[group].notify_change(instances));
         }
@@ -225,13 +227,13 @@ impl SyncGroups {
     }
 
     #[inline]
-    fn index_of(&self, slot: usize) -> Option<usize> {
-        self.members.get(slot)?.group
+    fn index_of(&self, slot: Slot) -> Option<usize> {
+        self.members.get(slot.index())?.group
     }
 
     /// Returns all members of the instance's group, or none if it has no group.
     #[inline]
-    pub(super) fn with_siblings(&self, slot: usize) -> &[usize] {
+    pub(super) fn with_siblings(&self, slot: Slot) -> &[Slot] {
         self.index_of(slot).map_or(&[], |group| &self.groups[group].members)
     }
 }

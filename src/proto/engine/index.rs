@@ -7,16 +7,17 @@ use vrrpd_model::config::virtual_server::{GroupEntry, Service};
 use vrrpd_model::config::{Model, Route, VrrpInstance};
 use vrrpd_model::units::{IfName, Vrid};
 
-/// Maps VRIDs, interfaces and addresses to the affected instances, which are identified by their index in the
-/// configuration.
+use crate::vrrp::Slot;
+
+/// Maps VRIDs, interfaces and addresses to the affected instances.
 #[derive(Debug, Default)]
 pub(super) struct Index {
-    by_vrid: FxHashMap<Vrid, Vec<usize>>,
-    by_interface: FxHashMap<IfName, Vec<usize>>,
+    by_vrid: FxHashMap<Vrid, Vec<Slot>>,
+    by_interface: FxHashMap<IfName, Vec<Slot>>,
     /// The instances with `track_src_ip`, which an address on any interface may affect.
-    tracking_source: Vec<usize>,
-    /// Maps each VIP to the index of one instance that has it.
-    vips: FxHashMap<IpAddr, usize>,
+    tracking_source: Vec<Slot>,
+    /// Maps each VIP to one instance that has it.
+    vips: FxHashMap<IpAddr, Slot>,
     /// The addresses of virtual servers.
     balanced: FxHashSet<IpAddr>,
     /// Whether a virtual server matches packets by firewall mark, and so may receive traffic for any VIP.
@@ -29,7 +30,7 @@ impl Index {
     pub(super) fn new(model: &Model, services: &[Service]) -> Self {
         let mut index = Self::default();
         index.vips.reserve(model.instances.len());
-        for (slot, settings) in model.instances.iter().enumerate() {
+        for (slot, settings) in Slot::enumerate(&model.instances) {
             index.add_instance(slot, settings);
         }
         index.set_virtual_servers(model, services);
@@ -39,7 +40,7 @@ impl Index {
         index
     }
 
-    fn add_instance(&mut self, slot: usize, settings: &VrrpInstance) {
+    fn add_instance(&mut self, slot: Slot, settings: &VrrpInstance) {
         self.by_vrid.entry(settings.vrid).or_default().push(slot);
         let own = settings.interface.iter().chain(settings.own_interfaces().map(|own| &own.name));
         let addresses = settings.all_addresses().filter_map(|address| settings.device_of(address));
@@ -84,17 +85,17 @@ impl Index {
     }
 
     #[inline]
-    pub(super) fn with_vrid(&self, vrid: Vrid) -> &[usize] {
+    pub(super) fn with_vrid(&self, vrid: Vrid) -> &[Slot] {
         self.by_vrid.get(&vrid).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the instances that use or track the interface `name`.
-    pub(super) fn on_interface(&self, name: &IfName) -> &[usize] {
+    pub(super) fn on_interface(&self, name: &IfName) -> &[Slot] {
         self.by_interface.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the instances with `track_src_ip`.
-    pub(super) fn tracking_source(&self) -> &[usize] {
+    pub(super) fn tracking_source(&self) -> &[Slot] {
         &self.tracking_source
     }
 
@@ -103,7 +104,7 @@ impl Index {
     }
 
     /// Returns an instance that has `address` as a VIP.
-    pub(super) fn with_vip(&self, address: IpAddr) -> Option<usize> {
+    pub(super) fn with_vip(&self, address: IpAddr) -> Option<Slot> {
         self.vips.get(&address).copied()
     }
 

@@ -1,6 +1,4 @@
 //! The instances of this node with their timers and receive sockets.
-//!
-//! A slot is the index of an instance in the running configuration. A reload may change it; the [`InstanceId`] stays.
 
 use std::cmp::Reverse;
 use std::ops;
@@ -18,7 +16,7 @@ use super::instance_ref::InstanceRef;
 use super::schedule::Schedule;
 use crate::packet::Datagram;
 use crate::track::Interfaces;
-use crate::vrrp::{Instance, InstanceId, Path, State};
+use crate::vrrp::{Instance, InstanceId, Path, Slot, State};
 
 /// Maximum number of adverts sent in one wake-up by instances that became MASTER together. Batching saves wake-ups. But
 /// a batch of thousands would delay its last advert, and no packet would be read meanwhile.
@@ -63,7 +61,7 @@ pub(super) enum PendingChange {
 
 /// The instance that a received packet is for.
 pub(super) enum Recipient {
-    Slot(usize),
+    Slot(Slot),
     /// The packet is ignored, because its instance listens on another socket and receives a copy there.
     OtherSocket,
     None,
@@ -100,7 +98,11 @@ impl Instances {
         self.list.len()
     }
 
-    pub(super) fn id(&self, slot: usize) -> InstanceId {
+    pub(super) fn slots(&self) -> impl Iterator<Item = Slot> + Clone + use<> {
+        Slot::all(self.len())
+    }
+
+    pub(super) fn id(&self, slot: Slot) -> InstanceId {
         self.list[slot].id
     }
 
@@ -108,10 +110,10 @@ impl Instances {
         self.list.iter().map(|entry| entry.id)
     }
 
-    /// Returns the indexes of the instances with the given IDs, in ascending order. Instances that a reload
+    /// Returns the slots of the instances with the given IDs, in ascending order. Instances that a reload
     /// has removed are skipped.
-    pub(super) fn slots_of(&self, ids: &[InstanceId]) -> Vec<usize> {
-        (0..self.len()).filter(|slot| ids.contains(&self.id(*slot))).collect()
+    pub(super) fn slots_of(&self, ids: &[InstanceId]) -> Vec<Slot> {
+        self.slots().filter(|slot| ids.contains(&self.id(*slot))).collect()
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = &Instance> {
@@ -123,11 +125,11 @@ impl Instances {
     }
 
     /// Returns when the instance entered its state.
-    pub(super) fn since(&self, slot: usize) -> Instant {
+    pub(super) fn since(&self, slot: Slot) -> Instant {
         self.list[slot].since
     }
 
-    pub(super) fn record_transition(&mut self, slot: usize, now: Instant) {
+    pub(super) fn record_transition(&mut self, slot: Slot, now: Instant) {
         self.list[slot].since = now;
         self.has_changed = true;
     }
@@ -137,11 +139,11 @@ impl Instances {
         std::mem::take(&mut self.has_changed)
     }
 
-    pub(super) fn pending(&self, slot: usize) -> Option<PendingChange> {
+    pub(super) fn pending(&self, slot: Slot) -> Option<PendingChange> {
         self.list[slot].pending
     }
 
-    pub(super) fn clear_pending(&mut self, slot: usize) {
+    pub(super) fn clear_pending(&mut self, slot: Slot) {
         self.list[slot].pending = None;
     }
 
@@ -257,30 +259,31 @@ impl Instances {
 
     /// Returns the [`crate::vrrp::Election::pause_check`] of the instance with the earliest timer.
     pub(super) fn pause_check(&self) -> Option<Instant> {
-        self.timers.first().and_then(|(slot, _)| self[slot].election().pause_check())
+        self.timers.first().and_then(|(index, _)| self[Slot::new(index)].election().pause_check())
     }
 
-    /// Returns the index of the earliest timer, if that timer has expired.
-    pub(super) fn due(&self, now: Instant) -> Option<usize> {
-        self.timers.due(now)
+    /// Returns the instance with the earliest timer, if that timer has expired.
+    #[inline]
+    pub(super) fn due(&self, now: Instant) -> Option<Slot> {
+        self.timers.due(now).map(Slot::new)
     }
 
     #[inline]
-    pub(super) fn reschedule(&mut self, slot: usize) {
-        self.timers.set(slot, self.list[slot].deadline());
+    pub(super) fn reschedule(&mut self, slot: Slot) {
+        self.timers.set(slot.index(), self.list[slot].deadline());
     }
 
     /// The fast path for timers: sends the periodic adverts that are due. Returns `false` if anything else is due.
     #[inline]
     pub(super) fn advertise_fast(&mut self, now: Instant, out: &mut Vec<Action>) -> bool {
-        while let Some(slot) = self.timers.due(now) {
+        while let Some(slot) = self.due(now) {
             let Entry { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
                 return false;
             };
             let batches = self.timers.batches_behind_first(ADVERT_BATCH);
             let emit = |action| out.push(Action::Vrrp(*id, action));
             let Some(next) = instance.advertise_fast(now, batches, emit) else { return false };
-            self.timers.set(slot, Some(next));
+            self.timers.set(slot.index(), Some(next));
         }
         true
     }
@@ -295,7 +298,7 @@ impl Instances {
         interfaces: &Interfaces,
     ) -> Recipient {
         let slots = index.with_vrid(vrid).iter().copied();
-        let uses_socket = |slot: &usize| self.list[*slot].listen == Some(listen);
+        let uses_socket = |slot: &Slot| self.list[*slot].listen == Some(listen);
         if let ListenTo::Group(_) = listen.to {
             return slots.into_iter().find(uses_socket).map_or(Recipient::None, Recipient::Slot);
         }
@@ -318,12 +321,12 @@ impl Instances {
     }
 
     /// Returns the receive socket that the instance uses.
-    pub(super) fn socket(&self, slot: usize) -> Option<Listen> {
+    pub(super) fn socket(&self, slot: Slot) -> Option<Listen> {
         self.list[slot].listen
     }
 
     /// Identifies the receive socket that an instance needs on the interface in `path`.
-    pub(super) fn socket_for(&self, slot: usize, path: &Path) -> Listen {
+    pub(super) fn socket_for(&self, slot: Slot, path: &Path) -> Listen {
         let settings = self[slot].settings();
         let to = match settings.transport {
             Transport::Multicast { group } => ListenTo::Group(group),
@@ -334,17 +337,17 @@ impl Instances {
     }
 
     /// Returns when to retry the instance's receive socket, or `None` if it has not failed.
-    pub(super) fn socket_retry_at(&self, slot: usize) -> Option<Instant> {
+    pub(super) fn socket_retry_at(&self, slot: Slot) -> Option<Instant> {
         self.list[slot].listen_retry_at
     }
 
     /// Detaches the instance from its failed receive socket, and schedules the next attempt to open it.
-    pub(super) fn schedule_socket_retry(&mut self, slot: usize, now: Instant) {
+    pub(super) fn schedule_socket_retry(&mut self, slot: Slot, now: Instant) {
         self.list[slot].listen = None;
         self.list[slot].listen_retry_at = Some(now + LISTEN_RETRY);
     }
 
-    pub(super) fn cancel_socket_retry(&mut self, slot: usize) {
+    pub(super) fn cancel_socket_retry(&mut self, slot: Slot) {
         self.list[slot].listen_retry_at = None;
     }
 
@@ -359,7 +362,7 @@ impl Instances {
 
     /// Moves an instance to the receive socket for the interface in `path`. A socket stays open while any instance uses
     /// it.
-    pub(super) fn update_socket(&mut self, slot: usize, path: Option<&Path>, out: &mut Vec<Action>) {
+    pub(super) fn update_socket(&mut self, slot: Slot, path: Option<&Path>, out: &mut Vec<Action>) {
         let wanted =
             path.filter(|_| self.socket_retry_at(slot).is_none()).map(|path| self.socket_for(slot, path));
         let before = std::mem::replace(&mut self.list[slot].listen, wanted);
@@ -380,7 +383,7 @@ impl Instances {
 
     /// Sets the buffer size of the instance's receive socket to the sum of the sizes configured by the
     /// instances that share it.
-    pub(super) fn resize_receive_buffer(&self, slot: usize, out: &mut Vec<Action>) {
+    pub(super) fn resize_receive_buffer(&self, slot: Slot, out: &mut Vec<Action>) {
         let size = |entry: &Entry| entry.instance.settings().receive_buffer;
         if let (Some(listen), Some(_)) = (self.socket(slot), size(&self.list[slot])) {
             let users = self.list.iter().filter(|entry| entry.listen == Some(listen));
@@ -406,19 +409,19 @@ impl Instances {
     }
 }
 
-impl ops::Index<usize> for Instances {
+impl ops::Index<Slot> for Instances {
     type Output = Instance;
 
     #[inline]
-    fn index(&self, slot: usize) -> &Instance {
+    fn index(&self, slot: Slot) -> &Instance {
         &self.list[slot].instance
     }
 }
 
-/// Mutable access to an instance by index. Call [`Instances::reschedule`] afterwards if its deadline may have changed.
-impl ops::IndexMut<usize> for Instances {
+/// Mutable access to an instance by slot. Call [`Instances::reschedule`] afterwards if its deadline may have changed.
+impl ops::IndexMut<Slot> for Instances {
     #[inline]
-    fn index_mut(&mut self, slot: usize) -> &mut Instance {
+    fn index_mut(&mut self, slot: Slot) -> &mut Instance {
         &mut self.list[slot].instance
     }
 }

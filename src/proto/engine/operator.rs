@@ -9,7 +9,7 @@ use super::commands::{AdminStates, Clock, CommandView, Commands, OperatorReply, 
 use super::group::SyncGroups;
 use super::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, InstanceView};
-use crate::vrrp::{AdminState, Instance, InstanceId};
+use crate::vrrp::{AdminState, Instance, InstanceId, Slot};
 
 /// The operator commands of one node, and their results.
 #[derive(Debug, Default)]
@@ -99,27 +99,27 @@ impl InstanceView for TakeoverView<'_> {
         self.instances.len()
     }
 
-    fn instance(&self, slot: usize) -> &Instance {
+    fn instance(&self, slot: Slot) -> &Instance {
         &self.instances[slot]
     }
 
-    fn id(&self, slot: usize) -> InstanceId {
+    fn id(&self, slot: Slot) -> InstanceId {
         self.instances.id(slot)
     }
 
-    fn is_in_maintenance(&self, slot: usize) -> bool {
+    fn is_in_maintenance(&self, slot: Slot) -> bool {
         self.operator.admin.state(self.id(slot)) == AdminState::Maintenance
     }
 
-    fn is_moving_away(&self, slot: usize) -> bool {
+    fn is_moving_away(&self, slot: Slot) -> bool {
         self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_stopping())
     }
 
-    fn is_forced_away(&self, slot: usize) -> bool {
+    fn is_forced_away(&self, slot: Slot) -> bool {
         self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_forcing_stop())
     }
 
-    fn is_moving_back(&self, slot: usize) -> bool {
+    fn is_moving_back(&self, slot: Slot) -> bool {
         self.operator.commands.switchovers_of(self.id(slot)).any(|switchover| switchover.is_returning())
     }
 

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use vrrpd_model::config::{Model, OwnInterface};
 
 use super::instances::{Instances, PendingChange, Removed};
+use crate::vrrp::Slot;
 
-/// One step of a reload. A `usize` is the index of an instance in the new configuration.
+/// One step of a reload. The slots are those of the new configuration.
 #[derive(Debug)]
 pub(super) enum ReloadStep {
     /// Stop an instance that is no longer configured.
@@ -16,13 +17,13 @@ pub(super) enum ReloadStep {
     /// Create or repair the VMAC and ipvlan interfaces.
     EnsureInterfaces,
     /// Remove the VIPs, routes and rules that a changed instance no longer has.
-    Retire(usize),
+    Retire(Slot),
     /// Add the new static addresses, routes and rules.
     AddStatics,
     /// Recompute the priority and faults of an instance whose settings are unchanged.
-    Keep(usize),
-    Reconfigure(usize),
-    Start(usize),
+    Keep(Slot),
+    Reconfigure(Slot),
+    Start(Slot),
     NotifyGroups,
     RemoveInterface(Arc<OwnInterface>),
 }
@@ -43,7 +44,7 @@ impl ReloadPlan {
         removed: Vec<Removed>,
         removed_interfaces: Vec<Arc<OwnInterface>>,
     ) -> Self {
-        let slots = 0..instances.len();
+        let slots = instances.slots();
         let mut steps: VecDeque<_> = removed.into_iter().map(Box::new).map(ReloadStep::Stop).collect();
         steps.push_back(ReloadStep::EnsureInterfaces);
         let changed =

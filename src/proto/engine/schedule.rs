@@ -1,4 +1,4 @@
-//! A queue for a fixed number of timers. Each timer is identified by its index, called its slot.
+//! A queue for a fixed number of timers. Each timer is identified by its index.
 
 use std::collections::VecDeque;
 
@@ -26,23 +26,23 @@ impl Schedule {
     }
 
     /// Creates a queue with the given number of timers, all stopped.
-    pub(super) fn with_slots(slots: usize) -> Self {
-        Self::new((0..slots).map(|_| None))
+    pub(super) fn stopped(count: usize) -> Self {
+        Self::new((0..count).map(|_| None))
     }
 
-    /// Sets the deadline of the timer at index `slot`; `None` stops the timer.
-    pub(super) fn set(&mut self, slot: usize, deadline: Option<Instant>) {
+    /// Sets the deadline of the timer at `index`; `None` stops the timer.
+    pub(super) fn set(&mut self, index: usize, deadline: Option<Instant>) {
         let at = deadline.unwrap_or(Instant::MAX);
-        let before = std::mem::replace(&mut self.deadlines[slot], at);
+        let before = std::mem::replace(&mut self.deadlines[index], at);
         if at == before {
             return;
         }
-        if self.queue.front() == Some(&(before, slot)) {
+        if self.queue.front() == Some(&(before, index)) {
             self.queue.pop_front();
-        } else if let Ok(index) = self.queue.binary_search(&(before, slot)) {
-            self.queue.remove(index);
+        } else if let Ok(position) = self.queue.binary_search(&(before, index)) {
+            self.queue.remove(position);
         }
-        let next = (at, slot);
+        let next = (at, index);
         if at != Instant::MAX && self.queue.back().is_none_or(|last| *last < next) {
             self.queue.push_back(next);
         } else if at != Instant::MAX {
@@ -52,7 +52,7 @@ impl Schedule {
 
     /// Returns the index and deadline of the earliest timer.
     pub(super) fn first(&self) -> Option<(usize, Instant)> {
-        self.queue.front().map(|&(at, slot)| (slot, at))
+        self.queue.front().map(|&(at, index)| (index, at))
     }
 
     /// Returns how many full batches of `size` timers are queued behind the earliest timer with exactly the same
@@ -69,7 +69,7 @@ impl Schedule {
 
     /// Returns the index of the earliest timer, if that timer has expired.
     pub(super) fn due(&self, now: Instant) -> Option<usize> {
-        self.first().filter(|(_, at)| *at <= now).map(|(slot, _)| slot)
+        self.first().filter(|(_, at)| *at <= now).map(|(index, _)| index)
     }
 }
 
@@ -84,13 +84,13 @@ mod tests {
         fn the_first_is_always_the_earliest(
             changes in prop::collection::vec((0..12usize, prop::option::of(0..1_000u64)), 1..200),
         ) {
-            let mut schedule = Schedule::with_slots(12);
+            let mut schedule = Schedule::stopped(12);
             let mut model = [None; 12];
-            for (slot, nanos) in changes {
-                model[slot] = nanos.map(Instant::from_nanos);
-                schedule.set(slot, model[slot]);
-                let due = (0..).zip(model).filter_map(|(slot, at)| Some((at?, slot)));
-                prop_assert_eq!(schedule.first().map(|(slot, at)| (at, slot)), due.min());
+            for (index, nanos) in changes {
+                model[index] = nanos.map(Instant::from_nanos);
+                schedule.set(index, model[index]);
+                let due = (0..).zip(model).filter_map(|(index, at)| Some((at?, index)));
+                prop_assert_eq!(schedule.first().map(|(index, at)| (at, index)), due.min());
             }
         }
     }

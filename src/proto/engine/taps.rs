@@ -8,6 +8,7 @@ use super::instances::{Instances, Recipient};
 use crate::packet::Datagram;
 use crate::packet::vrrp::vrid;
 use crate::track::Interfaces;
+use crate::vrrp::Slot;
 
 /// The adverts of one virtual router, as they arrive on an interface ahead of the firewall.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -19,8 +20,8 @@ pub struct Tap {
     pub vrid: Vrid,
 }
 
-/// Returns the adverts to capture for the instance at index `slot`; `None` unless it is MASTER.
-pub(super) fn of(slot: usize, instances: &Instances, interfaces: &Interfaces) -> Option<Tap> {
+/// Returns the adverts to capture for the instance in `slot`; `None` unless it is MASTER.
+pub(super) fn of(slot: Slot, instances: &Instances, interfaces: &Interfaces) -> Option<Tap> {
     let listen = instances.socket(slot).filter(|_| instances[slot].is_master())?;
     let settings = instances[slot].settings();
     // Without `interface` the socket may be bound to a VRF, which receives packets only after they have been routed.
@@ -32,14 +33,14 @@ pub(super) fn of(slot: usize, instances: &Instances, interfaces: &Interfaces) ->
     Some(Tap { interface: parent.or(own), family: listen.family, is_multicast, vrid: settings.vrid })
 }
 
-/// Returns the index of the master that would receive a packet captured on `interface`, if this host delivered it.
+/// Returns the master that would receive a packet captured on `interface`, if this host delivered it.
 pub(super) fn recipient(
     interface: IfIndex,
     datagram: &Datagram<'_>,
     instances: &Instances,
     index: &Index,
     interfaces: &Interfaces,
-) -> Option<usize> {
+) -> Option<Slot> {
     let vrid = vrid(datagram.payload).ok()?;
     index.with_vrid(vrid).iter().copied().find(|slot| {
         let Some((tap, listen)) = of(*slot, instances, interfaces).zip(instances.socket(*slot)) else {

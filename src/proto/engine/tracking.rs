@@ -1,6 +1,6 @@
 //! The state of tracked scripts, files, processes and BFD sessions, and the instances that track them.
 //!
-//! A method that records a change returns the indexes of the instances whose priority and faults must be
+//! A method that records a change returns the slots of the instances whose priority and faults must be
 //! recomputed.
 
 use std::collections::{BTreeSet, HashMap};
@@ -16,7 +16,7 @@ use super::check_queue::CheckQueue;
 use super::probe_deadlines::{ProbeDeadlines, validity};
 use super::schedule::Schedule;
 use crate::track::{Outcome, Quorum, RunResult, SavedCheck, ScriptAction, ScriptMonitor, ScriptState};
-use crate::vrrp::Fault;
+use crate::vrrp::{Fault, Slot};
 
 /// One instance's reference to a tracked object.
 #[derive(Clone, Debug)]
@@ -66,13 +66,13 @@ pub(super) struct Tracking {
     sessions: FxHashMap<String, bool>,
 }
 
-/// For each tracked script, process, file and BFD session, the indexes of the instances that track it.
+/// For each tracked script, process, file and BFD session, the slots of the instances that track it.
 #[derive(Debug, Default)]
 struct Trackers {
-    by_check: Vec<Vec<usize>>,
-    by_quorum: Vec<Vec<usize>>,
-    by_file: FxHashMap<Arc<str>, Vec<usize>>,
-    by_session: FxHashMap<String, Vec<usize>>,
+    by_check: Vec<Vec<Slot>>,
+    by_quorum: Vec<Vec<Slot>>,
+    by_file: FxHashMap<Arc<str>, Vec<Slot>>,
+    by_session: FxHashMap<String, Vec<Slot>>,
 }
 
 impl Tracking {
@@ -140,8 +140,8 @@ impl Tracking {
         self.quorum_timers = Schedule::new(self.quorums.iter().map(Quorum::deadline));
     }
 
-    /// Returns what the instance at index `slot` tracks.
-    pub(super) fn tracks(&self, slot: usize) -> &Tracks {
+    /// Returns what the instance in `slot` tracks.
+    pub(super) fn tracks(&self, slot: Slot) -> &Tracks {
         &self.tracks[slot]
     }
 
@@ -153,8 +153,8 @@ impl Tracking {
         &self.checks[check].1
     }
 
-    /// Returns the indexes of the instances that track the `vrrp_script` at index `check`.
-    pub(super) fn check_trackers(&self, check: usize) -> &[usize] {
+    /// Returns the slots of the instances that track the `vrrp_script` at index `check`.
+    pub(super) fn check_trackers(&self, check: usize) -> &[Slot] {
         self.trackers.by_check.get(check).map_or(&[], Vec::as_slice)
     }
 
@@ -210,7 +210,7 @@ impl Tracking {
 
     /// Treats an instance's track scripts as healthy until they have run again. Used for an instance that was MASTER
     /// before the VRRP process restarted.
-    pub(super) fn assume_no_faults(&mut self, slot: usize) {
+    pub(super) fn assume_no_faults(&mut self, slot: Slot) {
         for script in &self.tracks[slot].scripts {
             let is_fault_when_up = script.weight.is_fault() && script.reverse;
             let state = if is_fault_when_up { ScriptState::Down } else { ScriptState::Up };
@@ -219,7 +219,7 @@ impl Tracking {
     }
 
     /// Keeps the checks that a reload has added to a master, or changed, from failing before they have run.
-    pub(super) fn waive_init_fail(&mut self, slot: usize) {
+    pub(super) fn waive_init_fail(&mut self, slot: Slot) {
         for script in &self.tracks[slot].scripts {
             let check = &mut self.checks[script.key].1;
             if check.settings().init_fail && check.state() == ScriptState::Down {
@@ -229,7 +229,7 @@ impl Tracking {
     }
 
     /// Starts or times out the next track script that is due. Returns `None` if none is due.
-    pub(super) fn run_next_check(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Vec<usize>> {
+    pub(super) fn run_next_check(&mut self, now: Instant, out: &mut Vec<Action>) -> Option<Vec<Slot>> {
         let (index, was_delayed) = self.check_queue.next(now)?;
         let (id, check) = &mut self.checks[index];
         if was_delayed {
@@ -272,7 +272,7 @@ impl Tracking {
         id: ScriptId,
         outcome: Outcome,
         output: Option<Arc<str>>,
-    ) -> Vec<usize> {
+    ) -> Vec<Slot> {
         self.check_queue.record_exit(now, id);
         let Some(&index) = self.check_indexes.get(&id) else { return Vec::new() };
         let check = &mut self.checks[index].1;
@@ -321,7 +321,7 @@ impl Tracking {
         now: Instant,
         results: Vec<(ScriptId, RunResult)>,
         out: &mut Vec<Action>,
-    ) -> BTreeSet<usize> {
+    ) -> BTreeSet<Slot> {
         let mut affected = BTreeSet::new();
         for (id, result) in results {
             if self.probe_deadlines.record_result(now, id, result.at) {
@@ -332,7 +332,7 @@ impl Tracking {
     }
 
     /// Fails the checks whose probes have had no result in time.
-    pub(super) fn expire_probes(&mut self, now: Instant, out: &mut Vec<Action>) -> BTreeSet<usize> {
+    pub(super) fn expire_probes(&mut self, now: Instant, out: &mut Vec<Action>) -> BTreeSet<Slot> {
         let mut affected = BTreeSet::new();
         while let Some(id) = self.probe_deadlines.take_expired(now) {
             let fail = |check: &mut ScriptMonitor| check.handle_not_run(now, validity(check.settings()));
@@ -348,7 +348,7 @@ impl Tracking {
         id: ScriptId,
         out: &mut Vec<Action>,
         update: impl FnOnce(&mut ScriptMonitor) -> bool,
-    ) -> &[usize] {
+    ) -> &[Slot] {
         let Some(&index) = self.check_indexes.get(&id) else { return &[] };
         let check = &mut self.checks[index].1;
         let before = check.saved();
@@ -381,7 +381,7 @@ impl Tracking {
         self.check_queue.set(index, is_scheduled.then_some(check.deadline()), check.kills().is_some());
     }
 
-    pub(super) fn record_file_value(&mut self, path: String, value: i32) -> Vec<usize> {
+    pub(super) fn record_file_value(&mut self, path: String, value: i32) -> Vec<Slot> {
         if self.file_values.get(path.as_str()) == Some(&value) {
             return Vec::new();
         }
@@ -392,7 +392,7 @@ impl Tracking {
     }
 
     /// Records the state of a BFD session. The BFD process repeats each state, so most calls change nothing.
-    pub(super) fn record_session(&mut self, name: &str, is_up: bool) -> Vec<usize> {
+    pub(super) fn record_session(&mut self, name: &str, is_up: bool) -> Vec<Slot> {
         let was_up = self.sessions.insert(name.to_owned(), is_up).unwrap_or(false);
         self.trackers.by_session.get(name).filter(|_| is_up != was_up).cloned().unwrap_or_default()
     }
@@ -402,7 +402,7 @@ impl Tracking {
         now: Instant,
         settings: Arc<TrackProcess>,
         count: u32,
-    ) -> Vec<usize> {
+    ) -> Vec<Slot> {
         let Some(index) = self.quorums.iter().position(|quorum| *quorum.settings() == settings) else {
             self.early_counts.push((settings, count));
             return Vec::new();
@@ -412,13 +412,13 @@ impl Tracking {
     }
 
     /// Ends the next `fork_delay` or `terminate_delay` that has expired. Returns `None` if there is none.
-    pub(super) fn run_next_quorum(&mut self, now: Instant) -> Option<Vec<usize>> {
+    pub(super) fn run_next_quorum(&mut self, now: Instant) -> Option<Vec<Slot>> {
         let index = self.quorum_timers.due(now)?;
         let has_changed = self.quorums[index].handle_timeout(now);
         Some(self.reschedule_quorum(index, has_changed))
     }
 
-    fn reschedule_quorum(&mut self, index: usize, has_changed: bool) -> Vec<usize> {
+    fn reschedule_quorum(&mut self, index: usize, has_changed: bool) -> Vec<Slot> {
         self.quorum_timers.set(index, self.quorums[index].deadline());
         if has_changed { self.trackers.by_quorum[index].clone() } else { Vec::new() }
     }
@@ -446,7 +446,7 @@ impl Trackers {
             by_quorum: vec![Vec::new(); model.track_processes.len()],
             ..Self::default()
         };
-        for (slot, (settings, tracks)) in model.instances.iter().zip(tracks).enumerate() {
+        for (slot, (settings, tracks)) in Slot::enumerate(model.instances.iter().zip(tracks)) {
             for script in &tracks.scripts {
                 trackers.by_check[script.key].push(slot);
             }

@@ -27,7 +27,7 @@ use crate::takeover::coordinator::{Coordinator, SavedLease, SavedTakeover, Takeo
 use crate::takeover::services::Condition;
 use crate::track::ScriptMonitor;
 use crate::vrrp::{
-    Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, State,
+    Announcement, Instance, InstanceId, InterfaceAddress, Notice, ResumeState, Routing, Slot, State,
 };
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -107,8 +107,7 @@ impl<'a> EngineView<'a> {
     /// Returns the adverts to capture ahead of the firewall, which are reported as `Event::Tapped`: those for the
     /// virtual routers of which this node is MASTER.
     pub fn taps(self) -> impl Iterator<Item = Tap> {
-        (0..self.instances.len())
-            .filter_map(move |slot| taps::of(slot, self.instances, self.host.interfaces()))
+        self.instances.slots().filter_map(move |slot| taps::of(slot, self.instances, self.host.interfaces()))
     }
 
     /// Returns the VIPs that a switchover is moving to a peer together with their services. The peer confirms
@@ -163,7 +162,7 @@ impl<'a> EngineView<'a> {
         Snapshot {
             model: self.model.clone(),
             unix_at_zero: self.unix_at_zero,
-            instances: (0..self.instances.len()).map(instance).collect(),
+            instances: self.instances.slots().map(instance).collect(),
             checks: self.checks().cloned().collect(),
             quorums: self.tracking.quorums().to_vec(),
             file_values: self.tracking.file_values().clone(),
@@ -190,7 +189,7 @@ impl<'a> EngineView<'a> {
             let adjustments = contributions(&self.model.instances[slot], &assessor.host_view(slot));
             (instance.settings().name.as_str().into(), status, adjustments)
         };
-        (first..self.instances.len()).take(limit).map(status).collect()
+        (first..self.instances.len()).map(Slot::new).take(limit).map(status).collect()
     }
 
     /// Returns one page of this node's health problems, starting at the cursor `first`, and the cursor of the next page.
@@ -200,7 +199,7 @@ impl<'a> EngineView<'a> {
         if self.stage == Stage::Running { view.page(first) } else { (Vec::new(), None) }
     }
 
-    fn basic_status(self, slot: usize) -> InstanceStatus {
+    fn basic_status(self, slot: Slot) -> InstanceStatus {
         let id = self.instances.id(slot);
         let status = InstanceStatus::of(
             &self.instances[slot],

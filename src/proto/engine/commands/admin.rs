@@ -10,7 +10,7 @@ use super::weights::degraded_priorities;
 use crate::engine::InstanceRef;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
-use crate::vrrp::{AdminState, InstanceId};
+use crate::vrrp::{AdminState, InstanceId, Slot};
 
 /// The administrative states that operators have set.
 #[derive(Debug, Default)]
@@ -92,14 +92,14 @@ impl AdminStates {
         }
     }
 
-    /// Resets the administrative states whose time limit has passed, and returns the indexes of their
+    /// Resets the administrative states whose time limit has passed, and returns the slots of their
     /// instances.
-    pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<usize> {
+    pub(crate) fn expire(&mut self, now: Instant, model: &Model, instances: &Instances) -> Vec<Slot> {
         let mut expired = Vec::new();
         if self.first_expiry.is_none_or(|expiry| expiry > now) {
             return expired;
         }
-        for (slot, id) in instances.ids().enumerate() {
+        for (slot, id) in Slot::enumerate(instances.ids()) {
             if let Some(AdminOverride { state, info, .. }) = self.get(id)
                 && info.expires.is_some_and(|expires| expires <= now)
             {

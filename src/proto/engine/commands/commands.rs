@@ -14,7 +14,7 @@ use super::switchover::{Switchover, SwitchoverOptions};
 use super::view::{CommandEffect, CommandView, Unit};
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
-use crate::vrrp::{AdminState, Adverts, Announcement, InstanceId, SwitchoverRole};
+use crate::vrrp::{AdminState, Adverts, Announcement, InstanceId, Slot, SwitchoverRole};
 
 /// Minimum time between two `announce` commands for one instance.
 const ANNOUNCE_GAP: Duration = Duration::from_secs(1);
@@ -35,7 +35,7 @@ pub(in crate::engine) struct Commands {
 #[derive(Debug)]
 pub(in crate::engine) struct Target {
     name: Arc<str>,
-    slots: Vec<usize>,
+    slots: Vec<Slot>,
 }
 
 /// How far an operator command has got for one instance or sync group. Some outcomes are known only after the
@@ -117,10 +117,10 @@ impl Commands {
     }
 
     /// Defers an operator command that would give up an etcd lease, until a probe shows whether a peer could
-    /// acquire that lease. Returns the indexes of the instances to probe.
+    /// acquire that lease. Returns the slots of the instances to probe.
     ///
     /// A command with an unknown name or a busy instance is not deferred, so that it is rejected at once.
-    pub(crate) fn defer(&mut self, command: &OperatorCommand, view: CommandView<'_>) -> Option<Vec<usize>> {
+    pub(crate) fn defer(&mut self, command: &OperatorCommand, view: CommandView<'_>) -> Option<Vec<Slot>> {
         let needs_peer = matches!(
             command.action,
             OperatorAction::SwitchOver { .. }
@@ -154,7 +154,7 @@ impl Commands {
         view: CommandView<'_>,
     ) -> Result<Vec<Target>, OperatorReply> {
         let slots = named_slots(&command.names, view)?;
-        let instance_name = |slot: usize| Arc::from(view.model.instances[slot].name.as_str());
+        let instance_name = |slot: Slot| Arc::from(view.model.instances[slot].name.as_str());
         if command.action == OperatorAction::Announce {
             let target = |slot| Target { name: instance_name(slot), slots: vec![slot] };
             return Ok(slots.into_iter().map(target).collect());
@@ -384,17 +384,17 @@ fn renewed_maintenance(command: &OperatorCommand, unit: Unit<'_>) -> AdminOverri
     maintenance
 }
 
-/// Returns the sorted indexes of the named instances and sync group members, or of all instances if there are
+/// Returns the sorted slots of the named instances and sync group members, or of all instances if there are
 /// no names.
-fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<usize>, OperatorReply> {
+fn named_slots(names: &[String], view: CommandView<'_>) -> Result<Vec<Slot>, OperatorReply> {
     if names.is_empty() {
-        return Ok((0..view.instances.len()).collect());
+        return Ok(view.instances.slots().collect());
     }
     let instances = || view.model.instances.iter().map(|instance| instance.name.as_str());
     let mut slots = Vec::new();
     for name in names {
-        if let Some(slot) = instances().position(|instance| instance == name) {
-            slots.push(slot);
+        if let Some(index) = instances().position(|instance| instance == name) {
+            slots.push(Slot::new(index));
         } else if let Some(members) = view.groups.members_of(name) {
             slots.extend(members);
         } else {

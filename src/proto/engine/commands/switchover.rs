@@ -17,7 +17,7 @@ use super::yielding::YieldConditions;
 use crate::engine::instances::Instances;
 use crate::packet::ReceivedClaim;
 use crate::vrrp::{
-    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, State,
+    AdminState, Adverts, Announcement, Conflict, DegradedPriorities, Instance, InstanceId, Slot, State,
     SwitchoverRole,
 };
 
@@ -174,8 +174,8 @@ impl Switchover {
         self.members.contains(&id)
     }
 
-    /// Returns the indexes of the switchover's instances that are still configured.
-    pub(super) fn slots(&self, instances: &Instances) -> Vec<usize> {
+    /// Returns the slots of the switchover's instances that are still configured.
+    pub(super) fn slots(&self, instances: &Instances) -> Vec<Slot> {
         instances.slots_of(&self.members)
     }
 

@@ -11,29 +11,28 @@ use super::weights::degraded_priorities;
 use crate::engine::group::SyncGroups;
 use crate::engine::instances::Instances;
 use crate::takeover::coordinator::{Coordinator, Selection, TakeoverEntry};
-use crate::vrrp::{AdminState, Adverts, Conflict, Instance, InstanceId, State, SwitchoverRole};
+use crate::vrrp::{AdminState, Adverts, Conflict, Instance, InstanceId, Slot, State, SwitchoverRole};
 
 /// How long the node that holds the lease may take to notice a preemption request in etcd.
 const PREEMPTION_NOTICE_TIME: Duration = Duration::from_secs(3);
 
-/// A change that an operator command requests from the engine. A `usize` is the index of an instance in the
-/// configuration.
+/// A change that an operator command requests from the engine.
 #[derive(Debug)]
 pub(in crate::engine) enum CommandEffect {
     /// Set the administrative state of the instances.
-    SetState(Vec<usize>, AdminOverride),
+    SetState(Vec<Slot>, AdminOverride),
     /// Release the VIPs of the instances for a peer. Must follow the `SetState` that stops them from preempting.
-    HandOver(Vec<usize>),
+    HandOver(Vec<Slot>),
     /// Like `HandOver`, but keep the VIPs until a peer has them. The wait for that peer ends at the given time.
-    Offer(Vec<usize>, Instant),
+    Offer(Vec<Slot>, Instant),
     /// Set the part that the instance plays in a switchover.
-    SetSwitchoverRole(usize, SwitchoverRole),
+    SetSwitchoverRole(Slot, SwitchoverRole),
     /// Take the VIPs of the instances back from a peer. Must follow the `SetState` that restores their priority.
-    Reclaim(Vec<usize>),
+    Reclaim(Vec<Slot>),
     /// Announce the instance's VIPs again.
-    Announce(usize),
+    Announce(Slot),
     /// Let other backups become MASTER before the instance does.
-    DeferToBackups(usize),
+    DeferToBackups(Slot),
     /// Rebuild the socket filter for peers' gratuitous ARP and neighbour advertisements, because the set of
     /// VIPs to watch has changed.
     RefreshClaimFilter,
@@ -53,15 +52,15 @@ pub(in crate::engine) struct CommandView<'a> {
 #[derive(Clone, Copy)]
 pub(super) struct Unit<'a> {
     view: CommandView<'a>,
-    slots: &'a [usize],
+    slots: &'a [Slot],
 }
 
 impl<'a> Unit<'a> {
-    pub(super) fn new(view: CommandView<'a>, slots: &'a [usize]) -> Self {
+    pub(super) fn new(view: CommandView<'a>, slots: &'a [Slot]) -> Self {
         Self { view, slots }
     }
 
-    pub(super) fn slots(self) -> &'a [usize] {
+    pub(super) fn slots(self) -> &'a [Slot] {
         self.slots
     }
 
@@ -69,7 +68,7 @@ impl<'a> Unit<'a> {
         self.slots.iter().map(move |slot| self.id(*slot))
     }
 
-    pub(super) fn id(self, slot: usize) -> InstanceId {
+    pub(super) fn id(self, slot: Slot) -> InstanceId {
         self.view.instances.id(slot)
     }
 

@@ -13,7 +13,7 @@ use crate::engine::takeover_status::TakeoverStatus;
 use crate::engine::view::EngineView;
 use crate::health::{Code, ObjectKind, Problem, merge};
 use crate::takeover::coordinator::{TakeoverEntry, lease_problems};
-use crate::vrrp::{AdminState, Instance};
+use crate::vrrp::{AdminState, Instance, Slot};
 
 /// A page ends once it has this many problems and names of affected instances.
 const PAGE_SIZE: usize = 512;
@@ -40,11 +40,12 @@ impl ProblemView<'_> {
             }
             let before = problems.len();
             if cursor < takeovers {
-                if !self.is_in_maintenance(cursor) {
-                    self.add_impairments(cursor, &mut problems);
-                    self.add_conflicts(cursor, &mut problems);
+                let slot = Slot::new(cursor);
+                if !self.is_in_maintenance(slot) {
+                    self.add_impairments(slot, &mut problems);
+                    self.add_conflicts(slot, &mut problems);
                 }
-                problems.extend(self.admin_state(cursor));
+                problems.extend(self.admin_state(slot));
             } else if cursor < checks {
                 let entry = &self.engine.takeovers.entries()[cursor - takeovers];
                 let is_in_service = !entry.members().iter().any(|slot| self.is_in_maintenance(*slot));
@@ -64,15 +65,15 @@ impl ProblemView<'_> {
         (merge(problems), None)
     }
 
-    fn name(&self, slot: usize) -> &str {
+    fn name(&self, slot: Slot) -> &str {
         &self.engine.model.instances[slot].name
     }
 
-    fn names(&self, slots: &[usize]) -> impl Iterator<Item = &str> {
+    fn names(&self, slots: &[Slot]) -> impl Iterator<Item = &str> {
         slots.iter().map(|slot| self.name(*slot))
     }
 
-    fn add_impairments(&self, slot: usize, out: &mut Vec<Problem>) {
+    fn add_impairments(&self, slot: Slot, out: &mut Vec<Problem>) {
         let impairments = self.engine.impairments.of(self.engine.instances.id(slot));
         for impairment in impairments {
             let (tracking, interfaces) = (self.engine.tracking, self.engine.host.interfaces());
@@ -90,11 +91,11 @@ impl ProblemView<'_> {
 
     /// Returns the members of the sync group that an instance's fault puts into FAULT. Of several members with the same
     /// fault only the first lists the group, which would otherwise take quadratic time.
-    fn group_in_fault(&self, slot: usize, impairment: &Impairment) -> &[usize] {
+    fn group_in_fault(&self, slot: Slot, impairment: &Impairment) -> &[Slot] {
         let EngineView { instances, groups, impairments, .. } = self.engine;
         let members = groups.with_siblings(slot);
         let is_same_fault = |other: &Impairment| other.penalty.is_none() && other.source == impairment.source;
-        let has_fault = |member: &&usize| impairments.of(instances.id(**member)).iter().any(is_same_fault);
+        let has_fault = |member: &&Slot| impairments.of(instances.id(**member)).iter().any(is_same_fault);
         if impairment.penalty.is_none() && members.iter().find(has_fault) == Some(&slot) {
             members
         } else {
@@ -102,13 +103,13 @@ impl ProblemView<'_> {
         }
     }
 
-    fn add_conflicts(&self, slot: usize, out: &mut Vec<Problem>) {
+    fn add_conflicts(&self, slot: Slot, out: &mut Vec<Problem>) {
         let EngineView { instances, groups, .. } = self.engine;
         let instance = &instances[slot];
         for (since, conflict) in instance.conflicts() {
             // The members of a sync group that have the same conflict share one problem.
             let has_conflict =
-                |member: &&usize| instances[**member].conflicts().any(|(_, other)| other == conflict);
+                |member: &&Slot| instances[**member].conflicts().any(|(_, other)| other == conflict);
             let first = *groups.with_siblings(slot).iter().find(has_conflict).unwrap_or(&slot);
             let problem = |code: &Code| {
                 Problem::new(*code, ObjectKind::Instance, self.name(first), since, conflict.cause(*code))
@@ -119,12 +120,12 @@ impl ProblemView<'_> {
         }
     }
 
-    fn is_in_maintenance(&self, slot: usize) -> bool {
+    fn is_in_maintenance(&self, slot: Slot) -> bool {
         self.engine.operator.admin().state(self.engine.instances.id(slot)) == AdminState::Maintenance
     }
 
     /// Returns the warning for a maintenance or a switchover hold. The first member of a sync group reports it for all.
-    fn admin_state(&self, slot: usize) -> Option<Problem> {
+    fn admin_state(&self, slot: Slot) -> Option<Problem> {
         let EngineView { instances, groups, operator, .. } = self.engine;
         let (members, subject) = match groups.with_siblings(slot) {
             _ if operator.admin().is_empty() => return None,
@@ -152,7 +153,7 @@ impl ProblemView<'_> {
     }
 
     /// Returns the problems that an instance or sync group would have if it were not in maintenance.
-    fn failures(&self, members: &[usize]) -> Vec<Problem> {
+    fn failures(&self, members: &[Slot]) -> Vec<Problem> {
         let takeover = members.iter().find_map(|slot| self.engine.takeovers.of_member(*slot));
         let mut problems: Vec<Problem> =
             takeover.into_iter().flat_map(|entry| self.takeover(entry)).collect();

@@ -8,7 +8,7 @@ use vrrpd_model::units::Instant;
 use super::effect::{MemberCommand, TakeoverEffect};
 use super::entry::TakeoverEntry;
 use super::view::Context;
-use crate::vrrp::{InstanceId, TakeoverAlert};
+use crate::vrrp::{InstanceId, Slot, TakeoverAlert};
 
 /// How long a failure must last, or be absent, before its alert is raised or cleared. An etcd leader election
 /// or a lost packet takes less.
@@ -70,7 +70,7 @@ impl Alerts {
 
         for alert in self.list.iter_mut().filter(|alert| alert.deadline().is_some_and(|at| at <= now)) {
             alert.is_raised = alert.is_present;
-            let slot = (0..view.count()).find(|slot| view.id(*slot) == alert.member);
+            let slot = Slot::all(view.count()).find(|slot| view.id(*slot) == alert.member);
             let command = MemberCommand::Alert { alert: alert.kind, is_over: !alert.is_present };
             cx.effects.extend(slot.map(|slot| TakeoverEffect::Member(slot, command)));
         }

@@ -20,16 +20,16 @@ use super::view::{Context, InstanceView};
 use crate::takeover::fence::{ConfirmationResult, FenceCommand, Fencing, SharedCalls};
 use crate::takeover::lease::{Intent, QueryReply};
 use crate::takeover::services::{CallId, CallResult, Condition, Takeover};
-use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, State};
+use crate::vrrp::{Instance, InstanceConditions, InstanceId, ResumeState, Slot, State};
 
 /// The state of all `vrrp_takeover` blocks in the running configuration.
 #[derive(Debug, Default)]
 pub(crate) struct Coordinator {
     entries: Vec<TakeoverEntry>,
     removed: Removed,
-    /// During startup, the indices of the instances that continue as MASTER after a restart of the VRRP
+    /// During startup, the slots of the instances that continue as MASTER after a restart of the VRRP
     /// worker.
-    resuming: Vec<usize>,
+    resuming: Vec<Slot>,
     /// The VRRP instances that needed an etcd lease before the last reload. Removed ones stay, because their IDs may
     /// be reused.
     leased: BTreeSet<InstanceId>,
@@ -77,13 +77,13 @@ impl Coordinator {
         &self.entries
     }
 
-    /// Returns the `vrrp_takeover` block that the VRRP instance at index `slot` belongs to.
-    pub(crate) fn of_member(&self, slot: usize) -> Option<&TakeoverEntry> {
+    /// Returns the `vrrp_takeover` block that the VRRP instance in `slot` belongs to.
+    pub(crate) fn of_member(&self, slot: Slot) -> Option<&TakeoverEntry> {
         self.entries.iter().find(|entry| entry.members().contains(&slot))
     }
 
-    /// Returns the `vrrp_takeover` blocks that the instances at the indices `slots` belong to.
-    pub(crate) fn select<'a>(&'a self, slots: &'a [usize]) -> Selection<'a> {
+    /// Returns the `vrrp_takeover` blocks that the instances in `slots` belong to.
+    pub(crate) fn select<'a>(&'a self, slots: &'a [Slot]) -> Selection<'a> {
         Selection::new(&self.entries, slots)
     }
 
@@ -104,22 +104,22 @@ impl Coordinator {
 
     /// Adjusts the priority, faults and eligibility in `conditions` of a VRRP instance to the state of its
     /// services.
-    pub(crate) fn restrict(&self, slot: usize, instance: &Instance, conditions: &mut InstanceConditions) {
+    pub(crate) fn restrict(&self, slot: Slot, instance: &Instance, conditions: &mut InstanceConditions) {
         if let Some(entry) = self.of_member(slot) {
             entry.restrict(instance.election(), self.is_resuming(slot), conditions);
         }
     }
 
-    /// Returns the indices of the instances whose VIPs must wait for services to start.
-    pub(crate) fn withheld_members(&self) -> impl Iterator<Item = usize> {
+    /// Returns the slots of the instances whose VIPs must wait for services to start.
+    pub(crate) fn withheld_members(&self) -> impl Iterator<Item = Slot> {
         let withheld = self.entries.iter().filter(|entry| !entry.services().permits_vips());
         withheld.flat_map(|entry| entry.members().iter().copied())
     }
 
     /// Applies a configuration. A `vrrp_takeover` block whose name is unchanged keeps its state.
     ///
-    /// `state` returns the VRRP state of the instance at an index of `model`.
-    pub(crate) fn configure(&mut self, model: &Model, state: impl Fn(usize) -> State) {
+    /// `state` returns the VRRP state of the instance in a slot of `model`.
+    pub(crate) fn configure(&mut self, model: &Model, state: impl Fn(Slot) -> State) {
         if self.entries.is_empty() && model.takeovers.is_empty() && self.leased.is_empty() {
             return;
         }
@@ -128,8 +128,8 @@ impl Coordinator {
         let mut before = std::mem::take(&mut self.entries);
         for settings in &model.takeovers {
             let is_member =
-                |slot: &usize| settings.members.iter().any(|name| **name == *model.instances[*slot].name);
-            let members: Vec<usize> = (0..model.instances.len()).filter(is_member).collect();
+                |slot: &Slot| settings.members.iter().any(|name| **name == *model.instances[*slot].name);
+            let members: Vec<Slot> = Slot::all(model.instances.len()).filter(is_member).collect();
             let Some(index) = before.iter().position(|entry| entry.name() == settings.name) else {
                 let has_vips = members.iter().any(|slot| state(*slot) == State::Master);
                 self.entries.push(TakeoverEntry::new(settings, members, has_vips));
@@ -180,7 +180,7 @@ impl Coordinator {
     }
 
     /// Resumes the inherited leases and services before the first instance starts. `previous` has the saved
-    /// state of each instance, by index.
+    /// state of each instance, by slot.
     pub(crate) fn start(
         &mut self,
         model: &Model,
@@ -200,9 +200,9 @@ impl Coordinator {
         }
     }
 
-    /// Whether the instance at index `slot` continues as MASTER after a restart of the VRRP worker. Only
+    /// Whether the instance in `slot` continues as MASTER after a restart of the VRRP worker. Only
     /// meaningful until [`Self::finish_start`].
-    pub(crate) fn is_resuming(&self, slot: usize) -> bool {
+    pub(crate) fn is_resuming(&self, slot: Slot) -> bool {
         self.resuming.contains(&slot)
     }
 
@@ -231,7 +231,7 @@ impl Coordinator {
     /// that no longer have services.
     pub(crate) fn clean_up(&mut self, cx: &mut Context<'_>) {
         if std::mem::take(&mut self.needs_cleanup) {
-            let free = (0..cx.view.count()).filter(|slot| self.of_member(*slot).is_none());
+            let free = Slot::all(cx.view.count()).filter(|slot| self.of_member(*slot).is_none());
             cx.effects.extend(free.map(|slot| TakeoverEffect::Member(slot, MemberCommand::AllowVips)));
             cx.effects.push(TakeoverEffect::NotifyAllGroups);
             self.clear_unneeded_leases(cx);
@@ -244,7 +244,7 @@ impl Coordinator {
         let with_lease = self.entries.iter().filter(|entry| entry.needs_lease());
         let leased = with_lease.flat_map(TakeoverEntry::members).map(|slot| cx.view.id(*slot)).collect();
         let mut before = std::mem::replace(&mut self.leased, leased);
-        for slot in 0..cx.view.count() {
+        for slot in Slot::all(cx.view.count()) {
             let id = cx.view.id(slot);
             if before.remove(&id) && !self.leased.contains(&id) {
                 cx.effects.extend([TakeoverEffect::ClearLease(slot), TakeoverEffect::Expire(id, None)]);
@@ -323,8 +323,8 @@ impl Coordinator {
         }
     }
 
-    /// Tests whether etcd would grant a peer the leases that the VRRP instances at the indices `slots` hold.
-    pub(crate) fn probe_leases(&mut self, slots: &[usize], cx: &mut Context<'_>) {
+    /// Tests whether etcd would grant a peer the leases that the VRRP instances in `slots` hold.
+    pub(crate) fn probe_leases(&mut self, slots: &[Slot], cx: &mut Context<'_>) {
         for entry in &mut self.entries {
             if entry.members().iter().any(|slot| slots.contains(slot))
                 && let Some(session) = entry.session_mut().filter(|session| session.peer_needs_grant())

@@ -10,10 +10,9 @@ use vrrpd_model::units::{Instant, Priority};
 use crate::takeover::fence::{ConfirmationResult, FenceCommand};
 use crate::takeover::lease::{Query, QueryId, Timeouts};
 use crate::takeover::services::ServiceCommand;
-use crate::vrrp::{Announcement, InstanceId, TakeoverAlert};
+use crate::vrrp::{Announcement, InstanceId, Slot, TakeoverAlert};
 
-/// A change that the VRRP engine must make for a `vrrp_takeover` block. Each `usize` is the index of an
-/// instance.
+/// A change that the VRRP engine must make for a `vrrp_takeover` block.
 #[derive(Debug)]
 pub(crate) enum TakeoverEffect {
     /// Start or abort a service's resource agent.
@@ -29,18 +28,18 @@ pub(crate) enum TakeoverEffect {
     AnnounceReady(Announcement),
     /// Record in the instance whether its etcd lease is valid, and whether it holds its VIPs without etcd
     /// (`on_store_loss`).
-    SetLease { slot: usize, is_valid: bool, is_without_etcd: bool },
-    /// Tell the VRRP instance at this index that it no longer needs an etcd lease to be MASTER.
-    ClearLease(usize),
+    SetLease { slot: Slot, is_valid: bool, is_without_etcd: bool },
+    /// Tell the VRRP instance that it no longer needs an etcd lease to be MASTER.
+    ClearLease(Slot),
     /// Clear the instance's record that it received an advert from another master while it held the etcd
     /// lease.
-    ClearDoubt(usize),
+    ClearDoubt(Slot),
     /// Run a command on the instance.
-    Member(usize, MemberCommand),
+    Member(Slot, MemberCommand),
     /// Recompute the instance's priority and faults.
-    Reassess(usize),
+    Reassess(Slot),
     /// Send notifications for the instance's sync group if its state has changed.
-    NotifyGroup(usize),
+    NotifyGroup(Slot),
     /// Send notifications for every sync group whose state has changed.
     NotifyAllGroups,
     /// Reply to the `vrrpd fenced` command with this ID. Each entry is a `vrrp_takeover` name, a node name

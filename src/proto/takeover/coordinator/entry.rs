@@ -15,7 +15,7 @@ use super::view::{Context, InstanceView};
 use crate::takeover::fence::{Fencing, NodeState, SharedCalls};
 use crate::takeover::lease::{BlockedBy, Challenge, Intent, Lease, Query, QueryId};
 use crate::takeover::services::{Condition, Goal, ServiceCommand, Takeover};
-use crate::vrrp::{AdminState, Election, InstanceConditions, ResumeState, State, TakeoverAlert};
+use crate::vrrp::{AdminState, Election, InstanceConditions, ResumeState, Slot, State, TakeoverAlert};
 
 /// How long a new master without an etcd lease waits before it starts a service. Two backups with equal
 /// priorities become MASTER at the same time, and the loser must receive the winner's advert first.
@@ -55,8 +55,8 @@ impl TakeoverStep {
 #[derive(Debug)]
 pub(crate) struct TakeoverEntry {
     services: Takeover,
-    /// The indices of the VRRP instances that belong to this `vrrp_takeover` block.
-    members: Vec<usize>,
+    /// The slots of the VRRP instances that belong to this `vrrp_takeover` block.
+    members: Vec<Slot>,
     session: Option<EtcdSession>,
     /// The state of the etcd lease that was last passed to the VRRP instances.
     applied: AppliedLease,
@@ -101,7 +101,7 @@ struct Restrictions {
 impl TakeoverEntry {
     /// Creates the state of a `vrrp_takeover` block. Set `has_vips` if one of its instances is already MASTER
     /// and must keep its VIPs.
-    pub(super) fn new(settings: &VrrpTakeover, members: Vec<usize>, has_vips: bool) -> Self {
+    pub(super) fn new(settings: &VrrpTakeover, members: Vec<Slot>, has_vips: bool) -> Self {
         let mut entry = Self {
             services: Takeover::new(settings.clone(), has_vips, |_| Condition::Unknown),
             members,
@@ -121,7 +121,7 @@ impl TakeoverEntry {
 
     /// Applies a reload to a `vrrp_takeover` block. If `settings` has no lease or no fencing, the caller must
     /// first call [`Self::take_session`] or [`Self::take_fencing`].
-    pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<usize>) {
+    pub(super) fn reconfigure(&mut self, settings: &VrrpTakeover, members: Vec<Slot>) {
         match &mut self.session {
             Some(session) => session.reconfigure(settings),
             None => self.session = EtcdSession::new(settings),
@@ -158,8 +158,8 @@ impl TakeoverEntry {
         &self.services.settings().name
     }
 
-    /// Returns the indices of the VRRP instances that belong to this `vrrp_takeover` block.
-    pub(crate) fn members(&self) -> &[usize] {
+    /// Returns the slots of the VRRP instances that belong to this `vrrp_takeover` block.
+    pub(crate) fn members(&self) -> &[Slot] {
         &self.members
     }
 
@@ -295,10 +295,10 @@ impl TakeoverEntry {
         }
     }
 
-    /// Resumes the services of the previous VRRP worker, and returns the indices of the instances that
+    /// Resumes the services of the previous VRRP worker, and returns the slots of the instances that
     /// continue as MASTER.
     ///
-    /// `previous` has the saved state of each instance by index, and `conditions` that of each service by
+    /// `previous` has the saved state of each instance by slot, and `conditions` that of each service by
     /// name.
     pub(super) fn resume_services(
         &mut self,
@@ -307,8 +307,8 @@ impl TakeoverEntry {
         previous: &[Option<&ResumeState>],
         saved: Option<SavedTakeover>,
         conditions: &HashMap<String, Condition>,
-    ) -> Vec<usize> {
-        let was_master = |slot: &usize| previous[*slot].is_some_and(|state| state.state == State::Master);
+    ) -> Vec<Slot> {
+        let was_master = |slot: &Slot| previous[*slot].is_some_and(|state| state.state == State::Master);
         let may_resume = self.session.is_none() || self.applied.valid_until.is_some();
         let has_vips = may_resume && self.members.iter().any(was_master);
         let was_withheld = |saved: &SavedTakeover| {
@@ -414,7 +414,7 @@ impl TakeoverEntry {
         true
     }
 
-    fn apply_lease(&self, slot: usize, cx: &mut Context<'_>) {
+    fn apply_lease(&self, slot: Slot, cx: &mut Context<'_>) {
         let Some(session) = &self.session else { return };
         let (is_valid, is_without_etcd) = (self.applied.valid_until.is_some(), self.applied.is_without_etcd);
         cx.effects.push(TakeoverEffect::SetLease { slot, is_valid, is_without_etcd });
@@ -619,7 +619,7 @@ impl TakeoverEntry {
 
     /// Whether the instances have left MASTER while [`Self::restrict`] was still deferring a fault or maintenance.
     fn has_left_early(&self, view: &dyn InstanceView) -> bool {
-        let is_deferring = |slot: &usize| {
+        let is_deferring = |slot: &Slot| {
             let conditions = view.instance(*slot).election().conditions();
             conditions.defers_fault
                 || (view.is_in_maintenance(*slot) && conditions.admin_state != AdminState::Maintenance)

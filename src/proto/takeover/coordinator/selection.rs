@@ -10,6 +10,7 @@ use vrrpd_model::units::Instant;
 use super::entry::TakeoverEntry;
 use super::session::EtcdSession;
 use crate::takeover::services::{Failure, ServiceState, ServiceStatus, Takeover, Task};
+use crate::vrrp::Slot;
 
 /// Time to terminate a resource or fence agent after its timeout, plus slack.
 const KILL_TIMEOUT: Duration = Duration::from_secs(3);
@@ -29,11 +30,11 @@ pub struct FailedService {
 #[derive(Clone, Copy)]
 pub(crate) struct Selection<'a> {
     all: &'a [TakeoverEntry],
-    slots: &'a [usize],
+    slots: &'a [Slot],
 }
 
 impl<'a> Selection<'a> {
-    pub(super) fn new(all: &'a [TakeoverEntry], slots: &'a [usize]) -> Self {
+    pub(super) fn new(all: &'a [TakeoverEntry], slots: &'a [Slot]) -> Self {
         Self { all, slots }
     }
 

@@ -5,30 +5,28 @@ use std::time::Duration;
 use vrrpd_model::units::Instant;
 
 use super::effect::TakeoverEffect;
-use crate::vrrp::{Instance, InstanceId};
+use crate::vrrp::{Instance, InstanceId, Slot};
 
 /// Read access to the VRRP instances and to the operator commands that affect them.
-///
-/// `slot` is the index of an instance in the running configuration.
 pub(crate) trait InstanceView {
     /// Returns the number of VRRP instances.
     fn count(&self) -> usize;
 
-    fn instance(&self, slot: usize) -> &Instance;
+    fn instance(&self, slot: Slot) -> &Instance;
 
-    fn id(&self, slot: usize) -> InstanceId;
+    fn id(&self, slot: Slot) -> InstanceId;
 
     /// Whether the operator has put the instance into maintenance mode.
-    fn is_in_maintenance(&self, slot: usize) -> bool;
+    fn is_in_maintenance(&self, slot: Slot) -> bool;
 
     /// Whether a switchover or maintenance command is waiting for the instance's services to stop.
-    fn is_moving_away(&self, slot: usize) -> bool;
+    fn is_moving_away(&self, slot: Slot) -> bool;
 
     /// Whether a command with `--force` is waiting for the instance's services to stop.
-    fn is_forced_away(&self, slot: usize) -> bool;
+    fn is_forced_away(&self, slot: Slot) -> bool;
 
     /// Whether `switchover --back` is waiting for the instance to become MASTER.
-    fn is_moving_back(&self, slot: usize) -> bool;
+    fn is_moving_back(&self, slot: Slot) -> bool;
 
     /// Returns the wall-clock time of the current event, since the Unix epoch.
     fn unix_time(&self) -> Duration;
