@@ -9,7 +9,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use tokio::time::{Instant, timeout};
 use vrrpd_proto::balancer::{ServerTransition, StatusPage};
 use vrrpd_proto::health::{ObjectKind, Problem, Severity};
-use vrrpd_proto::vrrp::Rejection;
+use vrrpd_proto::vrrp::RejectedAdvert;
 
 use super::limits::ConnectionLimits;
 use super::poll::{Needs, Poll, Polls, WORKER_TIMEOUT};
@@ -165,7 +165,7 @@ impl ControlService {
     }
 
     /// Queues the SNMP trap for a rejected VRRP packet.
-    pub fn publish_rejection(&self, rejection: Rejection) {
+    pub fn publish_rejection(&self, rejection: RejectedAdvert) {
         self.queue_trap(|_| TrapEvent::Rejected(rejection));
     }
 

@@ -7,7 +7,7 @@ use chrono::{TimeDelta, Utc};
 use vrrpd_model::config::InitialState;
 use vrrpd_model::units::Family;
 use vrrpd_proto::balancer::ServerTransition;
-use vrrpd_proto::vrrp::{RejectReason, Rejection, State};
+use vrrpd_proto::vrrp::{RejectReason, RejectedAdvert, State};
 
 use super::resolve::{address, master_reason};
 use super::server_traps::{self, state_change_trap};
@@ -36,7 +36,7 @@ pub(crate) enum TrapEvent {
     /// A real server or a quorum went up or down.
     ServerChanged(ServerTransition),
     /// A VRRP packet was rejected.
-    Rejected(Rejection),
+    Rejected(RejectedAdvert),
     /// The daemon has stopped its instances.
     InstancesStopped,
     /// The daemon has removed its virtual servers at shutdown. Their last status is still cached.
@@ -78,7 +78,7 @@ fn row_index(cache: &StateCache, instance: &InstanceDescription) -> [u32; 3] {
 }
 
 /// Returns `vrrpTrapAuthFailure` or `vrrpv3ProtoError` for a rejected packet.
-fn of_rejection(cache: &StateCache, rejection: &Rejection) -> Option<Notification> {
+fn of_rejection(cache: &StateCache, rejection: &RejectedAdvert) -> Option<Notification> {
     let instance = cache.description().instances.iter().find(|instance| *instance.name == *rejection.name)?;
     let row = row_index(cache, instance);
     let authentication = |code: i32| {

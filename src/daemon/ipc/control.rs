@@ -13,7 +13,7 @@ use vrrpd_proto::balancer::{ServerTransition, StatusCursor, StatusPage};
 use vrrpd_proto::bfd::SessionStatus;
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::plan::ClusterFacts;
-use vrrpd_proto::vrrp::Rejection;
+use vrrpd_proto::vrrp::RejectedAdvert;
 
 use crate::daemon::process::packed::Packed;
 
@@ -68,7 +68,7 @@ pub(crate) enum ToControl {
     /// State changes of VRRP instances.
     Changes(Vec<InstanceTransition>),
     /// Rejected VRRP packets, for SNMP traps.
-    Rejections(Vec<Rejection>),
+    Rejections(Vec<RejectedAdvert>),
     /// The status of a range of virtual servers, in response to [`FromControl::Servers`].
     Servers(StatusPage),
     /// All health problems of the node, in response to [`FromControl::Problems`].

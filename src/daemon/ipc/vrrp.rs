@@ -19,7 +19,7 @@ use vrrpd_proto::engine::{
 };
 use vrrpd_proto::health::Problem;
 use vrrpd_proto::notify::AlertEvent;
-use vrrpd_proto::vrrp::{NodeAlert, Notice, Rejection, ReplayState, ResumeState};
+use vrrpd_proto::vrrp::{NodeAlert, Notice, RejectedAdvert, ReplayState, ResumeState};
 use vrrpd_sys::checker::CheckNeeds;
 use vrrpd_sys::kernel::ChangedSetting;
 use vrrpd_sys::notify::FifoFiles;
@@ -381,7 +381,7 @@ pub(crate) enum FromVrrp {
     /// State changes of instances.
     Changes(Vec<InstanceTransition>),
     /// Rejected packets, for SNMP traps.
-    Rejections(Vec<Rejection>),
+    Rejections(Vec<RejectedAdvert>),
     /// All instances with an administrative state set by an operator; sent before the response to the command
     /// that changed one.
     AdminStates(Vec<(InstanceRef, AdminOverride)>),

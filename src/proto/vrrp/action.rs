@@ -8,7 +8,8 @@ use vrrpd_model::config::NotifyScripts;
 use vrrpd_model::units::{IfIndex, MacAddr, Priority};
 
 use super::{
-    AddressProbe, Conflict, InterfaceAddress, NodeAlert, Reason, Rejection, Routing, State, TakeoverAlert,
+    AddressProbe, Conflict, InterfaceAddress, NodeAlert, Reason, RejectedAdvert, Routing, State,
+    TakeoverAlert,
 };
 use crate::packet::{Advert, Authentication, ChecksumForm};
 
@@ -44,7 +45,7 @@ pub enum Action {
     /// name and its VRRP state.
     SaveReplayState(Arc<str>, State),
     /// Report a dropped packet to SNMP managers.
-    Reject(Rejection),
+    Reject(RejectedAdvert),
 }
 
 /// An advert with its addressing and authentication.

@@ -13,7 +13,7 @@ use super::counters::CompactCounters;
 use super::election::Election;
 use super::log_limiter::PacketMessage;
 use super::peer_check::{PeerError, peer_error};
-use super::rejected::{RejectReason, Rejected, Rejection};
+use super::rejected::{RejectReason, Rejected, RejectedAdvert};
 use super::state::State;
 use crate::packet::vrrp::decode;
 use crate::packet::{
@@ -179,7 +179,7 @@ impl AdvertCodec {
         if cx.may_log(PacketMessage::Dropped(error)) {
             let (name, ours) = (cx.election.name(), cx.settings().version());
             warn!(instance = %name, "{}", Rejected { from, error, ours });
-            let rejection = |reason| Action::Reject(Rejection { name: name.clone(), from, reason });
+            let rejection = |reason| Action::Reject(RejectedAdvert { name: name.clone(), from, reason });
             cx.out.extend(RejectReason::of(error).map(rejection));
         }
     }

@@ -55,7 +55,7 @@ pub use node_alert::NodeAlert;
 pub use notifier::Notifier;
 pub use phase::LeaseStatus;
 pub use reason::Reason;
-pub use rejected::{RejectReason, Rejection};
+pub use rejected::{RejectReason, RejectedAdvert};
 pub use resources::{HeldResources, InterfaceAddress, InterfaceRoute, Routing};
 pub use sighting::{AddressProbe, Evidence, Sighting};
 pub(crate) use slot::Slot;

@@ -12,7 +12,7 @@ use crate::packet::{DecodeError, HeaderError};
 
 /// A dropped packet to report by SNMP. Reports have the same rate limit as the log.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Rejection {
+pub struct RejectedAdvert {
     pub name: Arc<str>,
     pub from: IpAddr,
     pub reason: RejectReason,

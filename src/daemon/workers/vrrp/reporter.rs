@@ -9,7 +9,7 @@ use vrrpd_model::config::OmittedScript;
 use vrrpd_model::units::Instant;
 use vrrpd_proto::engine::{Action, Engine, InstanceId};
 use vrrpd_proto::track::{ScriptMonitor, ScriptState};
-use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, Rejection, ReplayState, Subject};
+use vrrpd_proto::vrrp::{self, Instance, Notice, NoticeKind, RejectedAdvert, ReplayState, Subject};
 use vrrpd_sys::kernel;
 
 use super::driver::Driver;
@@ -29,7 +29,7 @@ pub(super) struct Reporter {
     /// The state changes of the current event loop iteration.
     changes: Vec<(InstanceId, InstanceTransition)>,
     /// The packets rejected in the current event loop iteration, for SNMP traps.
-    rejections: Vec<Rejection>,
+    rejections: Vec<RejectedAdvert>,
     /// The instances whose replay protection state must be sent to the supervisor.
     replay_changed: FxHashSet<InstanceId>,
 }
