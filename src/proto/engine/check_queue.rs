@@ -68,8 +68,8 @@ impl CheckQueue {
 
     /// Returns when the next track script may start or times out.
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let begins_at = self.schedule.first().map(|(_, at)| at.max(self.free_at()));
-        self.running.first().map(|(_, at)| at).into_iter().chain(begins_at).min()
+        let begins_at = self.schedule.deadline().map(|at| at.max(self.free_at()));
+        self.running.deadline().into_iter().chain(begins_at).min()
     }
 
     /// Returns the index of the next track script that is due at `now`, and whether the concurrency limit delayed it.
@@ -77,9 +77,9 @@ impl CheckQueue {
         if let Some(check) = self.running.due(now) {
             return Some((check, false));
         }
-        let (check, due) = self.schedule.first()?;
+        let first = self.schedule.first()?;
         let free = self.free_at();
-        (due.max(free) <= now).then_some((check, free > due))
+        (first.deadline.max(free) <= now).then_some((first.index, free > first.deadline))
     }
 
     fn free_at(&self) -> Instant {

@@ -729,7 +729,7 @@ impl Elections {
     pub(super) fn run_reload_step(&mut self, step: ReloadStep, cx: &mut Environment<'_>) {
         match step {
             ReloadStep::Stop(removed) => {
-                let (id, mut instance, listen) = *removed;
+                let Removed { id, mut instance, listen } = *removed;
                 instance.end(cx.now, NoticeKind::Deleted, &mut self.instance_actions);
                 self.forward_actions(id, cx);
 

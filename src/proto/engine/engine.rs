@@ -524,7 +524,7 @@ impl Engine {
     fn continue_reload(&mut self, now: Instant, out: &mut Vec<Action>) {
         for step in self.reload.next_batch() {
             if let ReloadStep::Stop(removed) = &step {
-                self.takeovers.forget_alerts(removed.0);
+                self.takeovers.forget_alerts(removed.id);
             }
             self.with_elections(now, out, |all, cx| all.run_reload_step(step, cx));
         }

@@ -82,10 +82,52 @@ enum Match {
     PeerToSource,
 }
 
+/// An instance that could receive a unicast packet. The greatest one does, comparing the fields in this order.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Candidate {
+    quality: Match,
+    /// Whether the packet arrived on the instance's own socket.
+    uses_socket: bool,
+    slot: Reverse<Slot>,
+}
+
 /// An instance that a reload has removed, with the receive socket that it still uses.
-pub(super) type Removed = (InstanceId, Instance, Option<Listen>);
+#[derive(Debug)]
+pub(super) struct Removed {
+    pub(super) id: InstanceId,
+    pub(super) instance: Instance,
+    pub(super) listen: Option<Listen>,
+}
 
 impl Entry {
+    fn new(now: Instant, id: InstanceId, instance: Instance) -> Self {
+        let pending = Some(PendingChange::Start);
+        Self { id, instance, since: now, listen: None, listen_retry_at: None, pending }
+    }
+
+    fn into_removed(self) -> Removed {
+        Removed { id: self.id, instance: self.instance, listen: self.listen }
+    }
+
+    fn name(&self) -> &str {
+        &self.instance.settings().name
+    }
+
+    fn has_key_of(&self, settings: &Arc<VrrpInstance>) -> bool {
+        let own = self.instance.settings();
+        Arc::ptr_eq(own, settings) || own.key() == settings.key()
+    }
+
+    fn has_settings(&self, settings: &Arc<VrrpInstance>) -> bool {
+        let own = self.instance.settings();
+        Arc::ptr_eq(own, settings) || own == settings
+    }
+
+    /// Whether the reload in progress, which applies `settings`, changes the instance's name.
+    fn is_renamed_by(&self, settings: &VrrpInstance) -> bool {
+        self.pending.is_some() && self.name() != settings.name
+    }
+
     #[inline]
     fn deadline(&self) -> Option<Instant> {
         let Self { instance, listen_retry_at, .. } = self;
@@ -149,10 +191,13 @@ impl Instances {
 
     /// Returns the ID for a new instance or sync group: that of a removed one with this name, or else an unused one.
     pub(super) fn new_id(&mut self, name: &str) -> InstanceId {
-        self.former.take_id(name).unwrap_or_else(|| {
-            self.next_id += 1;
-            InstanceId(self.next_id - 1)
-        })
+        if let Some(id) = self.former.take_id(name) {
+            return id;
+        }
+
+        let id = InstanceId(self.next_id);
+        self.next_id += 1;
+        id
     }
 
     /// Keeps the ID of a removed sync group for [`Self::new_id`].
@@ -162,57 +207,63 @@ impl Instances {
 
     /// Reorders the instances to match the configuration `wanted`, creates new instances, and returns those
     /// that are no longer configured.
-    ///
-    /// The list is sorted in place, because a second list would take megabytes.
     pub(super) fn configure(
         &mut self,
         now: Instant,
         wanted: &[Arc<VrrpInstance>],
         create: impl Fn(Arc<VrrpInstance>) -> Instance,
     ) -> Vec<Removed> {
-        let has_same_key = |(entry, settings): &(&Entry, &Arc<VrrpInstance>)| {
-            let before = entry.instance.settings();
-            Arc::ptr_eq(before, settings) || before.key() == settings.key()
-        };
-        let unmoved = self.list.iter().zip(wanted).take_while(has_same_key).count();
-        // Reversed, so that `pop` returns the first of several instances with one key.
-        let mut by_key: FxHashMap<InstanceKey, Vec<usize>> = FxHashMap::default();
-        for (index, entry) in self.list.iter().enumerate().skip(unmoved).rev() {
-            by_key.entry(entry.instance.settings().key()).or_default().push(index);
-        }
-        self.list.reserve_exact(wanted.len().saturating_sub(self.list.len()));
-        let mut slots = FxHashMap::default();
-        for (slot, settings) in wanted.iter().enumerate().skip(unmoved) {
-            let index = by_key.get_mut(&settings.key()).and_then(Vec::pop).unwrap_or_else(|| {
-                let (id, instance) = (self.new_id(&settings.name), create(settings.clone()));
-                let pending = Some(PendingChange::Start);
-                self.list.push(Entry {
-                    id,
-                    instance,
-                    since: now,
-                    listen: None,
-                    listen_retry_at: None,
-                    pending,
-                });
-                self.list.len() - 1
-            });
-            slots.insert(self.list[index].id, slot);
-        }
-        self.list[unmoved..].sort_by_cached_key(|entry| slots.get(&entry.id).copied().unwrap_or(usize::MAX));
+        self.create_and_sort(now, wanted, create);
         let removed = self.list.split_off(wanted.len());
         self.list.shrink_to_fit();
         self.has_changed |= !removed.is_empty();
+
         self.former.limit();
         self.pass_on_ids(&removed);
+
         for (entry, settings) in self.list.iter_mut().zip(wanted) {
-            let before = entry.instance.settings();
-            if !Arc::ptr_eq(before, settings) && before != settings {
+            if !entry.has_settings(settings) {
                 entry.pending = Some(PendingChange::Reconfigure);
             }
         }
         self.correct_reused_names(wanted, &removed);
+
         self.timers = Schedule::new(self.list.iter().map(Entry::deadline));
-        removed.into_iter().map(|entry| (entry.id, entry.instance, entry.listen)).collect()
+        removed.into_iter().map(Entry::into_removed).collect()
+    }
+
+    /// Creates the missing instances, and sorts the list like `wanted`. Instances that are not wanted go to the end.
+    ///
+    /// The list is sorted in place, because a second list would take megabytes.
+    fn create_and_sort(
+        &mut self,
+        now: Instant,
+        wanted: &[Arc<VrrpInstance>],
+        create: impl Fn(Arc<VrrpInstance>) -> Instance,
+    ) {
+        let pairs = self.list.iter().zip(wanted);
+        let unmoved = pairs.take_while(|(entry, settings)| entry.has_key_of(settings)).count();
+
+        // Reversed, so that `pop` returns the first of several instances with one key.
+        let mut by_key: FxHashMap<InstanceKey, Vec<InstanceId>> = FxHashMap::default();
+        for entry in self.list[unmoved..].iter().rev() {
+            by_key.entry(entry.instance.settings().key()).or_default().push(entry.id);
+        }
+
+        self.list.reserve_exact(wanted.len().saturating_sub(self.list.len()));
+        let mut slots = FxHashMap::default();
+        for (slot, settings) in Slot::enumerate(wanted).skip(unmoved) {
+            if let Some(id) = by_key.get_mut(&settings.key()).and_then(Vec::pop) {
+                slots.insert(id, slot);
+            } else {
+                let id = self.new_id(&settings.name);
+                self.list.push(Entry::new(now, id, create(settings.clone())));
+                slots.insert(id, slot);
+            }
+        }
+
+        let end = Slot::new(wanted.len());
+        self.list[unmoved..].sort_by_cached_key(|entry| slots.get(&entry.id).copied().unwrap_or(end));
     }
 
     /// Gives each instance that a reload recreates the ID of the one that it replaces.
@@ -220,30 +271,35 @@ impl Instances {
         if removed.is_empty() {
             return;
         }
+
         let mut added: Vec<_> =
             self.list.iter_mut().filter(|entry| entry.pending == Some(PendingChange::Start)).collect();
         let old: Vec<_> = removed.iter().map(|entry| InstanceRef::of(entry.instance.settings())).collect();
         let new: Vec<_> = added.iter().map(|entry| InstanceRef::of(entry.instance.settings())).collect();
+
         for (entry, successor) in removed.iter().zip(InstanceRef::successors(&old, &new)) {
             match successor {
                 Some(index) => added[index].id = entry.id,
-                None => self.former.record_id(&entry.instance.settings().name, entry.id),
+                None => self.former.record_id(entry.name(), entry.id),
             }
         }
     }
 
     /// Makes a renamed instance notify its state if another state was last notified under its new name.
     fn correct_reused_names(&mut self, wanted: &[Arc<VrrpInstance>], removed: &[Entry]) {
-        let changed = self.list.iter_mut().zip(wanted).filter(|(entry, _)| entry.pending.is_some());
-        let renamed: Vec<_> =
-            changed.filter(|(entry, new)| entry.instance.settings().name != new.name).collect();
         for entry in removed {
-            self.former.record_state(&entry.instance.settings().name, State::Init);
+            self.former.record_state(entry.name(), State::Init);
         }
-        for (Entry { instance, .. }, _) in &renamed {
-            self.former.record_state(&instance.settings().name, instance.notifier().notified_state());
+        for (entry, new) in self.list.iter().zip(wanted) {
+            if entry.is_renamed_by(new) {
+                self.former.record_state(entry.name(), entry.instance.notifier().notified_state());
+            }
         }
-        for (entry, new) in renamed {
+
+        for (entry, new) in self.list.iter_mut().zip(wanted) {
+            if !entry.is_renamed_by(new) {
+                continue;
+            }
             let notified = entry.instance.notifier().notified_state();
             if self.former.take_state(&new.name).is_some_and(|state| state != notified) {
                 entry.instance.renotify();
@@ -254,12 +310,13 @@ impl Instances {
     /// Returns the earliest deadline of any instance.
     #[inline]
     pub(super) fn deadline(&self) -> Option<Instant> {
-        self.timers.first().map(|(_, at)| at)
+        self.timers.deadline()
     }
 
     /// Returns the [`crate::vrrp::Election::pause_check`] of the instance with the earliest timer.
     pub(super) fn pause_check(&self) -> Option<Instant> {
-        self.timers.first().and_then(|(index, _)| self[Slot::new(index)].election().pause_check())
+        let slot = Slot::new(self.timers.first()?.index);
+        self[slot].election().pause_check()
     }
 
     /// Returns the instance with the earliest timer, if that timer has expired.
@@ -280,6 +337,7 @@ impl Instances {
             let Entry { id, instance, listen_retry_at: None, .. } = &mut self.list[slot] else {
                 return false;
             };
+
             let batches = self.timers.batches_behind_first(ADVERT_BATCH);
             let emit = |action| out.push(Action::Vrrp(*id, action));
             let Some(next) = instance.advertise_fast(now, batches, emit) else { return false };
@@ -297,25 +355,30 @@ impl Instances {
         index: &Index,
         interfaces: &Interfaces,
     ) -> Recipient {
-        let slots = index.with_vrid(vrid).iter().copied();
-        let uses_socket = |slot: &Slot| self.list[*slot].listen == Some(listen);
+        let slots = index.with_vrid(vrid);
         if let ListenTo::Group(_) = listen.to {
-            return slots.into_iter().find(uses_socket).map_or(Recipient::None, Recipient::Slot);
+            let listener = slots.iter().copied().find(|slot| self.socket(*slot) == Some(listen));
+            return listener.map_or(Recipient::None, Recipient::Slot);
         }
         if datagram.destination.is_multicast() {
             return Recipient::OtherSocket;
         }
-        // Instances may share a VRID, and a socket for all interfaces also receives the packets of a socket
-        // bound to one interface.
-        let is_similar = |other: Listen| Listen { interface: listen.interface, ..other } == listen;
-        let candidates = slots.filter(|slot| self.list[*slot].listen.is_some_and(is_similar));
-        let matches = candidates.filter_map(|slot| {
-            let quality = unicast_match(&self[slot], datagram, index, interfaces)?;
-            Some((quality, uses_socket(&slot), Reverse(slot)))
-        });
-        match matches.max() {
-            Some((_, true, Reverse(slot))) => Recipient::Slot(slot),
-            Some((_, false, _)) => Recipient::OtherSocket,
+
+        let mut best = None;
+        for &slot in slots {
+            let Some(socket) = self.socket(slot) else { continue };
+            // Instances may share a VRID, and a socket for all interfaces also receives the packets of a socket
+            // bound to one interface.
+            let is_similar = Listen { interface: listen.interface, ..socket } == listen;
+            if is_similar && let Some(quality) = unicast_match(&self[slot], datagram, index, interfaces) {
+                let candidate = Candidate { quality, uses_socket: socket == listen, slot: Reverse(slot) };
+                best = best.max(Some(candidate));
+            }
+        }
+
+        match best {
+            Some(Candidate { uses_socket: true, slot: Reverse(slot), .. }) => Recipient::Slot(slot),
+            Some(_) => Recipient::OtherSocket,
             None => Recipient::None,
         }
     }
@@ -363,19 +426,21 @@ impl Instances {
     /// Moves an instance to the receive socket for the interface in `path`. A socket stays open while any instance uses
     /// it.
     pub(super) fn update_socket(&mut self, slot: Slot, path: Option<&Path>, out: &mut Vec<Action>) {
-        let wanted =
-            path.filter(|_| self.socket_retry_at(slot).is_none()).map(|path| self.socket_for(slot, path));
+        let wanted = match path {
+            Some(path) if self.socket_retry_at(slot).is_none() => Some(self.socket_for(slot, path)),
+            _ => None,
+        };
         let before = std::mem::replace(&mut self.list[slot].listen, wanted);
         if before == wanted {
             return;
         }
+
         self.has_changed = true;
         if let Some(listen) = wanted {
-            let users = self.listeners.entry(listen).or_insert_with(|| {
+            if !self.listeners.contains_key(&listen) {
                 out.push(Action::Listen(listen));
-                0
-            });
-            *users += 1;
+            }
+            *self.listeners.entry(listen).or_default() += 1;
         }
         self.release_socket(before, out);
         self.resize_receive_buffer(slot, out);
@@ -384,11 +449,20 @@ impl Instances {
     /// Sets the buffer size of the instance's receive socket to the sum of the sizes configured by the
     /// instances that share it.
     pub(super) fn resize_receive_buffer(&self, slot: Slot, out: &mut Vec<Action>) {
-        let size = |entry: &Entry| entry.instance.settings().receive_buffer;
-        if let (Some(listen), Some(_)) = (self.socket(slot), size(&self.list[slot])) {
-            let users = self.list.iter().filter(|entry| entry.listen == Some(listen));
-            out.push(Action::ReceiveBuffer(listen, users.filter_map(size).fold(0, u32::saturating_add)));
+        let Some(listen) = self.socket(slot) else { return };
+        if self[slot].settings().receive_buffer.is_none() {
+            return;
         }
+
+        let mut total: u32 = 0;
+        for entry in &self.list {
+            if entry.listen == Some(listen)
+                && let Some(size) = entry.instance.settings().receive_buffer
+            {
+                total = total.saturating_add(size);
+            }
+        }
+        out.push(Action::ReceiveBuffer(listen, total));
     }
 
     /// Gives up one instance's use of a receive socket, and closes the socket if no other instance uses it.
@@ -438,11 +512,14 @@ fn unicast_match(
     if instance.election().source() == Some(datagram.destination) {
         return Some(if is_peer { Match::PeerToSource } else { Match::ToSource });
     }
+
     if index.is_vip(datagram.destination) || interfaces.holding(datagram.source).is_some() {
         None
     } else if is_peer {
         Some(Match::Peer)
+    } else if !unicast.check_source && datagram.is_from_the_link() {
+        Some(Match::Neighbour)
     } else {
-        (!unicast.check_source && datagram.is_from_the_link()).then_some(Match::Neighbour)
+        None
     }
 }

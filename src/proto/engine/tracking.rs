@@ -204,7 +204,7 @@ impl Tracking {
     }
 
     pub(super) fn deadline(&self) -> Option<Instant> {
-        let quorum = self.quorum_timers.first().map(|(_, at)| at);
+        let quorum = self.quorum_timers.deadline();
         Instant::earliest(&[quorum, self.check_queue.deadline(), self.probe_deadlines.deadline()])
     }
 
